@@ -1,9 +1,9 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { LongestFirst } from "./test/support/harness/longest-first.ts";
+import { LongestFirstSequencer } from "./test/support/harness/longest-first.ts";
 import { SuiteReporter } from "./test/support/harness/suite-reporter.ts";
-import { PROJECTS } from "./test/support/harness/test-projects.ts";
+import { VITEST_PROJECTS } from "./test/support/harness/test-projects.ts";
 
 /** Ends what hangs. It says nothing about speed: a machine may be ten times slower than usual. */
 const testTimeout = 180_000;
@@ -47,19 +47,24 @@ const resolve = {
 export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
-    sequence: { sequencer: LongestFirst },
+    sequence: { sequencer: LongestFirstSequencer },
     // The default leaves one core to the runner, which is half of a small machine.
     maxWorkers: Math.max(2, availableParallelism() - 1),
     projects: [
-      { resolve, test: { name: "unit", ...PROJECTS.unit, ...shared } },
-      { test: { name: "contract", ...PROJECTS.contract, ...shared } },
-      { test: { name: "simulation", ...PROJECTS.simulation, ...computing, ...long } },
-      { test: { name: "long-simulation", ...PROJECTS.longSimulation, ...computing, ...long } },
-      { resolve, test: { name: "integration", ...PROJECTS.integration, ...shared, ...waiting } },
-      { resolve, test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
-      { resolve, test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },
-      { resolve, test: { name: "full", ...PROJECTS.full, ...shared, ...waiting, ...long } },
-      { resolve, test: { name: "alone", ...PROJECTS.alone, ...shared, ...alone, ...long } },
+      { resolve, test: { name: "unit", ...VITEST_PROJECTS.unit, ...shared } },
+      { test: { name: "contract", ...VITEST_PROJECTS.contract, ...shared } },
+      { test: { name: "simulation", ...VITEST_PROJECTS.simulation, ...computing, ...long } },
+      {
+        test: { name: "long-simulation", ...VITEST_PROJECTS.longSimulation, ...computing, ...long },
+      },
+      {
+        resolve,
+        test: { name: "integration", ...VITEST_PROJECTS.integration, ...shared, ...waiting },
+      },
+      { resolve, test: { name: "isolated", ...VITEST_PROJECTS.isolated, ...patient, ...waiting } },
+      { resolve, test: { name: "e2e", ...VITEST_PROJECTS.e2e, ...shared, ...waiting, ...long } },
+      { resolve, test: { name: "full", ...VITEST_PROJECTS.full, ...shared, ...waiting, ...long } },
+      { resolve, test: { name: "alone", ...VITEST_PROJECTS.alone, ...shared, ...alone, ...long } },
     ],
     coverage: {
       provider: "v8",

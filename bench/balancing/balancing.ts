@@ -1,9 +1,9 @@
 /** Policies in simulated fleets, beside an omniscient balancer; see README.md. */
 import { writeFile } from "node:fs/promises";
-import { ORACLES, type SimPolicy } from "../../test/simulation/balancing/fleet.ts";
+import { ORACLE_POLICIES, type SimPolicy } from "../../test/simulation/balancing/fleet.ts";
 import {
-  HARMFUL_REPORTS,
   MAIN_SCENARIOS,
+  MISLEADING_SCENARIOS,
   OTHER_SCENARIOS,
 } from "../../test/simulation/balancing/scenarios.ts";
 import { round } from "../median.ts";
@@ -45,12 +45,12 @@ export async function balancing(options: BalancingOptions): Promise<BenchResult>
   const main = Object.keys(MAIN_SCENARIOS).filter(isWanted);
   const others = quick && only === "" ? [] : Object.keys(OTHER_SCENARIOS).filter(isWanted);
   // They run for twice as long, and the simple policies do not read reports.
-  if (only !== "") others.push(...Object.keys(HARMFUL_REPORTS).filter(isWanted));
+  if (only !== "") others.push(...Object.keys(MISLEADING_SCENARIOS).filter(isWanted));
   const peerCells = PREQUAL_SCENARIOS.filter(isWanted).map(
     (scenario): CellName => ({ scenario, policy: "prequal", loadPercent: 80 }),
   );
   const names = [
-    ...cells(main, [...ORACLES, ...POLICIES]),
+    ...cells(main, [...ORACLE_POLICIES, ...POLICIES]),
     ...cells(others, COMPARED),
     ...peerCells,
   ];
@@ -66,7 +66,7 @@ export async function balancing(options: BalancingOptions): Promise<BenchResult>
       const p99Of = (policy: SimPolicy): number =>
         resultOf({ scenario, policy, loadPercent }).p99Ms;
       const hasOracles = main.includes(scenario);
-      const oracleMs = hasOracles ? Math.min(...ORACLES.map(p99Of)) : undefined;
+      const oracleMs = hasOracles ? Math.min(...ORACLE_POLICIES.map(p99Of)) : undefined;
       if (oracleMs !== undefined)
         peers[`oracle_p99_ms_${scenario}_${loadPercent}`] = round(oracleMs);
       for (const policy of hasOracles ? POLICIES : COMPARED) {

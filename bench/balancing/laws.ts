@@ -3,7 +3,7 @@ import {
   type BalancingLaw,
   errorsAreNotRewarded,
   noWorseThanRoundRobin,
-  oneSampleStarvesNothing,
+  oneSampleNeverStarves,
   recoveredInstanceReturns,
   sharesFollowWeights,
 } from "../../test/simulation/balancing/laws.ts";
@@ -12,7 +12,7 @@ import type { BenchResult } from "../result.ts";
 const LAWS: Readonly<Record<string, BalancingLaw>> = {
   shares: sharesFollowWeights,
   errors_not_rewarded: errorsAreNotRewarded,
-  one_sample: oneSampleStarvesNothing,
+  one_sample: oneSampleNeverStarves,
   recovery: recoveredInstanceReturns,
   round_robin: noWorseThanRoundRobin,
 };

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Agent, request } from "undici";
 import { newFastRandom } from "../../src/shared/core/fast-random.ts";
-import { exponential, lognormal } from "../../test/support/determinism/random-times.ts";
+import { drawExponential, drawLogNormal } from "../../test/support/determinism/random-times.ts";
 import { DEMAND } from "./real-protocol.ts";
 
 const MEAN_DEMAND_MS = 40;
@@ -23,9 +23,9 @@ export async function openLoop(
   const dispatcher = new Agent({ connections: null, pipelining: 1 });
   const latencies: Promise<number>[] = [];
   const startedAt = performance.now();
-  for (let dueMs = 0; dueMs < durationMs; dueMs += exponential(random, 1_000 / PER_SECOND)) {
+  for (let dueMs = 0; dueMs < durationMs; dueMs += drawExponential(random, 1_000 / PER_SECOND)) {
     const port = ports[Math.floor(random() * ports.length)] ?? 0;
-    const demandMs = lognormal(random, MEAN_DEMAND_MS);
+    const demandMs = drawLogNormal(random, MEAN_DEMAND_MS);
     const waitMs = startedAt + dueMs - performance.now();
     if (waitMs > 0) await delay(waitMs);
     latencies.push(one(port, demandMs, dispatcher, startedAt + dueMs));

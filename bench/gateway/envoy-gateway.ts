@@ -1,5 +1,5 @@
 import { freePort } from "../../test/support/harness/free-port.ts";
-import type { PairFiles } from "../../test/support/identity/certificates.ts";
+import type { KeyPairFiles } from "../../test/support/identity/certificates.ts";
 import type { aKeyServer } from "../../test/support/identity/token-issuer.ts";
 import { startEnvoy } from "../proxy/envoy.ts";
 import type { ProxySubject } from "../proxy/subject.ts";
@@ -10,7 +10,7 @@ export const PER_SECOND = 10_000_000;
 /** What every gateway of the bench is given. */
 export interface Site {
   readonly keys: Awaited<ReturnType<typeof aKeyServer>>;
-  readonly certificate: PairFiles;
+  readonly certificate: KeyPairFiles;
 }
 
 const EXTENSIONS = "type.googleapis.com/envoy.extensions";
@@ -57,7 +57,7 @@ export function envoyGateway({ keys, certificate }: Site): ProxySubject {
 }
 
 /** The transport socket of a listener that terminates TLS. */
-export function downstreamTls(certificate: PairFiles): object {
+export function downstreamTls(certificate: KeyPairFiles): object {
   const pair = {
     certificate_chain: { filename: certificate.cert },
     private_key: { filename: certificate.key },

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import { type PairFiles, TestCa } from "../../test/support/identity/certificates.ts";
-import { aKeyServer, aSigningKey, bearer } from "../../test/support/identity/token-issuer.ts";
+import { type KeyPairFiles, TestCa } from "../../test/support/identity/certificates.ts";
+import { aKeyServer, aSigningKey, bearerHeader } from "../../test/support/identity/token-issuer.ts";
 import { builtProgram } from "../../test/support/programs/built-program.ts";
 import { round } from "../median.ts";
 import { startProgram, startWeirServer } from "../processes.ts";
@@ -109,7 +109,7 @@ export async function gateway({ rounds, say }: ProxyOptions): Promise<BenchResul
 async function checkGuards(contestants: readonly Contestant[], ca: Buffer, wrongToken: string) {
   for (const { name, proxy } of contestants) {
     const status = await new Promise<number>((resolve, reject) => {
-      const options = { ca, headers: bearer(wrongToken), agent: false };
+      const options = { ca, headers: bearerHeader(wrongToken), agent: false };
       get(`https://${proxy.address}/`, options, (response) =>
         resolve(response.resume().statusCode ?? 0),
       ).on("error", reject);
@@ -172,7 +172,7 @@ export function weirGateway(
 async function startGateway(
   weir: readonly string[],
   controlPlane: string,
-  { cert, key }: PairFiles,
+  { cert, key }: KeyPairFiles,
   stateDir: string,
 ) {
   const [address, admin] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];

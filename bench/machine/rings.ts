@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { splitHostPort } from "../../src/shared/core/host-port.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
 import { testAuthority } from "../../test/support/identity/test-identity.ts";
-import { ask } from "../../test/support/proxy/http-client.ts";
+import { sendRequestTo } from "../../test/support/proxy/http-client.ts";
 import { startSecureServer } from "../mtls/agents.ts";
 import { envoyTls } from "../mtls/peers.ts";
 import { startProgram } from "../processes.ts";
@@ -58,7 +58,7 @@ export async function weirRing(home: string, backend: string): Promise<Ring> {
   const command = [node, ...weir.slice(1), "agent", "--config", config, "--join", token];
   const isUp = async (): Promise<boolean> => {
     const asked = targets.map(({ address: at, host }) =>
-      ask(splitHostPort(at), { headers: { host } }),
+      sendRequestTo(splitHostPort(at), { headers: { host } }),
     );
     return (await Promise.all(asked)).every(({ status }) => status === 200);
   };

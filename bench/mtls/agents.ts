@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Protocol } from "../../src/shared/core/instance.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import { ask } from "../../test/support/proxy/http-client.ts";
+import { sendRequestTo } from "../../test/support/proxy/http-client.ts";
 import { accepts, startProgram } from "../processes.ts";
 import type { Backend } from "../proxy/backends.ts";
 import { HOST, type RunningProxy } from "../proxy/subject.ts";
@@ -85,7 +85,7 @@ export async function startAgentPair(
     return { ...(await agent("web", { upstream: [`echo=${upstream}`] }, isUp)), address: upstream };
   };
   const answers = async (port: number): Promise<boolean> =>
-    (await ask({ port }, { headers: { host: HOST } })).status === 200;
+    (await sendRequestTo({ port }, { headers: { host: HOST } })).status === 200;
   const first = protocol === "tcp" ? await tcpCaller() : await agent("web", {}, answers);
   const both = pair(first, second);
   return {

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import type { PairFiles } from "../../test/support/identity/certificates.ts";
+import type { KeyPairFiles } from "../../test/support/identity/certificates.ts";
 import { downstreamTls } from "../gateway/envoy-gateway.ts";
 import { median, round } from "../median.ts";
 import { residentBytes } from "../processes.ts";
@@ -58,7 +58,7 @@ export async function measureCrowds(
 export function baselines(
   folder: string,
   backends: readonly Backend[],
-  certificate: PairFiles,
+  certificate: KeyPairFiles,
 ): Baselines {
   const pem = join(folder, "haproxy.pem");
   writeFileSync(

@@ -1,5 +1,5 @@
 import type { Protocol } from "../../src/shared/core/instance.ts";
-import type { PairFiles } from "../../test/support/identity/certificates.ts";
+import type { KeyPairFiles } from "../../test/support/identity/certificates.ts";
 import type { Backend } from "../proxy/backends.ts";
 import { instance } from "../proxy/weir.ts";
 import { freeAddress, type Programs, type Subject } from "./subject.ts";
@@ -35,7 +35,7 @@ export interface SecureMesh {
 export async function startPlainMesh(
   programs: Programs,
   backends: readonly Backend[],
-  { cert, key }: PairFiles,
+  { cert, key }: KeyPairFiles,
 ): Promise<PlainMesh> {
   const server = await programs.start("server", ["--settle-after=0s"]);
   const controlPlane = `--control-plane=${server.address}`;

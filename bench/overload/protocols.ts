@@ -1,7 +1,7 @@
 /** Minimal clients, which cost the load generator far less than they cost the server. */
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls, createSecureContext } from "node:tls";
-import { literalField } from "../../src/proxy/http2/block-builder.ts";
+import { encodeLiteralField } from "../../src/proxy/http2/block-builder.ts";
 import {
   ACK,
   DATA,
@@ -16,7 +16,7 @@ import {
   WINDOW_UPDATE,
 } from "../../src/proxy/http2/frames.ts";
 import { splitHostPort } from "../../src/shared/core/host-port.ts";
-import { type Frame, frameBytes, framesOf } from "../../test/support/proxy/http2-frames.ts";
+import { encodeFrame, type Frame, parseFrames } from "../../test/support/proxy/http2-frames.ts";
 
 /** A connection that carries one request at a time. */
 export interface Connection {
@@ -67,13 +67,15 @@ const EMPTY = Buffer.alloc(0);
 
 const GREETING = Buffer.concat([
   PREFACE,
-  frameBytes({ type: SETTINGS, flags: 0, id: 0, payload: EMPTY }),
-  frameBytes({ type: WINDOW_UPDATE, flags: 0, id: 0, payload: Buffer.of(0x7f, 0, 0, 0) }),
+  encodeFrame({ type: SETTINGS, flags: 0, id: 0, payload: EMPTY }),
+  encodeFrame({ type: WINDOW_UPDATE, flags: 0, id: 0, payload: Buffer.of(0x7f, 0, 0, 0) }),
 ]);
 
 /** A unary gRPC call. Only a successful call has a response message. */
 export function unaryGrpc(address: string, fields: Record<string, string>, body: Buffer): Protocol {
-  const headers = Buffer.concat(Object.entries(fields).map((field) => literalField(...field)));
+  const headers = Buffer.concat(
+    Object.entries(fields).map((field) => encodeLiteralField(...field)),
+  );
   return (responded) => {
     const socket = connect(connectOptions(address));
     socket.write(GREETING);
@@ -92,7 +94,7 @@ export function unaryGrpc(address: string, fields: Record<string, string>, body:
         { type: HEADERS, flags: END_HEADERS, id, payload: headers },
         { type: DATA, flags: END_STREAM, id, payload: body },
       ];
-      socket.write(Buffer.concat(frames.map(frameBytes)));
+      socket.write(Buffer.concat(frames.map(encodeFrame)));
     };
     return { socket, send };
   };
@@ -103,11 +105,11 @@ function readFrames(socket: Socket, received: (frame: Frame) => void): void {
   let unread = EMPTY;
   socket.on("data", (bytes: Buffer) => {
     unread = Buffer.concat([unread, bytes]);
-    for (const frame of framesOf(unread)) {
+    for (const frame of parseFrames(unread)) {
       unread = unread.subarray(FRAME_HEAD_BYTES + frame.payload.length);
       const payload = frame.type === PING ? frame.payload : EMPTY;
       if (frame.type !== PING && frame.type !== SETTINGS) received(frame);
-      else if (frame.flags !== ACK) socket.write(frameBytes({ ...frame, flags: ACK, payload }));
+      else if (frame.flags !== ACK) socket.write(encodeFrame({ ...frame, flags: ACK, payload }));
     }
   });
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Protocol } from "../../src/shared/core/instance.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import { ask } from "../../test/support/proxy/http-client.ts";
+import { sendRequestTo } from "../../test/support/proxy/http-client.ts";
 import { pathOf, type Server, startProgram, startWeirServer } from "../processes.ts";
 import type { Backend } from "./backends.ts";
 import { relaysHttp2 } from "./http2-client.ts";
@@ -96,7 +96,10 @@ export async function startAgent(
   const command = [...nodeCommand(launch), program, "agent", ...flags, "--config", config];
   const agent = await startProgram("the agent", command, address, async () => {
     if (protocol !== "http1") return relaysHttp2(address);
-    const answer = await ask({ port: Number(address.split(":")[1]) }, { headers: { host: HOST } });
+    const answer = await sendRequestTo(
+      { port: Number(address.split(":")[1]) },
+      { headers: { host: HOST } },
+    );
     return answer.status === 200;
   });
   return {

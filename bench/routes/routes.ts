@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import { ask } from "../../test/support/proxy/http-client.ts";
+import { sendRequestTo } from "../../test/support/proxy/http-client.ts";
 import { round } from "../median.ts";
 import { pathOf, startWeirServer } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";
@@ -99,7 +99,7 @@ function agentWith(name: string, ruled: string | undefined, directory: string): 
         const file = join(directory, `${name}.json`);
         writeFileSync(file, JSON.stringify({ kind: "Route", name: ruled, spec: { rules: RULES } }));
         // The agent then watches that service.
-        await ask(
+        await sendRequestTo(
           { port: Number(agent.address.split(":")[1]) },
           { headers: { host: `${ruled}.weir` } },
         );

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { PostgresCopies } from "../../test/support/third-party/postgres.ts";
+import { PostgresServers } from "../../test/support/third-party/postgres.ts";
 import {
   CONNECTIONS,
   percentilesOf,
@@ -14,7 +14,7 @@ import {
 
 /** Prepared, read-only transactions, which leave most of the machine to the proxies. */
 export async function startPgbench(isQuick: boolean): Promise<Workload> {
-  const copies = await PostgresCopies.create();
+  const copies = await PostgresServers.create();
   const server = await copies.start("bench");
   const run = (port: number): Promise<Work> => pgbench(copies.pgbench, port, isQuick ? 1 : 2);
   return { port: server.port, run, stop: () => copies.remove() };

@@ -2,7 +2,7 @@
 
 import { SUCCESS } from "../../src/shared/core/request-outcome.ts";
 import { type LatencySum, recordLatency } from "../../src/telemetry/core/latency-histogram.ts";
-import { SENT_NOTHING, type ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
+import { EMPTY_OUTBOUND, type ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
 
 const histogram: LatencySum = { latency: [], latencySumMs: 0 };
 for (let ms = 1; ms <= 20; ms++) recordLatency(histogram, ms);
@@ -18,7 +18,7 @@ export function trafficOf(service: string, source: string, endpoints: number): S
     latencySumMs,
   };
   return {
-    ...SENT_NOTHING,
+    ...EMPTY_OUTBOUND,
     namespace: "default",
     service,
     source,

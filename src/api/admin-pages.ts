@@ -70,16 +70,16 @@ export type JsonDecoded<T> =
       : { readonly [K in keyof T]: JsonDecoded<T[K]> };
 
 /** Statistics in JSON form. A latency is `null` if it is unknown or beyond the last histogram bucket. */
-export type Stats<Of = TrafficStats> = {
+export type StatsJson<Of = TrafficStats> = {
   readonly [K in keyof Of]: undefined extends Of[K] ? number | null : number;
 };
 
 /** Statistics per request, as seen by callers. `TrafficStatsRow` counts individual attempts instead. */
-export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
+export interface RequestsRow extends StatsJson<Omit<RequestStats, "causes">> {
   readonly causes: readonly (RequestStats["causes"][number] & { readonly text: string })[];
 }
 
-export interface TrafficStatsRow extends Stats {
+export interface TrafficStatsRow extends StatsJson {
   readonly connections?: ConnectionStats | undefined;
   readonly requests?: RequestsRow | undefined;
 }

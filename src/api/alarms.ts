@@ -1,10 +1,10 @@
 import * as wire from "../gen/weir/v1/admin.ts";
-import { choice, flag, list, message, type ValueOf } from "../shared/wire/shape.ts";
+import { enumShape, flag, list, message, type ValueOf } from "../shared/wire/shape.ts";
 
 export const ALARMS = message<wire.ListAlarmsResponse>()({
   alarms: list(
     message<wire.Alarm>()({
-      severity: choice(wire.AlarmSeverity, "ALARM_SEVERITY", "warning"),
+      severity: enumShape(wire.AlarmSeverity, "ALARM_SEVERITY", "warning"),
       firing: flag,
       present: flag,
     }),

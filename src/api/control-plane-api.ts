@@ -33,12 +33,12 @@ export type InstanceListing = ResponseOf<"registry", "listInstances">["instances
 /** The response of `drain`. Declared explicitly so that protocol changes cannot silently alter the library's API. */
 export interface DrainReport {
   readonly outcome: "safe" | "deadline";
-  readonly pending: readonly PendingDrain[];
+  readonly pending: readonly DrainBlocker[];
   readonly waitedMs: number;
   readonly agentCount: number;
 }
 
-export interface PendingDrain {
+export interface DrainBlocker {
   readonly agentId: string;
   readonly reason: PendingReason;
   readonly detail: string;

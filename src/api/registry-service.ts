@@ -1,7 +1,7 @@
 import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { AgentView } from "../discovery/watch/agent-views.ts";
 import type { DrainResult } from "../drains/drain-waits.ts";
-import type { AttachSink, EndResult } from "../registry/attach-sink.ts";
+import type { AttachSink, DeregisterResult } from "../registry/attach-sink.ts";
 import type { RegisterInput } from "../registry/core/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../registry/core/record.ts";
 import type { LeaseKey, LeaseResult } from "../registry/core/registry.ts";
@@ -41,7 +41,7 @@ export interface AttachSession {
   ): (InstanceRecord | MeshError)[];
   beat(): void;
   setHealth(reports: readonly HealthReport[]): void;
-  deregister(leases: readonly LeaseKey[]): Promise<EndResult[]>;
+  deregister(leases: readonly LeaseKey[]): Promise<DeregisterResult[]>;
   closed(): void;
 }
 

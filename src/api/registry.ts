@@ -9,9 +9,9 @@ import {
 } from "../shared/wire/instance.ts";
 import { protocolFromWire } from "../shared/wire/parts.ts";
 import {
-  choice,
   convert,
   count,
+  enumShape,
   flag,
   list,
   message,
@@ -49,21 +49,21 @@ export const LEASE_GRANT = message<wire.RegisterResponse>()({
   warnings: same<wire.RegistrationWarning[]>(),
 });
 
-export const RENEWALS = message<wire.RenewResponse>()({
-  results: list(required("a known result", choice(wire.LeaseResult, "LEASE_RESULT", undefined))),
+export const RENEW_RESPONSE = message<wire.RenewResponse>()({
+  results: list(required("a known result", enumShape(wire.LeaseResult, "LEASE_RESULT", undefined))),
 });
 
-export const DRAIN = message<wire.DrainRequest>()({
+export const DRAIN_REQUEST = message<wire.DrainRequest>()({
   lease: same<wire.LeaseKey | undefined>(),
   deadline: millis,
 });
 
 export const DRAIN_REPORT = message<wire.DrainResponse>()({
   // An unknown outcome is an error, so that it is never mistaken for a safe outcome.
-  outcome: required("a known outcome", choice(wire.DrainOutcome, "DRAIN_OUTCOME", undefined)),
+  outcome: required("a known outcome", enumShape(wire.DrainOutcome, "DRAIN_OUTCOME", undefined)),
   pending: list(
     message<wire.PendingAgent>()({
-      reason: choice(wire.PendingReason, "PENDING_REASON", "unknown"),
+      reason: enumShape(wire.PendingReason, "PENDING_REASON", "unknown"),
     }),
   ),
   waited: millis,

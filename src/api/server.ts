@@ -22,7 +22,7 @@ const PROCESS = message<wire.ProcessState>()({
   heapLimitBytes: count,
 });
 
-export const STATUS = message<wire.GetStatusResponse>()({
+export const SERVER_STATUS = message<wire.GetStatusResponse>()({
   epoch: count,
   version: count,
   settled: flag,
@@ -38,7 +38,7 @@ export const STATUS = message<wire.GetStatusResponse>()({
 });
 
 /** The server status without the resource store. Fields that an older server omits are `undefined` or 0. */
-export type StatusSummary = Omit<ValueOf<typeof STATUS>, "policyStore">;
+export type StatusSummary = Omit<ValueOf<typeof SERVER_STATUS>, "policyStore">;
 
 export type ListenerState = ValueOf<typeof LISTENER>;
 

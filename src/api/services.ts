@@ -1,4 +1,4 @@
-import { AGENT } from "../discovery/agent-status.ts";
+import { AGENT_CONVERTER } from "../discovery/agent-status.ts";
 import * as admin from "../gen/weir/v1/admin.ts";
 import { BackupServiceService } from "../gen/weir/v1/backup.ts";
 import * as discovery from "../gen/weir/v1/discovery.ts";
@@ -11,7 +11,7 @@ import { RightsServiceService } from "../gen/weir/v1/rights.ts";
 import { RolloutServiceService, RouteServiceService } from "../gen/weir/v1/route.ts";
 import { TapServiceService } from "../gen/weir/v1/tap.ts";
 import { WeightServiceService } from "../gen/weir/v1/weight.ts";
-import { CLUSTER } from "../replication/cluster-status.ts";
+import { CLUSTER_MESSAGE } from "../replication/cluster-status.ts";
 import { durationToMs } from "../shared/wire/duration.ts";
 import { endpointFromWire, endpointToWire } from "../shared/wire/endpoint.ts";
 import { convert, list, message, optional, required, type ValueOf } from "../shared/wire/shape.ts";
@@ -19,15 +19,15 @@ import { batchFromWire } from "../telemetry/wire/tap.ts";
 import { ALARMS } from "./alarms.ts";
 import { SERVICE_CALLERS } from "./callers.ts";
 import {
-  DRAIN,
   DRAIN_REPORT,
+  DRAIN_REQUEST,
   INSTANCE_VIEW,
   LEASE_GRANT,
   REGISTRATION,
-  RENEWALS,
+  RENEW_RESPONSE,
   serviceSummary,
 } from "./registry.ts";
-import { STATUS } from "./server.ts";
+import { SERVER_STATUS } from "./server.ts";
 import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "./traffic.ts";
 
 /** Added to a drain's deadline to get the RPC timeout, so that a DEADLINE response arrives in time. */
@@ -50,11 +50,11 @@ export const SERVICES = {
     definition: registry.RegistryServiceService,
     methods: {
       register: { write: REGISTRATION.write, read: LEASE_GRANT.read },
-      renew: { read: RENEWALS.read },
+      renew: { read: RENEW_RESPONSE.read },
       drain: {
-        write: DRAIN.write,
+        write: DRAIN_REQUEST.write,
         read: DRAIN_REPORT.read,
-        timeoutMs: ({ deadlineMs }: ValueOf<typeof DRAIN>) => deadlineMs + DRAIN_GRACE_MS,
+        timeoutMs: ({ deadlineMs }: ValueOf<typeof DRAIN_REQUEST>) => deadlineMs + DRAIN_GRACE_MS,
       },
       listServices: {
         read: ({ services }: registry.ListServicesResponse) => ({
@@ -71,12 +71,12 @@ export const SERVICES = {
   admin: {
     definition: admin.AdminServiceService,
     methods: {
-      getStatus: { read: STATUS.read },
-      listMembers: { read: CLUSTER.read },
+      getStatus: { read: SERVER_STATUS.read },
+      listMembers: { read: CLUSTER_MESSAGE.read },
       listAlarms: { read: ALARMS.read },
       listAgents: {
         read: ({ agents, replicaId }: admin.ListAgentsResponse) => ({
-          agents: agents.map((agent) => ({ replicaId, ...AGENT.read(agent) })),
+          agents: agents.map((agent) => ({ replicaId, ...AGENT_CONVERTER.read(agent) })),
         }),
       },
       getTraffic: { read: TRAFFIC_DETAIL.read },

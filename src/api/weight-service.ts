@@ -12,7 +12,7 @@ export interface WeightChange {
   readonly weight: number | undefined;
 }
 
-export interface ChangedWeight {
+export interface WeightChangeResult {
   /** The revision of the service's `Weights` resource; 0 if there was nothing to remove. */
   readonly revision: number;
   readonly changed: boolean;
@@ -23,5 +23,5 @@ export interface ChangedWeight {
 
 export interface WeightService {
   /** Resolves after the change is stored. Rejects with a MeshError. */
-  set(caller: Principal, change: WeightChange): Promise<ChangedWeight>;
+  set(caller: Principal, change: WeightChange): Promise<WeightChangeResult>;
 }

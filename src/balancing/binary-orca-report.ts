@@ -1,12 +1,12 @@
 import { OrcaLoadReport } from "../gen/xds/data/orca/v3/orca_load_report.ts";
-import type { LoadReport, ServedReport } from "./core/load-report.ts";
+import type { LoadReport, ServerLoadReport } from "./core/load-report.ts";
 import { OrcaMetrics, utilizationAt } from "./core/orca-report.ts";
 
 /** The trailer by which gRPC servers report their load. Source: gRFC A51. */
 export const GRPC_LOAD_REPORT_TRAILER = "endpoint-load-metrics-bin";
 
 /** The binary format has the same metrics as the text format, but without rounding. */
-export function encodeOrcaReport(report: ServedReport): Uint8Array {
+export function encodeOrcaReport(report: ServerLoadReport): Uint8Array {
   const { inFlight, idleMs, errorRate } = report;
   return OrcaLoadReport.encode({
     cpuUtilization: 0,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { maxJitter, startedLoop } from "../../test/support/client/connection-loop.ts";
+import { maxJitter, startConnectionLoop } from "../../test/support/client/connection-loop.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import type { NameResolver } from "../shared/network/name-resolver.ts";
 import { CONNECT_WATCHDOG_MS, REFUSED_RETRY_MS } from "./connection-loop.ts";
@@ -26,7 +26,7 @@ const heard = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 test("each address of a name is tried, and the name is resolved for each attempt", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1", "10.0.0.2"] });
-  const { clock, opened } = startedLoop(["weir.example:7400"], maxJitter, resolver);
+  const { clock, opened } = startConnectionLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
   clock.advance(CONNECT_WATCHDOG_MS + 200);
   await heard();
@@ -43,7 +43,7 @@ test("each address of a name is tried, and the name is resolved for each attempt
 
 test("the connection state shows the control plane's host name, not its resolved address", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1"] });
-  const { last, loop } = startedLoop(["weir.example:7400"], maxJitter, resolver);
+  const { last, loop } = startConnectionLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
   last().events.welcomed("r1", 10_000, []);
   expect(loop.state.address).toBe("weir.example:7400");
@@ -51,7 +51,7 @@ test("the connection state shows the control plane's host name, not its resolved
 
 test("a DNS failure is reported, and the last known address is used if there is one", async () => {
   const resolver = new TestResolver({});
-  const { clock, opened, loop } = startedLoop(["weir.example:7400"], maxJitter, resolver);
+  const { clock, opened, loop } = startConnectionLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
   expect(loop.state.problem).toBe("weir.example: getaddrinfo ENOTFOUND");
   resolver.table.set("weir.example", ["10.0.0.1"]);
@@ -66,7 +66,11 @@ test("a DNS failure is reported, and the last known address is used if there is 
 
 test("an unresponsive DNS resolver times out after the same delay as an unresponsive server", async () => {
   const resolver: NameResolver = { addresses: () => new Promise(() => undefined) };
-  const { clock, opened } = startedLoop(["weir.example:1", "10.0.0.9:1"], () => 0, resolver);
+  const { clock, opened } = startConnectionLoop(
+    ["weir.example:1", "10.0.0.9:1"],
+    () => 0,
+    resolver,
+  );
   await heard();
   clock.advance(CONNECT_WATCHDOG_MS);
   clock.advance(1);
@@ -75,14 +79,14 @@ test("an unresponsive DNS resolver times out after the same delay as an unrespon
 
 test("a DNS response that arrives after stop opens no connection", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1"] });
-  const { opened, loop } = startedLoop(["weir.example:7400"], maxJitter, resolver);
+  const { opened, loop } = startConnectionLoop(["weir.example:7400"], maxJitter, resolver);
   loop.stop();
   await heard();
   expect(opened).toEqual([]);
 });
 
 test("the client fails over to a replica that the first replica listed", () => {
-  const { clock, opened, last } = startedLoop(["one:1"]);
+  const { clock, opened, last } = startConnectionLoop(["one:1"]);
   last().events.welcomed("r1", 10_000, [
     { replicaId: "r1", address: "one:1" },
     { replicaId: "r2", address: "two:1" },
@@ -93,7 +97,7 @@ test("the client fails over to a replica that the first replica listed", () => {
 });
 
 test("a rejection by one replica does not stop the agent from trying another", () => {
-  const { clock, opened, last, log } = startedLoop(["one:1", "two:2"]);
+  const { clock, opened, last, log } = startConnectionLoop(["one:1", "two:2"]);
   last().events.ended(streamEnd(16));
   expect(log.linesWith("error:")).toEqual([]);
   clock.advance(200);
@@ -105,7 +109,7 @@ test("a rejection by one replica does not stop the agent from trying another", (
 });
 
 test("an overloaded replica's RetryInfo does not delay the attempt at the next replica", () => {
-  const { clock, opened, last } = startedLoop(["one:1", "two:2"]);
+  const { clock, opened, last } = startConnectionLoop(["one:1", "two:2"]);
   last().events.ended(streamEnd(8, { retryAfterMs: 3_000 }));
   clock.advance(200);
   expect(opened).toHaveLength(2);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { startedLoop } from "../../test/support/client/connection-loop.ts";
+import { startConnectionLoop } from "../../test/support/client/connection-loop.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
 import {
@@ -10,7 +10,7 @@ import {
 } from "./connection-loop.ts";
 
 test("an unresponsive server times out after 5 s, and the next address is tried", () => {
-  const { clock, opened } = startedLoop(["one:1", "two:2"]);
+  const { clock, opened } = startConnectionLoop(["one:1", "two:2"]);
   clock.advance(CONNECT_WATCHDOG_MS - 1);
   expect(opened).toHaveLength(1);
   expect(opened[0]?.isClosed).toBe(false);
@@ -22,7 +22,7 @@ test("an unresponsive server times out after 5 s, and the next address is tried"
 });
 
 test("a connection is closed after 2.5 heartbeat intervals without any message", () => {
-  const { clock, last, opened, lostCount } = startedLoop();
+  const { clock, last, opened, lostCount } = startConnectionLoop();
   last().events.welcomed("r1", 10_000, []);
   clock.advance(24_999);
   last().events.alive();
@@ -34,7 +34,7 @@ test("a connection is closed after 2.5 heartbeat intervals without any message",
 });
 
 test("the reconnect delay doubles from 0.2 s to 10 s, with full jitter", () => {
-  const { clock, opened, last } = startedLoop();
+  const { clock, opened, last } = startConnectionLoop();
   const waits: number[] = [];
   for (let i = 0; i < 9; i++) {
     last().events.ended(streamEnd(14));
@@ -55,7 +55,7 @@ test.each([
 ])(
   "after three failures and a connection that lasted $heldMs ms, the reconnect delay is $nextWaitMs ms: $because",
   ({ heldMs, nextWaitMs }) => {
-    const { clock, opened, last } = startedLoop();
+    const { clock, opened, last } = startConnectionLoop();
     for (let i = 0; i < 3; i++) {
       last().events.ended(streamEnd(14));
       clock.advance(1_600);
@@ -72,7 +72,7 @@ test.each([
 );
 
 test.each([1, 2, 8, 13, 14])("a stream that ends with status %i is reopened promptly", (code) => {
-  const { clock, opened, last, log } = startedLoop();
+  const { clock, opened, last, log } = startConnectionLoop();
   last().events.ended(streamEnd(code));
   clock.advance(200);
   expect(opened).toHaveLength(2);
@@ -82,7 +82,7 @@ test.each([1, 2, 8, 13, 14])("a stream that ends with status %i is reopened prom
 test.each([3, 5, 7, 16])(
   "a stream rejected with status %i is retried indefinitely, with a long delay and an error log",
   (code) => {
-    const { clock, opened, last, log } = startedLoop();
+    const { clock, opened, last, log } = startConnectionLoop();
     for (let attempt = 1; attempt <= 3; attempt++) {
       last().events.ended(streamEnd(code));
       clock.advance(REFUSED_RETRY_MS - 1);
@@ -97,7 +97,7 @@ test.each([3, 5, 7, 16])(
 );
 
 test("an open connection that ends as UNAUTHENTICATED is retried promptly once, to allow for a new token", () => {
-  const { clock, opened, last, log } = startedLoop();
+  const { clock, opened, last, log } = startConnectionLoop();
   last().events.welcomed("r1", 10_000, []);
   last().events.ended(streamEnd(16));
   clock.advance(200);
@@ -109,7 +109,7 @@ test("an open connection that ends as UNAUTHENTICATED is retried promptly once, 
 });
 
 test("a server's RetryInfo sets the minimum reconnect delay", () => {
-  const { clock, opened, last } = startedLoop();
+  const { clock, opened, last } = startConnectionLoop();
   last().events.ended(streamEnd(8, { retryAfterMs: 3_000 }));
   clock.advance(2_999);
   expect(opened).toHaveLength(1);
@@ -123,7 +123,7 @@ test.each([
 ])(
   "after a server drain with a 4 s retry delay, the client reconnects within $latestMs ms: $because",
   ({ addresses, latestMs }) => {
-    const { clock, opened, last } = startedLoop(addresses);
+    const { clock, opened, last } = startConnectionLoop(addresses);
     const first = last();
     first.events.welcomed("r1", 10_000, []);
     first.events.drained(4_000, "restart", []);
@@ -137,7 +137,7 @@ test.each([
 );
 
 test("late events of an abandoned connection are ignored", () => {
-  const { clock, opened, loop } = startedLoop();
+  const { clock, opened, loop } = startConnectionLoop();
   const first = opened[0];
   clock.advance(CONNECT_WATCHDOG_MS + 200);
   first?.events.welcomed("late", 10_000, []);
@@ -149,7 +149,7 @@ test("late events of an abandoned connection are ignored", () => {
 });
 
 test("a lost server is logged once a minute, not at each attempt", () => {
-  const { clock, log, last, opened } = startedLoop();
+  const { clock, log, last, opened } = startConnectionLoop();
   last().events.ended(streamEnd(14, { message: "refused" }));
   clock.advance(59_000);
   expect(opened.length).toBeGreaterThan(4);
@@ -161,13 +161,13 @@ test("a lost server is logged once a minute, not at each attempt", () => {
 test("agents choose their first replica at random", () => {
   const addresses = ["one:1", "two:2", "three:3"];
   const firsts = Array.from({ length: 40 }, (_, seed) => {
-    return startedLoop(addresses, seededRandom(seed)).last().address;
+    return startConnectionLoop(addresses, seededRandom(seed)).last().address;
   });
   expect(new Set(firsts).size).toBe(3);
 });
 
 test("no connection is opened after a stop", () => {
-  const { clock, opened, loop, last } = startedLoop();
+  const { clock, opened, loop, last } = startConnectionLoop();
   last().events.welcomed("r1", 10_000, []);
   loop.stop();
   clock.advance(100_000);
@@ -180,7 +180,7 @@ test("a redirected client tries the named replica even if it failed last, and th
     replicaId,
     address: `${replicaId}:1`,
   }));
-  const { clock, last } = startedLoop(["one:1", "two:1", "three:1"]);
+  const { clock, last } = startConnectionLoop(["one:1", "two:1", "three:1"]);
   last().events.welcomed("one", 10_000, told);
   last().events.drained(0, "it stops", told);
   clock.advance(DRAIN_SPREAD_MS);

@@ -1,5 +1,5 @@
 import type { MeshIdentity } from "../identity/mesh-identity.ts";
-import type { AccessProgram } from "../shared/grpc/client/access-names.ts";
+import type { ClientProgram } from "../shared/grpc/client/access-names.ts";
 
 /** How a program connects to its control plane. Without any of these: plaintext, without a token. */
 export interface ControlPlaneAccessSettings {
@@ -20,5 +20,5 @@ export interface ControlPlaneAccessSettings {
   /** Allows sending a token in plaintext over a trusted network. */
   readonly insecure?: boolean | undefined;
   /** Determines how error messages name these settings. Defaults to `verb`, a `weir` command. */
-  readonly program?: AccessProgram;
+  readonly program?: ClientProgram;
 }

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import type { ControlPlaneApi, DrainReport, PendingReason } from "../api/control-plane-api.ts";
-import { localInstances } from "../proxy/local-instances.ts";
+import { parseLocalInstances } from "../proxy/local-instances.ts";
 import { instanceSchema } from "../proxy/settings-schema.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
 import { drainInstance } from "./drain-instance.ts";
 import type { RegistrationStatus } from "./local-registration.ts";
 
 const settings = [instanceSchema.parse({ service: "orders", id: "o-1", port: 80 })];
-const [local] = localInstances(settings, "default", {
+const [local] = parseLocalInstances(settings, "default", {
   region: "",
   zone: "",
   subZone: "",

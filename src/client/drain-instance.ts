@@ -19,7 +19,7 @@ const FIRST_STEP_MS = 100;
 const RECONNECT_MS = 3_000;
 const RECONNECT_CHECK_MS = 100;
 
-export interface DrainDataPlaneView {
+export interface DrainingAgent {
   readonly connection: ConnectionState;
   readonly replicas: readonly string[];
   instances(): readonly RegistrationView[];
@@ -34,7 +34,7 @@ export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
  * @returns the last report; `undefined` when the instance is not registered or no control plane is reachable.
  */
 export async function drainInstance(
-  plane: DrainDataPlaneView,
+  plane: DrainingAgent,
   local: LocalInstance,
   { clock, openApi }: DrainDependencies,
   budgetMs: number,
@@ -62,11 +62,11 @@ export async function drainInstance(
  * drain, and the other replicas' agents would keep sending requests meanwhile.
  */
 class OtherReplicas {
-  readonly #plane: DrainDataPlaneView;
+  readonly #plane: DrainingAgent;
   readonly #openApi: DrainDependencies["openApi"];
   #told: ControlPlaneApi[] | undefined;
 
-  constructor(plane: DrainDataPlaneView, openApi: DrainDependencies["openApi"]) {
+  constructor(plane: DrainingAgent, openApi: DrainDependencies["openApi"]) {
     this.#plane = plane;
     this.#openApi = openApi;
   }
@@ -104,10 +104,7 @@ async function ask(
 }
 
 /** @returns `undefined` when no server has this process's registration. */
-function leaseOf(
-  plane: DrainDataPlaneView,
-  { key, instance }: LocalInstance,
-): LeaseName | undefined {
+function leaseOf(plane: DrainingAgent, { key, instance }: LocalInstance): LeaseName | undefined {
   const view = plane.instances().find((one) => one.key === key);
   // An instance with the status `away` can still be drained, because it is only moving to another replica.
   if (view === undefined) return undefined;
@@ -117,11 +114,7 @@ function leaseOf(
   return { namespace, service, instanceId, registrationId: view.registrationId };
 }
 
-async function isConnected(
-  plane: DrainDataPlaneView,
-  clock: Clock,
-  leftMs: number,
-): Promise<boolean> {
+async function isConnected(plane: DrainingAgent, clock: Clock, leftMs: number): Promise<boolean> {
   const endMs = clock.nowMs() + Math.min(leftMs, RECONNECT_MS);
   while (!plane.connection.isConnected && clock.nowMs() < endMs) {
     await pause(clock, RECONNECT_CHECK_MS);

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import {
-  A,
   A_DRAINING,
-  B,
-  C,
-  delta,
+  aDelta,
+  aSnapshot,
   EMPTY_SNAPSHOT,
-  snapshot,
+  ENDPOINT_A,
+  ENDPOINT_B,
+  ENDPOINT_C,
 } from "../../test/support/client/endpoint-updates.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { startOrdersWatch, upstreamOf } from "../../test/support/client/watching.ts";
@@ -15,7 +15,7 @@ import { ACK_DELAY_MS } from "./acknowledger.ts";
 test("the watch applies a drain, then reports the in-flight count, then sends the ACK", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A, B]));
+  source.last.listener.update(aSnapshot([ENDPOINT_A, ENDPOINT_B]));
   const upstream = upstreamOf(table);
   const load = [...upstream.loads].find(({ endpoint: { id } }) => id === "a");
   if (load === undefined) throw new Error("a is unknown");
@@ -27,7 +27,7 @@ test("the watch applies a drain, then reports the in-flight count, then sends th
     pickedAtAck = upstream.candidates.map(({ endpoint: { id } }) => id);
     acknowledge(acks);
   };
-  last.listener.update(delta(1, [A_DRAINING, B], { upserts: [A_DRAINING] }));
+  last.listener.update(aDelta(1, [A_DRAINING, ENDPOINT_B], { upserts: [A_DRAINING] }));
   expect(pickedAtAck).toEqual(["b"]);
   expect(last.written.slice(-2)).toEqual(["in-flight", "ack"]);
   expect(last.reports).toMatchObject([{ instanceId: "a", registrationId: "a-1", count: 1 }]);
@@ -38,12 +38,12 @@ test("the watch applies a drain, then reports the in-flight count, then sends th
 test("the watch reports a new request to an idle draining endpoint when the next update arrives", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A_DRAINING]));
+  source.last.listener.update(aSnapshot([A_DRAINING]));
   const upstream = upstreamOf(table);
   const load = upstream.pick(0, () => 0, 0, []);
   if (load === undefined) throw new Error("no endpoint can be picked");
   upstream.begin(load, 0);
-  source.last.listener.update(delta(1, [A_DRAINING, B], { upserts: [B] }));
+  source.last.listener.update(aDelta(1, [A_DRAINING, ENDPOINT_B], { upserts: [ENDPOINT_B] }));
   clock.advance(ACK_DELAY_MS);
   expect(source.last.written.slice(-2)).toEqual(["in-flight", "ack"]);
   upstream.end(load, "success", 0, clock.nowMs());
@@ -53,15 +53,19 @@ test("the watch reports a new request to an idle draining endpoint when the next
 test("an endpoint removed with a request in flight is reported before the ACK, and again when it is idle", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A_DRAINING, B]));
-  const undrained = { ...A, operatorRevision: 2 };
-  source.last.listener.update(delta(1, [undrained, B], { upserts: [undrained] }));
+  source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));
+  const undrained = { ...ENDPOINT_A, operatorRevision: 2 };
+  source.last.listener.update(aDelta(1, [undrained, ENDPOINT_B], { upserts: [undrained] }));
   const upstream = upstreamOf(table);
   const load = [...upstream.loads].find(({ endpoint: { id } }) => id === "a");
   if (load === undefined) throw new Error("a is unknown");
   upstream.begin(load, 0);
-  const evicted = { id: A.id, registrationId: A.registrationId, reason: "evicted" as const };
-  source.last.listener.update(delta(2, [B], { removals: [evicted] }));
+  const evicted = {
+    id: ENDPOINT_A.id,
+    registrationId: ENDPOINT_A.registrationId,
+    reason: "evicted" as const,
+  };
+  source.last.listener.update(aDelta(2, [ENDPOINT_B], { removals: [evicted] }));
   expect(source.last.written.slice(-2)).toEqual(["in-flight", "ack"]);
   expect(source.last.reports.map(({ count }) => count)).toEqual([0, 1]);
   upstream.end(load, "success", 0, clock.nowMs());
@@ -71,7 +75,7 @@ test("an endpoint removed with a request in flight is reported before the ACK, a
 test("an idle draining endpoint is reported idle at once, and again to each new server", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A_DRAINING, B]));
+  source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));
   expect(source.last.reports.map(({ count }) => count)).toEqual([0]);
   source.last.listener.end(streamEnd(1));
   clock.advance(1_000);
@@ -85,11 +89,13 @@ test("an idle draining endpoint is reported idle at once, and again to each new 
 test("after a reconnect, the watch reports an earlier drain with the service's first update", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A_DRAINING, B]));
+  source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));
   source.last.listener.end(streamEnd(1));
   clock.advance(1_000);
   source.last.welcome();
-  source.last.listener.update(delta(1, [A_DRAINING, B, C], { upserts: [C] }));
+  source.last.listener.update(
+    aDelta(1, [A_DRAINING, ENDPOINT_B, ENDPOINT_C], { upserts: [ENDPOINT_C] }),
+  );
   expect(source.last.reports.map(({ instanceId, count }) => [instanceId, count])).toEqual([
     ["a", 0],
   ]);

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import {
-  A,
   A_DRAINING,
-  B,
-  C,
-  delta,
-  digestOf,
-  endpoint,
-  snapshot,
+  aDelta,
+  anEndpoint,
+  aSnapshot,
+  ENDPOINT_A,
+  ENDPOINT_B,
+  ENDPOINT_C,
+  endpointsDigestOf,
 } from "../../test/support/client/endpoint-updates.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { startOrdersWatch } from "../../test/support/client/watching.ts";
@@ -42,12 +42,12 @@ test("the watch subscribes only after the server's welcome, with its resume toke
 test("a reconnect resumes at the last applied version", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome(5);
-  source.last.listener.update(snapshot([A, B], { version: 9 }));
+  source.last.listener.update(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 9 }));
   source.last.listener.end(streamEnd(14));
   clock.advance(1_000);
   expect(source.streams).toHaveLength(2);
   source.last.welcome(5);
-  const resume = { epoch: 5, version: 9, digest: digestOf([A, B]) };
+  const resume = { epoch: 5, version: 9, digest: endpointsDigestOf([ENDPOINT_A, ENDPOINT_B]) };
   expect(source.last.subscribed).toEqual([{ namespace: "default", service: "orders", resume }]);
 });
 
@@ -63,7 +63,7 @@ test("the watch subscribes to `*` after the known services, and then receives un
   const { source, table } = startOrdersWatch({ wantsAll: true });
   source.last.welcome();
   expect(source.last.subscribed.at(-1)).toBe("all");
-  source.last.listener.update({ ...snapshot([A]), service: "surprise" });
+  source.last.listener.update({ ...aSnapshot([ENDPOINT_A]), service: "surprise" });
   expect(table.lookup("default", "surprise")?.endpointCount).toBe(1);
 });
 
@@ -71,8 +71,8 @@ test("the watch acknowledges updates cumulatively after 100 ms", () => {
   const { source, clock } = startOrdersWatch();
   const { last } = source;
   last.welcome();
-  last.listener.update(snapshot([A]));
-  last.listener.update(delta(1, [A, B], { upserts: [B] }));
+  last.listener.update(aSnapshot([ENDPOINT_A]));
+  last.listener.update(aDelta(1, [ENDPOINT_A, ENDPOINT_B], { upserts: [ENDPOINT_B] }));
   clock.advance(ACK_DELAY_MS - 1);
   expect(last.acks).toEqual([]);
   clock.advance(1);
@@ -82,32 +82,34 @@ test("the watch acknowledges updates cumulatively after 100 ms", () => {
 test.each([
   {
     name: "a removal",
-    update: delta(1, [A], { removals: [{ ...removalOf(B), reason: "evicted" }] }),
+    update: aDelta(1, [ENDPOINT_A], {
+      removals: [{ ...removalOf(ENDPOINT_B), reason: "evicted" }],
+    }),
   },
-  { name: "a drain", update: delta(1, [A_DRAINING, B], { upserts: [A_DRAINING] }) },
-  { name: "a rejection", update: delta(1, [badA(), B], { upserts: [badA()] }) },
+  { name: "a drain", update: aDelta(1, [A_DRAINING, ENDPOINT_B], { upserts: [A_DRAINING] }) },
+  { name: "a rejection", update: aDelta(1, [badA(), ENDPOINT_B], { upserts: [badA()] }) },
 ])("the watch acknowledges $name immediately", ({ update }) => {
   const { source } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A, B]));
+  source.last.listener.update(aSnapshot([ENDPOINT_A, ENDPOINT_B]));
   source.last.listener.update(update);
   expect(source.last.acks.map(({ nonce }) => nonce.version)).toEqual([2]);
 });
 
 function badA() {
-  return endpoint("a", { port: 0 });
+  return anEndpoint("a", { port: 0 });
 }
 
-function removalOf({ id, registrationId }: typeof A) {
+function removalOf({ id, registrationId }: typeof ENDPOINT_A) {
   return { id, registrationId, reason: "deregistered" as const };
 }
 
 test("an ACK lists rejected endpoints, and says if the client kept endpoints that an unsettled server omitted", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A, B]));
-  source.last.listener.update(delta(1, [badA(), B], { upserts: [badA()] }));
-  source.last.listener.update(snapshot([C], { version: 3, settled: false }));
+  source.last.listener.update(aSnapshot([ENDPOINT_A, ENDPOINT_B]));
+  source.last.listener.update(aDelta(1, [badA(), ENDPOINT_B], { upserts: [badA()] }));
+  source.last.listener.update(aSnapshot([ENDPOINT_C], { version: 3, settled: false }));
   clock.advance(ACK_DELAY_MS);
   const [rejecting, holding] = source.last.acks;
   expect(rejecting?.rejected.map(({ id }) => id)).toEqual(["a"]);
@@ -117,15 +119,15 @@ test("an ACK lists rejected endpoints, and says if the client kept endpoints tha
 test("a version gap causes a resubscription with the resume token, repeated every 60 s", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(snapshot([A]));
-  source.last.listener.update(delta(4, [A, B], { upserts: [B] }));
-  source.last.listener.update(delta(5, [A, B], {}));
+  source.last.listener.update(aSnapshot([ENDPOINT_A]));
+  source.last.listener.update(aDelta(4, [ENDPOINT_A, ENDPOINT_B], { upserts: [ENDPOINT_B] }));
+  source.last.listener.update(aDelta(5, [ENDPOINT_A, ENDPOINT_B], {}));
   const asked = source.last.subscribed.slice(1);
   expect(asked).toEqual([
     {
       namespace: "default",
       service: "orders",
-      resume: { epoch: 1, version: 1, digest: digestOf([A]) },
+      resume: { epoch: 1, version: 1, digest: endpointsDigestOf([ENDPOINT_A]) },
     },
   ]);
   for (let i = 0; i < 6; i++) {
@@ -138,7 +140,8 @@ test("a version gap causes a resubscription with the resume token, repeated ever
 test("a digest mismatch is reported, and causes a resubscription at most every 60 s", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
-  const wrong = (version: number) => snapshot([A], { version, digest: digestOf([C]) });
+  const wrong = (version: number) =>
+    aSnapshot([ENDPOINT_A], { version, digest: endpointsDigestOf([ENDPOINT_C]) });
   for (const version of [1, 2, 3, 4]) source.last.listener.update(wrong(version));
   expect(source.last.subscribed.slice(1)).toEqual([
     { namespace: "default", service: "orders", resume: undefined },
@@ -149,7 +152,7 @@ test("a digest mismatch is reported, and causes a resubscription at most every 6
     source.last.listener.heartbeat();
   }
   expect(source.last.subscribed).toHaveLength(3);
-  source.last.listener.update(snapshot([A], { version: 6 }));
+  source.last.listener.update(aSnapshot([ENDPOINT_A], { version: 6 }));
   for (let i = 0; i < 12; i++) {
     clock.advance(MISMATCH_RETRY_MS / 6);
     source.last.listener.heartbeat();
@@ -175,7 +178,7 @@ test("the watch sends heartbeats at the server's interval, and closes the stream
 test("updates of unwatched services are acknowledged, so that they do not block others", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update({ ...snapshot([A]), service: "stranger" });
+  source.last.listener.update({ ...aSnapshot([ENDPOINT_A]), service: "stranger" });
   clock.advance(ACK_DELAY_MS);
   expect(source.last.acks.map(({ nonce }) => nonce.service)).toEqual(["stranger"]);
   expect(table.entry(serviceKey("default", "stranger"))).toBeUndefined();
@@ -187,8 +190,11 @@ test("the hello after a reconnect contains the replica positions from earlier up
   expect(source.hellos).toMatchObject([{ agentId: "a1", seen: [] }]);
   source.last.welcome();
   const positions = [{ replicaId: "r2", epoch: 5, sequence: 9 }];
-  source.last.listener.update({ ...snapshot([A]), positions });
-  source.last.listener.update({ ...delta(1, [A, B], { upserts: [B] }), positions: [] });
+  source.last.listener.update({ ...aSnapshot([ENDPOINT_A]), positions });
+  source.last.listener.update({
+    ...aDelta(1, [ENDPOINT_A, ENDPOINT_B], { upserts: [ENDPOINT_B] }),
+    positions: [],
+  });
   source.last.listener.end(streamEnd(14));
   clock.advance(1);
   expect(source.hellos.at(-1)).toMatchObject({ agentId: "a1", seen: positions });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { fakeNetwork } from "../../test/support/client/fake-network.ts";
 import { FakeLog } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { localInstances } from "../proxy/local-instances.ts";
+import { parseLocalInstances } from "../proxy/local-instances.ts";
 import { instanceSchema } from "../proxy/settings-schema.ts";
 import { NO_LOCALITY } from "../shared/core/instance.ts";
 import type { Prober } from "../shared/probe/prober.ts";
@@ -31,7 +31,7 @@ async function located(
     log: new FakeLog(),
   });
   const settings = instanceSchema.parse({ service: "orders", id: "o-1", port: 80, address });
-  const { instances } = localInstances([settings], "default", NO_LOCALITY);
+  const { instances } = parseLocalInstances([settings], "default", NO_LOCALITY);
   const seen: LocalInstance[] = [];
   for (const local of instances) locator.add(local, (one) => seen.push(one));
   await settled();

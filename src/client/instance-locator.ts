@@ -5,7 +5,7 @@ import type { ProbeResult, Prober } from "../shared/probe/prober.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import { type AddressChoice, chooseOwnAddress, LOOPBACK } from "./own-address.ts";
-import { searchingProber } from "./searching-prober.ts";
+import { withLoopbackSearch } from "./searching-prober.ts";
 
 /** The retry interval for finding a network route. The network or DNS may become available only after startup. */
 const ROUTE_RETRY_MS = 1_000;
@@ -88,7 +88,7 @@ export class InstanceLocator {
     }
     let isMoved = false;
     let isReported = false;
-    const prober = searchingProber(
+    const prober = withLoopbackSearch(
       this.#options.prober,
       local.otherProgramHost,
       (found): ProbeResult => {

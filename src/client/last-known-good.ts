@@ -14,13 +14,13 @@ export interface SavedService {
   readonly resume: ResumeToken;
 }
 
-export interface AgentKnownState {
+export interface AgentSnapshot {
   readonly services: readonly SavedService[];
   /** The replication positions that this state reflects. The agent's next replica must not be behind them. */
   readonly positions: readonly OriginPosition[];
 }
 
-export interface SavedAgentKnownState extends AgentKnownState {
+export interface SavedAgentSnapshot extends AgentSnapshot {
   /** Milliseconds since 1970. */
   readonly savedAtWallMs: number;
 }
@@ -28,7 +28,7 @@ export interface SavedAgentKnownState extends AgentKnownState {
 /** An agent's saved state, so that it can start while the control plane is unreachable. */
 export interface LastKnownGood {
   /** @returns `undefined` when nothing was saved, or the file is damaged. */
-  load(): SavedAgentKnownState | undefined;
+  load(): SavedAgentSnapshot | undefined;
   /** @throws MeshError STORAGE_FAILED; the previously saved state is kept then. */
-  save(known: AgentKnownState): Promise<void>;
+  save(known: AgentSnapshot): Promise<void>;
 }

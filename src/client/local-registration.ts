@@ -6,7 +6,7 @@ import type { LeaseName, Registration } from "./attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
 /** The server rejects larger batches. */
-export const MAX_BATCH = 1_000;
+export const MAX_REGISTER_BATCH = 1_000;
 
 /**
  * - `starting`: waits for its first probe result, so that it is not announced as unhealthy.

@@ -1,7 +1,13 @@
 import { errorMessage } from "../shared/core/mesh-error.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import type { DesiredEntries, Listing, MirrorSteps, OneWayMirror, Scope } from "./core/one-way.ts";
+import type {
+  ComparisonScope,
+  DesiredEntries,
+  EntriesByName,
+  MirrorSteps,
+  OneWayMirror,
+} from "./core/one-way.ts";
 
 /** The maximum number of concurrent calls. It allows thousands of writes in seconds without overloading a registry. */
 const MAX_CALLS = 64;
@@ -12,7 +18,7 @@ export interface CopyTarget {
   /** The word for an entry in logs. Default: `an instance`. */
   readonly noun?: string;
   /** The target's entries that were copied from the source; `undefined` while either side is unreachable. */
-  present(): Listing | undefined;
+  present(): EntriesByName | undefined;
   write(name: string): Promise<void>;
   remove(name: string): Promise<void>;
 }
@@ -25,7 +31,7 @@ export class OneWayCopy {
   /** The last error of each entry, so that a persistent error is logged only once. */
   readonly #problems = new Map<string, string>();
   #isAtWork = false;
-  #scope: Scope = "known";
+  #scope: ComparisonScope = "known";
 
   constructor(target: CopyTarget, mirror: OneWayMirror, clock: Clock, log: Log) {
     this.#target = target;
@@ -54,7 +60,7 @@ export class OneWayCopy {
   }
 
   /** Performs the writes and removals that are due. Called after each change on either side, and periodically. */
-  async work(scope: Scope = "all"): Promise<void> {
+  async work(scope: ComparisonScope = "all"): Promise<void> {
     if (scope === "all") this.#scope = scope;
     if (this.#isAtWork) return;
     this.#isAtWork = true;

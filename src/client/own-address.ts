@@ -1,6 +1,6 @@
 import { isThisMachine } from "../shared/core/loopback.ts";
 import { errorMessage, MeshError } from "../shared/core/mesh-error.ts";
-import type { LocalNetwork, Route } from "../shared/network/local-network-types.ts";
+import type { LocalNetwork, NetworkRoute } from "../shared/network/local-network-types.ts";
 
 /** The value of `address` that lets Weir choose. */
 export const AUTO = "auto";
@@ -20,7 +20,7 @@ export async function chooseOwnAddress(
   network: LocalNetwork,
 ): Promise<string> {
   const failures: string[] = [];
-  const local: Route[] = [];
+  const local: NetworkRoute[] = [];
   for (const controlPlane of controlPlanes) {
     try {
       const route = await network.routeTo(controlPlane);

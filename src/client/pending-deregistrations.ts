@@ -1,6 +1,6 @@
 import type { Clock } from "../shared/timing/clock.ts";
 import type { AttachSession, LeaseName } from "./attach-source.ts";
-import { MAX_BATCH } from "./local-registration.ts";
+import { MAX_REGISTER_BATCH } from "./local-registration.ts";
 
 /** How long a stop waits for the control plane to confirm deregistrations. Unconfirmed leases expire. */
 export const DEREGISTER_WAIT_MS = 2_000;
@@ -41,8 +41,8 @@ export class PendingDeregistrations {
    */
   async add(leases: readonly LeaseName[]): Promise<void> {
     const added: Promise<void>[] = [];
-    for (let i = 0; i < leases.length; i += MAX_BATCH) {
-      added.push(this.#add(leases.slice(i, i + MAX_BATCH)));
+    for (let i = 0; i < leases.length; i += MAX_REGISTER_BATCH) {
+      added.push(this.#add(leases.slice(i, i + MAX_REGISTER_BATCH)));
     }
     await Promise.all(added);
   }

@@ -24,7 +24,7 @@ import {
   isKnownToServers,
   type LocalRegistration,
   leaseOf,
-  MAX_BATCH,
+  MAX_REGISTER_BATCH,
   newLocalRegistration,
   REGISTRATION_END_MESSAGES,
   type RegistrationStatus,
@@ -298,8 +298,8 @@ export class RegistrationClient {
   }
 
   #send(session: AttachSession, entries: readonly LocalRegistration[]): void {
-    for (let i = 0; i < entries.length; i += MAX_BATCH) {
-      const batch = entries.slice(i, i + MAX_BATCH);
+    for (let i = 0; i < entries.length; i += MAX_REGISTER_BATCH) {
+      const batch = entries.slice(i, i + MAX_REGISTER_BATCH);
       const nowMs = this.#options.clock.nowMs();
       for (const entry of batch) {
         entry.generation++;

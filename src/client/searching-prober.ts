@@ -10,7 +10,7 @@ const LOOPBACKS = ["127.0.0.1", "::1"];
  * @param otherHost an additional address to try
  * @param found receives the address that accepts connections, and returns the probe's result
  */
-export function searchingProber(
+export function withLoopbackSearch(
   prober: Prober,
   otherHost: string | undefined,
   found: (host: string) => ProbeResult,

@@ -1,7 +1,7 @@
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { RetriedSave } from "../shared/timing/retried-save.ts";
-import type { AgentKnownState, LastKnownGood } from "./last-known-good.ts";
+import type { AgentSnapshot, LastKnownGood } from "./last-known-good.ts";
 
 const SAVE_FAILED =
   "cannot save the known endpoints; if this agent restarts while no control plane is reachable, its requests fail";
@@ -11,7 +11,7 @@ export function endpointSaver(options: {
   readonly store: LastKnownGood;
   readonly clock: Clock;
   readonly log: Log;
-  readonly content: () => AgentKnownState;
+  readonly content: () => AgentSnapshot;
 }): RetriedSave {
   const { store, clock, log, content } = options;
   const onFailure = (error: Error): void => log.warn({ error: String(error) }, SAVE_FAILED);

@@ -1,4 +1,4 @@
-import type { Change } from "./model/command-line.ts";
+import type { OperatorChange } from "./model/command-line.ts";
 
 /** The key of the token in `sessionStorage`, which the browser clears when the tab closes. */
 const TOKEN = "weir-token";
@@ -25,7 +25,7 @@ export function readPage(path: string, signal: AbortSignal): Promise<unknown> {
 }
 
 /** Sends a change to the admin port as `POST /VERB`. Rejects with a `RequestError` on failure. */
-export function applyChange({ verb, ...fields }: Change): Promise<unknown> {
+export function applyChange({ verb, ...fields }: OperatorChange): Promise<unknown> {
   const headers = { "content-type": "application/json" };
   return fetchJson(verb, { method: "POST", headers, body: JSON.stringify(fields) });
 }

@@ -1,5 +1,5 @@
 import { isOverdue } from "../shared/core/gateway-report.ts";
-import { NEEDS_FILE } from "../shared/core/problem-phrases.ts";
+import { NEEDS_FILE_PHRASE } from "../shared/core/problem-phrases.ts";
 import { formatUtcMinute } from "./certificate-rules.ts";
 import type { GatewayCertificateFacts } from "./facts.ts";
 import { type Rule, type RuleViolation, toSentence, weirCommand } from "./rule.ts";
@@ -27,7 +27,7 @@ export function describeCertificateExpiry(expiresAtMs: number, wallMs: number): 
 }
 
 function fixOf(one: GatewayCertificateFacts): string {
-  if (one.problem.endsWith(NEEDS_FILE))
+  if (one.problem.endsWith(NEEDS_FILE_PHRASE))
     return "certbot certonly    # or use another tool, because the gateway cannot order this certificate. A wildcard needs a DNS challenge. Add the files to the gateway's certificates setting, and reload the gateway";
   return isOrdered(one)
     ? "kill -HUP PID    # makes a gateway order the certificate again immediately. The host name must point to the gateways, and port 80 must be reachable"

@@ -1,7 +1,7 @@
 import type { BusSummary, ClusterSummary } from "../replication/cluster-status.ts";
 import { formatCountOf } from "../shared/core/counted.ts";
 import { formatDuration } from "../shared/core/duration-text.ts";
-import { natsDefectsOf, RECOMMENDED_NATS } from "../shared/core/nats-versions.ts";
+import { natsDefectsOf, RECOMMENDED_NATS_VERSION } from "../shared/core/nats-versions.ts";
 import type { MeshFacts } from "./facts.ts";
 import {
   abbreviateList,
@@ -75,7 +75,7 @@ function outdatedServers({ cluster, natsServers = [] }: MeshFacts): RuleViolatio
     return findingIf(defects.length > 0, () => ({
       subject: `NATS ${abbreviateList(group.map(({ address }) => address))}`,
       what: `Version ${version} has known defects. ${defects.join(" ")}`,
-      fix: `nats-server -v    # upgrade the servers to ${RECOMMENDED_NATS} or newer, one at a time; see docs/reference/nats-versions.md`,
+      fix: `nats-server -v    # upgrade the servers to ${RECOMMENDED_NATS_VERSION} or newer, one at a time; see docs/reference/nats-versions.md`,
     }));
   });
 }

@@ -3,7 +3,7 @@ import type { ProcessState } from "../api/server.ts";
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { withoutPort } from "../shared/core/host-port.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
-import { SET_ASIDE } from "../shared/core/problem-phrases.ts";
+import { SET_ASIDE_PHRASE } from "../shared/core/problem-phrases.ts";
 import type { MeshFacts } from "./facts.ts";
 import { findingIf, NEAR_LIMIT, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
 
@@ -87,7 +87,7 @@ export const SERVER_RULES: readonly Rule[] = [
           subject: `server ${server.replicaId}`,
           what: `Degraded: ${what}.`,
           fix:
-            what.includes(SET_ASIDE) || what === server.policyStore?.problem
+            what.includes(SET_ASIDE_PHRASE) || what === server.policyStore?.problem
               ? "weir apply -f FILES    # or use weir restore to recover the missing data (docs/tasks/backup.md). Then restart the replica to clear this finding"
               : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make the directory writable for the server's user, or free disk space`,
         })),

@@ -1,6 +1,6 @@
-import { isValidBalancing, policyOf } from "../balancing/core/balancing.ts";
+import { isValidBalancing, policyNameIn } from "../balancing/core/balancing.ts";
 import { POLICY_NAMES } from "../balancing/core/policy.ts";
-import { closest } from "../shared/config/closest.ts";
+import { closestWord } from "../shared/config/closest.ts";
 import { formatCountOf } from "../shared/core/counted.ts";
 import type { ServiceDefaults } from "../shared/core/instance.ts";
 import { POD_KEY } from "../shared/core/kubernetes-metadata.ts";
@@ -166,7 +166,7 @@ export const SERVICE_RULES: readonly Rule[] = [
     find: perServiceCheck(({ policy }) =>
       when(policy !== "" && !isValidBalancing(policy), () => ({
         what: `The service requests the policy ${policy}.`,
-        fix: `defaults: { policy: ${closest(policyOf(policy), POLICY_NAMES) ?? "adaptive"} }    # one of ${POLICY_NAMES.join(", ")}`,
+        fix: `defaults: { policy: ${closestWord(policyNameIn(policy), POLICY_NAMES) ?? "adaptive"} }    # one of ${POLICY_NAMES.join(", ")}`,
       })),
     ),
   },

@@ -1,6 +1,6 @@
-import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../shared/core/agent-labels.ts";
+import { NOT_HTTP_LABEL, SOURCE_LABEL, SOURCE_LOOPBACK } from "../shared/core/agent-labels.ts";
 import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
-import { echo } from "../shared/core/text.ts";
+import { quoteUntrusted } from "../shared/core/text.ts";
 import type { InstanceFacts } from "./facts.ts";
 import { abbreviateList, type Rule } from "./rule.ts";
 import { idsOf, perServiceCheck } from "./service-rules.ts";
@@ -40,7 +40,7 @@ export const TCP_RULES: readonly Rule[] = [
       if (evidence === undefined) return [];
       return [
         {
-          what: `The agent of ${abbreviateList(idsOf(wrong))} reports: ${echo(evidence)}.`,
+          what: `The agent of ${abbreviateList(idsOf(wrong))} reports: ${quoteUntrusted(evidence)}.`,
           fix: "weir agent --protocol tcp ...    # or set protocol: tcp in the instance's ports",
         },
       ];
@@ -51,6 +51,6 @@ export const TCP_RULES: readonly Rule[] = [
 /** Whether callers appear to come from loopback. Older agents set no label and always connect from loopback. */
 function seesLoopback({ instance }: InstanceFacts): boolean {
   const source = instance.metadata.get(SOURCE_LABEL);
-  if (source !== undefined) return source === FROM_LOOPBACK;
+  if (source !== undefined) return source === SOURCE_LOOPBACK;
   return speaksMeshTls(instance) && instance.ports.some(({ protocol }) => protocol === "tcp");
 }

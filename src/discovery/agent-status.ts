@@ -4,9 +4,9 @@ import type { Locality } from "../gen/weir/v1/types.ts";
 import { NO_LOCALITY } from "../shared/core/instance.ts";
 import { localityFromWire, localityToWire } from "../shared/wire/parts.ts";
 import {
-  choice,
   convert,
   count,
+  enumShape,
   message,
   millis,
   named,
@@ -23,7 +23,7 @@ const COMMON = message<Omit<wire.Agent, "xds">>()({
       (is) => (is ? DATA_PLANE : OBSERVER),
     ),
   ),
-  state: choice(wire.AgentState, "AGENT_STATE", "unknown"),
+  state: enumShape(wire.AgentState, "AGENT_STATE", "unknown"),
   version: count,
   lag: millis,
   locality: convert(
@@ -42,7 +42,7 @@ export interface Agent extends ValueOf<typeof COMMON> {
   readonly hasSessionFilters?: boolean | undefined;
 }
 
-export const AGENT = convert<wire.Agent, Agent>(
+export const AGENT_CONVERTER = convert<wire.Agent, Agent>(
   ({ xds, ...common }) => ({
     ...COMMON.read(common),
     xdsClusters: xds?.clusters,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aControlPlane, aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import type { ServiceAgent } from "./core/drain-state/drain-barrier.ts";
 import type { ServiceView } from "./core/service-view.ts";
 import type { FollowedServices, Follower } from "./follower.ts";
@@ -46,7 +46,7 @@ test("a custom follower receives every change, and delays a drain until its agen
     replica.register(aRegisterInput({ id, registrationId: `r-${id}` as never }));
   clock.advance(10);
   const ends: string[] = [];
-  const drain = replica.drain(aLease("a"), 60_000, new AbortController().signal);
+  const drain = replica.drain(aLeaseKey("a"), 60_000, new AbortController().signal);
   void drain.then(({ outcome }) => ends.push(outcome));
   for (const inFlight of [3, 0]) {
     await null;

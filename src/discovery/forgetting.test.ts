@@ -6,7 +6,7 @@ import {
 } from "../../test/support/control-plane/control-plane.ts";
 import { XdsTestClient } from "../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { aReport } from "../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../test/support/telemetry/traffic-reports.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../shared/core/names.ts";
 
 const ORDERS = serviceKey("default", "orders");
@@ -32,7 +32,7 @@ test("a service without instances is removed after the retention period, with it
   const { clock, plane, comeAndGo } = aMesh();
   await comeAndGo("a-1");
   const names = { namespace: "default", service: "orders", source: "" };
-  plane.traffic.reported(aReport({ ...names, endpoints: [], retries: 0, unavailable: 1 }));
+  plane.traffic.reported(aTrafficReport({ ...names, endpoints: [], retries: 0, unavailable: 1 }));
   const sizes = () => [
     plane.discovery.views().length,
     plane.traffic.store.services().length,

@@ -7,7 +7,7 @@ import type { Discovery } from "./discovery.ts";
  * Makes a partitioned replica publish a process that registers again with unchanged content. An agent may have a
  * different state from another replica, and keeps that state until it sees a higher content version.
  */
-export function partitionVersions(registry: Registry, discovery: Discovery): RegistryObserver {
+export function partitionRepublisher(registry: Registry, discovery: Discovery): RegistryObserver {
   return {
     written(key, id) {
       const record = discovery.isCutOff ? registry.services.get(key)?.records.get(id) : undefined;

@@ -13,7 +13,7 @@ interface Compiled {
 const compiled = new WeakMap<ServiceView, Compiled>();
 
 /** Returns a service's compiled routing rules. As in agents, the previous rules stay in force if new ones are invalid. */
-export function rulesOf(view: ServiceView): Compiled {
+export function compiledRulesOf(view: ServiceView): Compiled {
   const resources = routingResources(view.resources);
   const revisions = resources.map(({ revision }) => revision).join();
   const former = compiled.get(view) ?? { revisions: "", rules: undefined };
@@ -27,8 +27,8 @@ export function rulesOf(view: ServiceView): Compiled {
 const guardless = new WeakMap<ServiceRules, ServiceRules>();
 
 /** Returns a service's routing rules for clients that cannot run route filters. */
-export function guardlessRulesOf(view: ServiceView): ServiceRules | undefined {
-  const { rules } = rulesOf(view);
+export function filterlessRulesOf(view: ServiceView): ServiceRules | undefined {
+  const { rules } = compiledRulesOf(view);
   if (rules?.isGuarded !== true) return rules;
   const closed =
     guardless.get(rules) ??

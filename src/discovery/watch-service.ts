@@ -7,7 +7,7 @@ import type { Principal } from "../shared/listener/authorizer.ts";
 import type { TapAnswer, TapQuestion } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { EndpointList } from "./core/endpoint-list.ts";
-import type { InFlightReport, ListApplied, ResourceAck, ResumeToken } from "./core/update.ts";
+import type { EndpointListAck, InFlightReport, ResourceAck, ResumeToken } from "./core/update.ts";
 
 /** One version of a service in simple mode. Watchers without a filter receive the same object. */
 export interface ServiceList extends EndpointList {
@@ -85,7 +85,7 @@ export interface WatchSession {
   acknowledge(acks: readonly ResourceAck[]): void;
   reportInFlight(reports: readonly InFlightReport[]): void;
   /** @throws MeshError PROTOCOL_VIOLATION unless the stream is in simple mode */
-  applied(applied: ListApplied): void;
+  applied(applied: EndpointListAck): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand(demands: readonly LimitDemand[]): void;
   answerTap(answer: TapAnswer): void;

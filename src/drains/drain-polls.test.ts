@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import type { PendingAnswer } from "../discovery/core/drain-state/drain-question.ts";
+import type { PendingAgentsAnswer } from "../discovery/core/drain-state/drain-question.ts";
 import type { MemberView } from "../replication/core/member.ts";
 import { NO_PEERS } from "../replication/peers.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../shared/core/names.ts";
-import { ANSWER_AGE_MS, DrainPolls } from "./drain-polls.ts";
+import { DrainPolls, MAX_ANSWER_AGE_MS } from "./drain-polls.ts";
 
 const QUESTION = {
   service: "default/orders" as ServiceKey,
@@ -14,7 +14,12 @@ const QUESTION = {
   lostAgentIds: [],
 };
 
-const NO_AGENTS: PendingAnswer = { pending: [], moreCount: 0, agentCount: 0, backAgentIds: [] };
+const NO_AGENTS: PendingAgentsAnswer = {
+  pending: [],
+  moreCount: 0,
+  agentCount: 0,
+  backAgentIds: [],
+};
 
 const OTHER: MemberView = {
   origin: { replicaId: "other", epoch: 1 },
@@ -38,7 +43,7 @@ test("a peer's answer from before this process was paused is not used", async ()
   polls.ask(QUESTION, () => undefined);
   await null;
   expect(answers()).toEqual([NO_AGENTS]);
-  clock.advance(ANSWER_AGE_MS);
+  clock.advance(MAX_ANSWER_AGE_MS);
   expect(answers()).toEqual(["it has not answered for 2 s"]);
   polls.ask(QUESTION, () => undefined);
   await null;

@@ -1,6 +1,6 @@
 import type {
-  PendingAnswer,
-  PendingQuestion,
+  PendingAgentsAnswer,
+  PendingAgentsQuery,
 } from "../discovery/core/drain-state/drain-question.ts";
 import { knownReplicas } from "../replication/core/known-replicas.ts";
 import type { MemberView } from "../replication/core/member.ts";
@@ -15,10 +15,10 @@ const NOT_YET = "it has not answered yet";
  * The maximum age of a peer's answer: an older answer may omit agents that have connected since. Live replicas are
  * polled four times a second with a 1 s timeout, so answers only get this old while this process is paused.
  */
-export const ANSWER_AGE_MS = 2_000;
+export const MAX_ANSWER_AGE_MS = 2_000;
 
 interface PeerAnswer {
-  readonly answer: PendingAnswer | string;
+  readonly answer: PendingAgentsAnswer | string;
   readonly askedAtMs: number;
 }
 
@@ -42,7 +42,7 @@ export class DrainPolls {
   }
 
   /** Polls every live replica that has no request in flight. @param answered called after each answer */
-  ask(question: PendingQuestion, answered: () => void): void {
+  ask(question: PendingAgentsQuery, answered: () => void): void {
     for (const { origin } of this.#live()) {
       const { replicaId } = origin;
       if (this.#asked.has(replicaId)) continue;
@@ -68,11 +68,11 @@ export class DrainPolls {
     }));
   }
 
-  #answerOf(replicaId: string): PendingAnswer | string {
+  #answerOf(replicaId: string): PendingAgentsAnswer | string {
     const last = this.#answers.get(replicaId);
     if (last === undefined) return NOT_YET;
     const ageMs = this.#clock.nowMs() - last.askedAtMs;
-    if (typeof last.answer === "string" || ageMs < ANSWER_AGE_MS) return last.answer;
+    if (typeof last.answer === "string" || ageMs < MAX_ANSWER_AGE_MS) return last.answer;
     return `it has not answered for ${Math.floor(ageMs / 1_000)} s`;
   }
 

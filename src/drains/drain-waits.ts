@@ -8,8 +8,8 @@ import {
 import type {
   DeliveryQuestion,
   DrainQuestion,
-  PendingAnswer,
-  PendingQuestion,
+  PendingAgentsAnswer,
+  PendingAgentsQuery,
 } from "../discovery/core/drain-state/drain-question.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Registry } from "../registry/core/registry.ts";
@@ -66,7 +66,7 @@ export class DrainWaits {
   }
 
   /** Reports which of this replica's agents a wait still depends on. Any replica may have started the wait. */
-  answer(question: PendingQuestion): PendingAnswer {
+  answer(question: PendingAgentsQuery): PendingAgentsAnswer {
     const { service, lostAgentIds } = question;
     const agents = this.#options.discovery.agentsOf(service);
     const pending =
@@ -158,7 +158,7 @@ export class DrainWaits {
     return discovery.isSettled ? 0 : Math.max(1, settlesAtMs - clock.nowMs());
   }
 
-  #verdict(question: PendingQuestion, polls: DrainPolls): ReturnType<typeof drainVerdict> {
+  #verdict(question: PendingAgentsQuery, polls: DrainPolls): ReturnType<typeof drainVerdict> {
     const own = this.answer(question);
     const { peers, replicaId } = this.#options;
     const isolated: PendingAgent = {

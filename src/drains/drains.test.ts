@@ -5,7 +5,7 @@ import {
   TestAgent,
 } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { DrainResult } from "./drain-waits.ts";
@@ -22,7 +22,7 @@ const settlePromises = async (): Promise<void> => {
 /** Starts a drain of instance `a`. The returned object's `answer` is set when the drain finishes. */
 async function drain(deadlineMs = 10_000): Promise<{ answer: DrainResult | undefined }> {
   const box: { answer: DrainResult | undefined } = { answer: undefined };
-  void plane.replica.drain(aLease("a"), deadlineMs, patience).then((answer) => {
+  void plane.replica.drain(aLeaseKey("a"), deadlineMs, patience).then((answer) => {
     box.answer = answer;
   });
   await settlePromises();
@@ -153,7 +153,7 @@ describe("a drain", () => {
   });
 
   test("a drain is not safe while agents have no other endpoint", async () => {
-    await plane.replica.deregister(aLease("b"));
+    await plane.replica.deregister(aLeaseKey("b"));
     const agent = new TestAgent(plane, "agent").watch();
     const box = await drain();
     agent.ack();
@@ -172,7 +172,7 @@ describe("a drain", () => {
   test("if the instance is evicted during a drain, the drain waits only for agents with requests in flight", async () => {
     const [idle, busy] = ["idle", "busy"].map((id) => new TestAgent(plane, id).watch());
     const box = await drain();
-    await plane.replica.evict(aLease("a"));
+    await plane.replica.evict(aLeaseKey("a"));
     busy?.inFlight("a", "ra", 1);
     for (const agent of [idle, busy]) agent?.ack();
     await settlePromises();
@@ -186,7 +186,7 @@ describe("a drain", () => {
     const agent = new TestAgent(plane, "agent").watch();
     await drain(0);
     agent.inFlight("a", "ra", 0);
-    await plane.replica.undrain(aLease("a"));
+    await plane.replica.undrain(aLeaseKey("a"));
     clock.advance(10);
     const again = await drain(0);
     agent.ack();
@@ -201,19 +201,19 @@ describe("a drain", () => {
     expect(reasons((await drain(0)).answer)).toEqual(["cp not-settled"]);
     const box = await drain(60_000);
     clock.advance(14_000);
-    void plane.replica.renew([aLease("a")]);
+    void plane.replica.renew([aLeaseKey("a")]);
     clock.advance(14_000);
-    void plane.replica.renew([aLease("a")]);
+    void plane.replica.renew([aLeaseKey("a")]);
     clock.advance(3_000);
     await settlePromises();
     expect(box.answer?.outcome).toBe("safe");
   });
 
   test("a drain of an unknown instance or a superseded registration is rejected", async () => {
-    await expect(plane.replica.drain(aLease("zzz"), 0, patience)).rejects.toMatchObject({
+    await expect(plane.replica.drain(aLeaseKey("zzz"), 0, patience)).rejects.toMatchObject({
       code: "INSTANCE_NOT_FOUND",
     });
-    await expect(plane.replica.drain(aLease("a", "other"), 0, patience)).rejects.toMatchObject({
+    await expect(plane.replica.drain(aLeaseKey("a", "other"), 0, patience)).rejects.toMatchObject({
       code: "SUPERSEDED",
     });
   });

@@ -13,7 +13,7 @@ export const pinField = z.string().regex(/^[\w-]{43}$/, {
   error: "is not a pin of 43 characters; `weir ca status -o json` shows it",
 });
 
-export const identityShape = {
+export const identityFields = {
   join: setting(
     joinToken.optional(),
     "<token> join a secured cluster with this token from `weir token create`; needed only at the first start (env: WEIR_JOIN)",
@@ -38,7 +38,7 @@ export const identityShape = {
 };
 
 /** The control plane connection settings for a program that has not joined the cluster. */
-export const controlPlaneAccessShape = {
+export const controlPlaneAccessFields = {
   // Connections use TLS if any of these fields is set.
   controlPlaneTls: z
     .strictObject({

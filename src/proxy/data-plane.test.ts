@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { endpoint, snapshot } from "../../test/support/client/endpoint-updates.ts";
+import { anEndpoint, aSnapshot } from "../../test/support/client/endpoint-updates.ts";
 import {
   FakeAttachSource,
   FakeLog,
@@ -8,18 +8,18 @@ import {
 } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { dataPlaneConfig } from "../../test/support/mesh/data-plane-config.ts";
-import type { AgentKnownState, SavedAgentKnownState } from "../client/last-known-good.ts";
+import type { AgentSnapshot, SavedAgentSnapshot } from "../client/last-known-good.ts";
 import { NO_LOCALITY } from "../shared/core/instance.ts";
 import { SAVE_RETRY_MS } from "../shared/timing/retried-save.ts";
 import { DataPlane } from "./data-plane.ts";
-import { localInstances } from "./local-instances.ts";
+import { parseLocalInstances } from "./local-instances.ts";
 import { instanceSchema } from "./settings-schema.ts";
 
 const EARLIER = { replicaId: "r1", epoch: 1, sequence: 10 };
 const LATER = { replicaId: "r2", epoch: 1, sequence: 20 };
 
 /** Starts a data plane that watches `orders` and saves its state to a fake disk. */
-function started(disk: { saved: SavedAgentKnownState | undefined }) {
+function started(disk: { saved: SavedAgentSnapshot | undefined }) {
   const clock = new FakeClock();
   const watchSource = new FakeWatchSource();
   const log = new FakeLog();
@@ -40,7 +40,7 @@ function started(disk: { saved: SavedAgentKnownState | undefined }) {
       prober: { probe: async () => ({ ok: true, detail: "" }) },
       lastKnownGood: {
         load: () => disk.saved,
-        save: async (known: AgentKnownState) => {
+        save: async (known: AgentSnapshot) => {
           disk.saved = { ...known, savedAtWallMs: 0 };
         },
       },
@@ -53,12 +53,12 @@ function started(disk: { saved: SavedAgentKnownState | undefined }) {
 }
 
 test("the positions that an agent has seen are saved with its endpoints, and sent to the next server", async () => {
-  const disk: { saved: SavedAgentKnownState | undefined } = { saved: undefined };
+  const disk: { saved: SavedAgentSnapshot | undefined } = { saved: undefined };
   const { clock, watchSource } = started(disk);
   expect(watchSource.hellos).toMatchObject([{ seen: [] }]);
   watchSource.last.welcome();
   const positions = [EARLIER, LATER];
-  watchSource.last.listener.update({ ...snapshot([endpoint("a")], { version: 1 }), positions });
+  watchSource.last.listener.update({ ...aSnapshot([anEndpoint("a")], { version: 1 }), positions });
   clock.advance(SAVE_RETRY_MS);
   await nextTurn();
   expect(disk.saved).toMatchObject({ positions });
@@ -70,8 +70,8 @@ test("a unix socket endpoint is skipped with one warning until this process regi
   watchSource.last.welcome();
   const address = { kind: "unix", value: "/run/orders.sock" } as const;
   for (const version of [1, 2]) {
-    const content = { ...endpoint("a", { weight: version }), address };
-    watchSource.last.listener.update(snapshot([content], { version }));
+    const content = { ...anEndpoint("a", { weight: version }), address };
+    watchSource.last.listener.update(aSnapshot([content], { version }));
   }
   const service = plane.table.lookup("default", "orders");
   expect(service?.candidates).toEqual([]);
@@ -81,7 +81,7 @@ test("a unix socket endpoint is skipped with one warning until this process regi
     id: "a",
     address: "/run/orders.sock",
   });
-  const [local] = localInstances([settings], "default", NO_LOCALITY).instances;
+  const [local] = parseLocalInstances([settings], "default", NO_LOCALITY).instances;
   if (local !== undefined) plane.add(local);
   expect(service?.candidates).toHaveLength(1);
 });

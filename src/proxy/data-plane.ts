@@ -44,7 +44,7 @@ import { directUplink, type OpenUplink, type Uplink } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
 import { Ejections } from "./upstream/ejections.ts";
-import { type CutPool, LongConnections } from "./upstream/long-connections.ts";
+import { type CutPool, LongConnectionCloser } from "./upstream/long-connections.ts";
 import { ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
 
@@ -100,7 +100,7 @@ export class DataPlane {
   readonly #client: ControlPlaneClient;
   readonly #sockets: AllowedSockets;
   readonly #sessionDrains: SessionDrains | undefined;
-  readonly #longConnections: LongConnections;
+  readonly #longConnections: LongConnectionCloser;
   readonly #seen = new VersionVector();
   #watch: Uplink | undefined;
   #registrations: RegistrationClient | undefined;
@@ -129,7 +129,7 @@ export class DataPlane {
     const locating = { controlPlanes: config.controlPlane, prober, clock, log };
     this.#locator = deps.network && new InstanceLocator({ ...locating, network: deps.network });
     this.#sessionDrains = deps.signer && new SessionDrains(clock);
-    this.#longConnections = new LongConnections(deps);
+    this.#longConnections = new LongConnectionCloser(deps);
     this.table = this.#newTable();
     const { identity, network } = deps;
     this.security = identity && new MeshSecurity(this.table, { clock, log, identity, network });

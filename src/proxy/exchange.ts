@@ -1,8 +1,8 @@
-import type { LoadReport, ServedReport } from "../balancing/core/load-report.ts";
+import type { LoadReport, ServerLoadReport } from "../balancing/core/load-report.ts";
 import type { Caller } from "../identity/mesh-identity.ts";
 import type { ErrorPage } from "../routing/core/error-pages.ts";
 import type { HeaderList, MessageChanges } from "../routing/core/message-changes.ts";
-import type { Traffic } from "../routing/core/port-choice.ts";
+import type { TrafficKind } from "../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../shared/core/attempt-target.ts";
 import type { Protocol } from "../shared/core/instance.ts";
 import type { MeteredConnection } from "../telemetry/core/connection-meter.ts";
@@ -34,7 +34,7 @@ export interface AttemptListener {
    * Called when the response begins, if the client requested a report.
    * @param status the response status, as for `attemptEnded`
    */
-  readonly ownReport?: ((status: number) => ServedReport) | undefined;
+  readonly ownReport?: ((status: number) => ServerLoadReport) | undefined;
 
   /**
    * Called when a long-lived response (a stream) begins, so that latency is measured up to this point. Called at most
@@ -144,7 +144,7 @@ export type RequestCopy = Pick<Exchange, "attempt">;
 
 /** One request, gRPC call or connection of a client. Ends with a relayed response or with `reject`, never both. */
 export interface Exchange {
-  readonly traffic: Traffic;
+  readonly traffic: TrafficKind;
   readonly method: string;
   /** The host as the client sent it, including any port; `""` if the client sent none. */
   readonly host: string;

@@ -1,13 +1,13 @@
 import type { CertificateState } from "../shared/core/gateway-report.ts";
 import type { ExchangeHandler } from "./exchange.ts";
 
-export interface ExposedRoute {
+export interface ExposedRouteRef {
   readonly namespace: string;
   readonly service: string;
 }
 
 /** The paths of a certificate and its key, in PEM format. */
-export interface PublicCertificate {
+export interface PublicCertificateFiles {
   readonly cert: string;
   readonly key: string;
   /** A name or `*.example.com`. Clients that request it get this certificate, regardless of the names it contains. */
@@ -16,9 +16,9 @@ export interface PublicCertificate {
 
 export interface PublicPort {
   readonly listen: string;
-  readonly route: ExposedRoute;
+  readonly route: ExposedRouteRef;
   readonly scheme: "http" | "https";
-  readonly certificates: readonly PublicCertificate[];
+  readonly certificates: readonly PublicCertificateFiles[];
   /** Whether the port obtains certificates for its Route's hosts through ACME. */
   readonly takesIssued?: boolean;
   /** Whether the port redirects its requests to HTTPS. */
@@ -66,9 +66,9 @@ export interface PublicCertificates {
 }
 
 /** Provides the request handlers and proxy trust rules for a gateway's public ports. */
-export interface Edge {
+export interface GatewayEdge {
   /** @param httpsPort if set, plaintext requests are redirected to this port instead of being served. */
-  handler(route: ExposedRoute, httpsPort?: number): ExchangeHandler;
+  handler(route: ExposedRouteRef, httpsPort?: number): ExchangeHandler;
   /** Whether to trust a peer's forwarding headers, such as X-Forwarded-For. */
   trusts(address: string): boolean;
   /** Whether a peer starts its connections with a PROXY header. Defaults to `false` for all peers. */

@@ -2,9 +2,9 @@ import { isIP } from "node:net";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO, chooseOwnAddress, LOOPBACK } from "../client/own-address.ts";
 import {
-  FROM_LOOPBACK,
   PORTS_LABEL,
   SOURCE_LABEL,
+  SOURCE_LOOPBACK,
   withAgentLabels,
 } from "../shared/core/agent-labels.ts";
 import type { Address } from "../shared/core/instance.ts";
@@ -66,7 +66,7 @@ export function inboundLabels({
   programHost = LOOPBACK,
 }: InboundInstance): Record<string, string | undefined> {
   if (inbound === undefined) return {};
-  const source = sourceAddress ?? (isThisMachine(programHost) ? FROM_LOOPBACK : "machine");
+  const source = sourceAddress ?? (isThisMachine(programHost) ? SOURCE_LOOPBACK : "machine");
   return {
     [PORTS_LABEL]: ports.length > 1 ? ports.map(({ port }) => port).join() : undefined,
     [SOURCE_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,

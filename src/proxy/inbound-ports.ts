@@ -6,12 +6,14 @@ import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { InboundInstance } from "./inbound-address.ts";
 import type { InboundListenerSpec } from "./inbound-listener-spec.ts";
 import type { MeshSecurity } from "./mesh-security.ts";
-import { InboundPath, type InboundPathOptions } from "./request/inbound-path.ts";
+import { type InboundPathOptions, InboundRequestHandler } from "./request/inbound-path.ts";
 import { servedTraffic } from "./telemetry/traffic-reporter.ts";
 
 /** The inbound listeners of one local instance: one per application port, or none without `inbound`. */
 export class InboundPorts {
-  readonly listeners: readonly (InboundListenerSpec & { readonly handler: InboundPath })[];
+  readonly listeners: readonly (InboundListenerSpec & {
+    readonly handler: InboundRequestHandler;
+  })[];
   readonly #local: InboundInstance;
   readonly #security: MeshSecurity | undefined;
 
@@ -36,7 +38,7 @@ export class InboundPorts {
       service,
       isTcp: port.protocol === "tcp",
       isStrict: () => gate?.isStrict === true,
-      handler: new InboundPath(
+      handler: new InboundRequestHandler(
         { ...local, instance: { ...instance, ports: [port] } },
         options,
         gate,

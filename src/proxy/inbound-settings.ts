@@ -2,20 +2,20 @@ import { isIP } from "node:net";
 import { z } from "zod";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO, LOOPBACK } from "../client/own-address.ts";
-import { address } from "../shared/config/fields.ts";
+import { addressField } from "../shared/config/fields.ts";
 import type { SettingViolation } from "../shared/config/parse-settings.ts";
 import { withoutPort } from "../shared/core/host-port.ts";
 import { type InboundInstance, NO_INBOUND } from "./inbound-address.ts";
 import { instanceSchema } from "./settings-schema.ts";
 
-export const inboundField = z
+export const inboundSettingSchema = z
   .string()
-  .refine((text) => text === AUTO || text === NO_INBOUND || address.safeParse(text).success, {
+  .refine((text) => text === AUTO || text === NO_INBOUND || addressField.safeParse(text).success, {
     error: ({ input }) =>
       `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
   });
 
-export const sourceAddressField = z
+export const sourceAddressSchema = z
   .string()
   .refine((text) => isIP(text) !== 0 && !/^[0.:]+$/.test(text), {
     error: ({ input }) => `${input} is not an IP address of this machine, like 127.0.0.2`,
@@ -24,8 +24,8 @@ export const sourceAddressField = z
 /** An entry of an agent's `instances`. */
 export const inboundInstanceSchema = instanceSchema.extend({
   // The address at which the agent receives the instance's requests, so that it can report the load.
-  inbound: inboundField.optional(),
-  sourceAddress: sourceAddressField.optional(),
+  inbound: inboundSettingSchema.optional(),
+  sourceAddress: sourceAddressSchema.optional(),
 });
 
 export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
@@ -39,7 +39,7 @@ export function withAdvertisedAddress(entry: InboundInstanceSettings): InboundIn
 }
 
 /** Applies the inbound settings to an instance. Probes go to loopback, since the application may listen only there. */
-export function behindInbound(
+export function applyInboundSettings(
   given: LocalInstance,
   { inbound, sourceAddress }: Pick<InboundInstanceSettings, "inbound" | "sourceAddress">,
   isPortClosed = false,

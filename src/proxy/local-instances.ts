@@ -17,7 +17,7 @@ type ProbeSettings = NonNullable<InstanceSettings["probe"]>;
 
 const DEFAULT_PROBE = { interval: 2_000, timeout: 1_000, rise: 2, fall: 3 } as const;
 
-export function localInstances(
+export function parseLocalInstances(
   settings: readonly InstanceSettings[],
   namespace: string,
   locality: Locality,
@@ -101,11 +101,11 @@ function probeOf(
 ): ProbePlan | undefined {
   if (probe?.none === true || address.kind === "unix") return undefined;
   // Many frameworks reject unknown hosts, so the probe's Host header is the service name, not the address.
-  return probePlan({ host: meshHost, ...(probe ?? DEFAULT_PROBE) }, address.value, port);
+  return createProbePlan({ host: meshHost, ...(probe ?? DEFAULT_PROBE) }, address.value, port);
 }
 
 /** @param port the default port, used unless the probe settings name another */
-export function probePlan(probe: ProbeSettings, host: string, port: number): ProbePlan {
+export function createProbePlan(probe: ProbeSettings, host: string, port: number): ProbePlan {
   const { interval, timeout, rise, fall, http, grpc, headers = {} } = probe;
   const at = { host, port: probe.port ?? port };
   const named = { ...at, ...(probe.host !== undefined && { authority: probe.host }) };

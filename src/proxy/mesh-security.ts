@@ -3,8 +3,8 @@ import type { Port } from "../shared/core/instance.ts";
 import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
-import { SERVED_NOTHING, type ServiceTraffic } from "../telemetry/core/traffic-report.ts";
-import { openPortsOf } from "./open-ports.ts";
+import { EMPTY_INBOUND, type ServiceTraffic } from "../telemetry/core/traffic-report.ts";
+import { findExposedPorts } from "./open-ports.ts";
 import { AccessGate, type AccessGateDependencies } from "./request/access-gate.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
 
@@ -88,10 +88,10 @@ export class MeshSecurity {
     const { network } = this.#deps;
     if (network === undefined) return;
     for (const program of this.#programs.values()) {
-      const openPorts = await openPortsOf(program, network);
+      const openPorts = await findExposedPorts(program, network);
       const { namespace, service } = program.instance;
       if (openPorts.length > 0)
-        this.#openPorts.push({ namespace, service, ...SERVED_NOTHING, openPorts });
+        this.#openPorts.push({ namespace, service, ...EMPTY_INBOUND, openPorts });
     }
   }
 }

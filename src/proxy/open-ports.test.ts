@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { aServer } from "../../test/support/mesh/mesh.ts";
 import { anInstance } from "../../test/support/registry/builders.ts";
 import { systemNetwork } from "../shared/network/local-network.ts";
-import { openPortsOf } from "./open-ports.ts";
+import { findExposedPorts } from "./open-ports.ts";
 
 const at = (port: number, programHost = "127.0.0.1") => {
   const instance = anInstance({ id: "o", ports: [{ name: "http", port, protocol: "http1" }] });
@@ -14,10 +14,10 @@ test.each([
   [["0.0.0.0", "::"], "127.0.0.1", ["o at 0.0.0.0:80", "o at [::]:80"]],
   [[], "app", ["o at app:80"]],
 ])(
-  "openPortsOf reports the exposed ports of an application that listens on %j and has the host %s",
+  "findExposedPorts reports the exposed ports of an application that listens on %j and has the host %s",
   async (addresses, host, open) => {
     const network = { ...systemNetwork, listeningAt: async () => addresses };
-    expect(await openPortsOf(at(80, host), network)).toEqual(open);
+    expect(await findExposedPorts(at(80, host), network)).toEqual(open);
   },
 );
 

@@ -9,7 +9,7 @@ import type { InboundInstance } from "./inbound-address.ts";
  * them.
  * @returns `ID at HOST:PORT` for each address
  */
-export async function openPortsOf(
+export async function findExposedPorts(
   { instance, programHost = LOOPBACK, isPortClosed }: InboundInstance,
   network: LocalNetwork,
 ): Promise<string[]> {

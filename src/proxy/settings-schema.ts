@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { isHashOn, readBalancing } from "../balancing/core/balancing.ts";
+import { isHashOn, parseBalancing } from "../balancing/core/balancing.ts";
 import { DEFAULT_POLICY } from "../balancing/core/policy.ts";
 import { CLOSE_OCCASIONS } from "../balancing/core/unwanted-connections.ts";
-import { addresses, duration, flag, words } from "../shared/config/fields.ts";
-import { LIVE, setting } from "../shared/config/setting.ts";
+import { addressesField, boundedDuration, flagField, wordsField } from "../shared/config/fields.ts";
+import { RELOADABLE, setting } from "../shared/config/setting.ts";
 import {
   idField,
   nameField,
@@ -20,19 +20,19 @@ const PROTOCOLS = ["http1", "http2", "grpc", "tcp"] as const;
 
 /** Such as `adaptive` or `adaptive?session=cookie:cart`. */
 const policy = z.string().superRefine((text, { addIssue }) => {
-  const balancing = readBalancing(text);
+  const balancing = parseBalancing(text);
   if ("policy" in balancing) return;
   const { parameter, description } = balancing;
   addIssue(parameter === "" ? description : `${parameter} ${description}`);
 });
-const timeout = duration({ minMs: 1, maxMs: MAX_TIMER_MS });
+const timeout = boundedDuration({ minMs: 1, maxMs: MAX_TIMER_MS });
 
 /** The request attribute by which `source_hash` identifies clients. */
 const hashOn = z.string().refine(isHashOn, {
   error: ({ input }) => `${input} is not ip, path, header:NAME or cookie:NAME`,
 });
 
-const closeOccasions = words.pipe(z.array(oneOf(CLOSE_OCCASIONS)));
+const closeOccasions = wordsField.pipe(z.array(oneOf(CLOSE_OCCASIONS)));
 
 const socketPath = z.string().regex(/^\//, {
   error: "must be the path of a socket, like /run/app.sock, or of a folder, like /run/apps/",
@@ -92,7 +92,7 @@ export const instanceSchema = z.strictObject({
   weight: wholeNumber(0, 10_000).default(100),
   priority: wholeNumber(0, 127).default(0),
   // The lease is renewed after each third of its duration, so two heartbeats may be lost.
-  lease: duration({ minMs: 3_000, maxMs: 300_000 }).default(15_000),
+  lease: boundedDuration({ minMs: 3_000, maxMs: 300_000 }).default(15_000),
   metadata: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
     .default({}),
@@ -131,40 +131,44 @@ export function timeoutsSetting(requestMs: number) {
       "<duration> abort a request that has transferred no data for this time",
     ),
   });
-  return setting(timeouts.prefault({}), "timeouts for connections and requests", LIVE);
+  return setting(timeouts.prefault({}), "timeouts for connections and requests", RELOADABLE);
 }
 
 /** Settings that the agent and the library share. */
 export const dataPlaneShape = {
   controlPlane: setting(
-    addresses.default(["127.0.0.1:7400"]),
+    addressesField.default(["127.0.0.1:7400"]),
     "<host:port,...> addresses of the control plane replicas, which are tried in turn (alias: --server)",
   ),
   namespace: setting(
     nameField.default("default"),
     "<name> namespace to use for service names that do not include a namespace",
   ),
-  locality: setting(locality.prefault({}), "where this proxy and its local instances run", LIVE),
+  locality: setting(
+    locality.prefault({}),
+    "where this proxy and its local instances run",
+    RELOADABLE,
+  ),
   subscribe: setting(
-    words.pipe(z.array(z.union([z.literal("*"), serviceField]))).default([]),
+    wordsField.pipe(z.array(z.union([z.literal("*"), serviceField]))).default([]),
     "<services> services whose endpoints are watched from startup, or * for all services. Other services are looked up on their first request",
-    LIVE,
+    RELOADABLE,
   ),
   // The default picks the less busy of two random endpoints, which is near optimal for all kinds of services.
   policy: setting(
     policy.default(DEFAULT_POLICY),
     "<policy> load balancing policy for services that do not set their own policy",
-    LIVE,
+    RELOADABLE,
   ),
   hashOn: setting(
     hashOn.default("ip"),
     "<ip|path|header:NAME|cookie:NAME> request attribute that the `source_hash` balancing policy hashes",
-    LIVE,
+    RELOADABLE,
   ),
   operations: setting(
-    flag.default(true),
+    flagField.default(true),
     "report request statistics per gRPC method or HTTP path, with IDs in paths replaced by a placeholder",
-    LIVE,
+    RELOADABLE,
   ),
   retries: setting(
     z
@@ -184,7 +188,7 @@ export const dataPlaneShape = {
       })
       .prefault({}),
     "retry limits",
-    LIVE,
+    RELOADABLE,
   ),
   // Source: Envoy's default route timeout.
   timeouts: timeoutsSetting(15_000),
@@ -206,17 +210,17 @@ export const dataPlaneShape = {
       })
       .prefault({}),
     "limits of the connection pools",
-    LIVE,
+    RELOADABLE,
   ),
   // Empty by default, because an instance that fails a health check may still serve its open connections.
   closeConnectionsOn: setting(
     closeOccasions.default([]),
     "<unhealthy,failback> events that close the open connections to an instance: `unhealthy` (the instance fails its health check or is deregistered), `failback` (traffic returns from a backup to a preferred instance)",
-    LIVE,
+    RELOADABLE,
   ),
   // By default only the sockets of local instances are allowed, because other machines can register paths too.
   unixSockets: setting(
-    words.pipe(z.array(socketPath)).default([]),
+    wordsField.pipe(z.array(socketPath)).default([]),
     "<paths> Unix socket paths that endpoints are allowed to use; a trailing slash allows a whole directory",
   ),
   services: setting(
@@ -234,7 +238,7 @@ export const dataPlaneShape = {
       )
       .default([]),
     "per-service overrides of the proxy settings; multiple entries for the same service are merged",
-    LIVE,
+    RELOADABLE,
   ),
 };
 

@@ -1,4 +1,4 @@
-import { readBalancing } from "../balancing/core/balancing.ts";
+import { parseBalancing } from "../balancing/core/balancing.ts";
 import { invariant } from "../shared/core/invariant.ts";
 import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
 import { DEFAULT_RETRY_BUDGET } from "./core/retry-budget.ts";
@@ -52,7 +52,7 @@ export function splitServiceName(text: string, namespace: string) {
 export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0): ServiceSettings {
   const { timeouts, retries, pool, locality, poolSharers = 1 } = config;
   const override = config.services.get(key);
-  const balancing = readBalancing(override?.policy ?? config.policy);
+  const balancing = parseBalancing(override?.policy ?? config.policy);
   invariant("policy" in balancing, "settings are validated before they are used");
   const settings: ServiceSettings = {
     hashOn: override?.hashOn ?? config.hashOn,

@@ -21,12 +21,12 @@ export interface UplinkOptions {
   readonly limits: SharedLimits;
 }
 
-export type WatchParts = Pick<EndpointWatchOptions, "services" | "requests" | "onLimits">;
+export type UplinkWatchOptions = Pick<EndpointWatchOptions, "services" | "requests" | "onLimits">;
 
 /** @param openWatch creates the data plane's Watch stream, if the uplink needs one */
 export type OpenUplink = (
   options: UplinkOptions,
-  openWatch: (parts: WatchParts) => EndpointWatch,
+  openWatch: (parts: UplinkWatchOptions) => EndpointWatch,
 ) => Uplink;
 
 export const directUplink: OpenUplink = ({ table, limits }, openWatch) =>

@@ -3,8 +3,8 @@ import { formatAddress, type Health } from "../shared/core/instance.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
 import type { MovableStream, StreamTurnover } from "../shared/streams/stream-turnover.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import type { AttachSink, EndResult, NoticeKind } from "./attach-sink.ts";
-import type { Contact } from "./contact.ts";
+import type { AttachSink, DeregisterResult, SessionNoticeKind } from "./attach-sink.ts";
+import type { PeerContact } from "./contact.ts";
 import type { RegisterInput } from "./core/admission.ts";
 import type { InstanceRecord, RecordLeases } from "./core/record.ts";
 import type { LeaseKey } from "./core/registry.ts";
@@ -28,8 +28,8 @@ export class AttachSessions implements RegistryObserver {
   readonly #registry: JournaledRegistry;
   readonly #turnover: StreamTurnover;
   readonly #clock: Clock;
-  readonly #contact: Contact;
-  readonly #sessions = new Map<string, OpenSession>();
+  readonly #contact: PeerContact;
+  readonly #sessions = new Map<string, OpenAttachSession>();
   #opened = 0;
   #isDraining = false;
 
@@ -37,7 +37,7 @@ export class AttachSessions implements RegistryObserver {
     registry: JournaledRegistry,
     turnover: StreamTurnover,
     clock: Clock,
-    contact: Contact,
+    contact: PeerContact,
   ) {
     this.#contact = contact;
     this.#clock = clock;
@@ -51,7 +51,7 @@ export class AttachSessions implements RegistryObserver {
   }
 
   /** @throws MeshError LIMIT_REACHED or DRAINING */
-  open(clientId: string, sink: AttachSink): OpenSession {
+  open(clientId: string, sink: AttachSink): OpenAttachSession {
     if (this.#isDraining) throw drainingError();
     if (this.#sessions.size >= MAX_SESSIONS) {
       throw new MeshError(
@@ -65,7 +65,7 @@ export class AttachSessions implements RegistryObserver {
     }
     const id = `${this.#registry.replicaId}-${++this.#opened}-${clientId}`;
     const deps = { registry: this.#registry, clock: this.#clock, contact: this.#contact };
-    const session: OpenSession = new OpenSession(id, deps, sink, () => {
+    const session: OpenAttachSession = new OpenAttachSession(id, deps, sink, () => {
       this.#sessions.delete(id);
       this.#turnover.closed(session.movable);
       if (session.isSentAway) this.#renewWhileMoving(session, MOVE_GRACE_MS);
@@ -115,7 +115,7 @@ export class AttachSessions implements RegistryObserver {
     for (const { sink } of this.#sessions.values()) sink.end();
   }
 
-  #renewWhileMoving(session: OpenSession, leftMs: number): void {
+  #renewWhileMoving(session: OpenAttachSession, leftMs: number): void {
     if (this.#isDraining || !session.hasLeases) return;
     session.beat();
     if (leftMs <= 0) return;
@@ -125,7 +125,12 @@ export class AttachSessions implements RegistryObserver {
   }
 
   /** @param group the record's current or previous lease group */
-  #notify(record: InstanceRecord, kind: NoticeKind, detail: string, group = record.group): void {
+  #notify(
+    record: InstanceRecord,
+    kind: SessionNoticeKind,
+    detail: string,
+    group = record.group,
+  ): void {
     const session = this.#sessions.get(group.sessionId);
     session?.sink.notice(leaseOf(record), kind, detail);
   }
@@ -139,11 +144,11 @@ export function leaseOf({ service, instance }: InstanceRecord): LeaseKey {
 interface SessionParts {
   readonly registry: JournaledRegistry;
   readonly clock: Clock;
-  readonly contact: Contact;
+  readonly contact: PeerContact;
 }
 
 /** One Attach session. Every call counts as a heartbeat from its client. */
-export class OpenSession {
+export class OpenAttachSession {
   readonly id: string;
   readonly sink: AttachSink;
   readonly #registry: JournaledRegistry;
@@ -211,7 +216,7 @@ export class OpenSession {
     this.#registry.setHealth(lease, health);
   }
 
-  deregister(leases: readonly LeaseKey[]): Promise<EndResult[]> {
+  deregister(leases: readonly LeaseKey[]): Promise<DeregisterResult[]> {
     this.beat();
     this.isDeregistering = true;
     const written = this.#registry.deregister(leases);

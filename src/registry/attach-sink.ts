@@ -1,9 +1,9 @@
 import type { LeaseKey } from "./core/registry.ts";
 
-export type NoticeKind = "superseded" | "reattach" | "evicted";
+export type SessionNoticeKind = "superseded" | "reattach" | "evicted";
 
 export interface AttachSink {
-  notice(lease: LeaseKey, kind: NoticeKind, detail: string): void;
+  notice(lease: LeaseKey, kind: SessionNoticeKind, detail: string): void;
   /** Asks the client to move to another replica. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, moveTo: string): void;
   end(): void;
@@ -14,4 +14,4 @@ export interface AttachSink {
 }
 
 /** The result of a deregistration. `not-found` and `superseded` mean that the registration had already ended. */
-export type EndResult = "removed" | "not-found" | "superseded";
+export type DeregisterResult = "removed" | "not-found" | "superseded";

@@ -1,5 +1,5 @@
 /** A replica's connectivity to its peers, which determines whether its state is authoritative. */
-export interface Contact {
+export interface PeerContact {
   /** Whether the replica receives from too few peers, or no peer receives from it. Either side may lack changes. */
   readonly isCutOff: boolean;
   /** Whether the replica just started and has reached neither a peer nor JetStream. Its NATS server may be partitioned. */
@@ -19,7 +19,7 @@ export interface Contact {
   isShared(changedAtMs: number): boolean;
 }
 
-export const STANDALONE_CONTACT: Contact = {
+export const STANDALONE_CONTACT: PeerContact = {
   isCutOff: false,
   mayBeApart: false,
   isOffline: false,

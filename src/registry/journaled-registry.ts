@@ -2,7 +2,7 @@ import type { RemovalReason } from "../shared/core/endpoint.ts";
 import type { Health } from "../shared/core/instance.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import type { EndResult } from "./attach-sink.ts";
+import type { DeregisterResult } from "./attach-sink.ts";
 import type { RegisterInput } from "./core/admission.ts";
 import { LeaseGroup } from "./core/lease.ts";
 import type { InstanceRecord, RecordLeases } from "./core/record.ts";
@@ -10,7 +10,7 @@ import { type LeaseGroupProvider, type LeaseKey, Registry } from "./core/registr
 import type { RegistryListener, RegistryObserver } from "./core/registry-listener.ts";
 import type { RegistryOptions } from "./core/registry-options.ts";
 import { drainingError, refusalError } from "./registry-errors.ts";
-import { savedEnd, savedRecord } from "./saved-states.ts";
+import { toSavedTombstone, toSnapshotRecord } from "./saved-states.ts";
 import type { JournalEntry, RegistryStore } from "./store/registry-store.ts";
 
 interface JournaledRegistryOptions extends RegistryOptions {
@@ -88,9 +88,9 @@ export class JournaledRegistry {
   }
 
   /** Removes registrations, including unknown ones that another replica may hold. Resolves when the change is on disk. */
-  async deregister(leases: readonly LeaseKey[], atHlc?: number): Promise<EndResult[]> {
+  async deregister(leases: readonly LeaseKey[], atHlc?: number): Promise<DeregisterResult[]> {
     const written: Promise<void>[] = [];
-    const results = leases.map((lease): EndResult => {
+    const results = leases.map((lease): DeregisterResult => {
       const record = this.records.find(lease);
       if (record !== undefined) {
         written.push(this.#remove(record, "deregistered", atHlc));
@@ -138,7 +138,7 @@ export class JournaledRegistry {
 
   /** Journals a record whose client will not register again. Resolves when the record is on disk. */
   save(record: InstanceRecord): Promise<void> {
-    return this.#journal({ kind: "register", record: savedRecord(this.records, record) });
+    return this.#journal({ kind: "register", record: toSnapshotRecord(this.records, record) });
   }
 
   /** Rejects all further registrations. */
@@ -170,7 +170,7 @@ export class JournaledRegistry {
         // Also journal removals of own records that another replica handled, because the next snapshot may be much
         // later.
         const kind = JOURNALED_ENDS[reason];
-        const fence = savedEnd(record.service.key, record.id, process);
+        const fence = toSavedTombstone(record.service.key, record.id, process);
         if (kind !== undefined && record.isOwn && record !== this.#ending && fence !== undefined)
           void this.#journal({ kind, fence }).catch(() => undefined);
       },
@@ -213,7 +213,7 @@ export class JournaledRegistry {
     const { service, instanceId, registrationId } = lease;
     const state = this.records.stateOf(service, instanceId);
     const process = state.find((one) => one.registrationId === registrationId);
-    const fence = process && savedEnd(service, instanceId, process);
+    const fence = process && toSavedTombstone(service, instanceId, process);
     if (fence !== undefined) await this.#journal({ kind, fence });
   }
 

@@ -1,5 +1,5 @@
 import type { Clock } from "../shared/timing/clock.ts";
-import type { Contact } from "./contact.ts";
+import type { PeerContact } from "./contact.ts";
 import { hlcAt } from "./core/hlc.ts";
 import type { InstanceRecord } from "./core/record.ts";
 
@@ -23,12 +23,12 @@ export interface LateDeregistration {
 /** Remembers deregistrations while a replica is unreachable, and applies them to older registrations that arrive later. */
 export class LateDeregistrations {
   readonly #clock: Clock;
-  readonly #contact: Pick<Contact, "hearsEveryone">;
+  readonly #contact: Pick<PeerContact, "hearsEveryone">;
   readonly #pending = new Map<string, LateDeregistration & { readonly atMs: number }>();
   #cancel: (() => void) | undefined;
 
   /** @param clock a clock with the cluster's agreed wall time */
-  constructor(clock: Clock, contact: Pick<Contact, "hearsEveryone">) {
+  constructor(clock: Clock, contact: Pick<PeerContact, "hearsEveryone">) {
     this.#clock = clock;
     this.#contact = contact;
   }

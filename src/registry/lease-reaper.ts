@@ -2,15 +2,15 @@ import { Tally } from "../shared/core/tally.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { AttachSessions } from "./attach-sessions.ts";
-import type { Contact } from "./contact.ts";
+import type { PeerContact } from "./contact.ts";
 import {
   EXPIRY_INTERVAL_MS,
   EXPIRY_REASONS,
-  type ExpiryHold,
   type ExpiryReason,
+  type ExpirySuspension,
   expireDue,
   type RoundTime,
-  rearmAll,
+  restartAllLeases,
   wasPaused,
 } from "./core/expiry.ts";
 import { sweepIntervalMs } from "./core/retention.ts";
@@ -24,7 +24,7 @@ export interface LeaseReaperOptions {
   readonly sessions: AttachSessions;
   readonly preservation: SelfPreservation;
   readonly events: { frozen(scopes: readonly FrozenScope[]): void };
-  readonly contact: Pick<Contact, "hearsAll">;
+  readonly contact: Pick<PeerContact, "hearsAll">;
 }
 
 /**
@@ -68,7 +68,7 @@ export class LeaseReaper {
     if (wasPaused(this.#last, time)) {
       const pausedMs = Math.round(time.wallMs - this.#last.wallMs);
       log.warn({ pausedMs }, "this process was paused; all leases were restarted");
-      rearmAll(records, time.nowMs);
+      restartAllLeases(records, time.nowMs);
     } else {
       const ended = expireDue(records, preservation, time, this.#expiryHold());
       for (const reason of EXPIRY_REASONS) this.expired.add(reason, ended[reason]);
@@ -84,7 +84,7 @@ export class LeaseReaper {
     registry.publish();
   }
 
-  #expiryHold(): ExpiryHold | undefined {
+  #expiryHold(): ExpirySuspension | undefined {
     const { sessions, contact } = this.#options;
     if (contact.hearsAll) return undefined;
     return { isAttached: (sessionId) => sessions.isOpen(sessionId) };

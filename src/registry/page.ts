@@ -10,7 +10,7 @@ export interface PageRequest {
   readonly token: string;
 }
 
-export const EVERYTHING: PageRequest = { size: Number.MAX_SAFE_INTEGER, token: "" };
+export const ALL_ITEMS_PAGE: PageRequest = { size: Number.MAX_SAFE_INTEGER, token: "" };
 
 /**
  * Returns one page of `items`, ordered by key. The token is the last key of the previous page, so concurrent inserts

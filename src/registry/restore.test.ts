@@ -5,10 +5,10 @@ import {
   TestAgent,
 } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
-import { restore } from "./restore.ts";
+import { restoreRegistry } from "./restore.ts";
 import type {
   JournalEntry,
   LoadedState,
@@ -50,8 +50,8 @@ async function firstRun(store: MemoryStore, clock: FakeClock): Promise<number> {
   for (const id of ["a", "b", "c"]) plane.replica.register(input(id));
   clock.advance(1_500);
   await Promise.resolve();
-  void plane.replica.drain(aLease("a"), 0, new AbortController().signal);
-  await plane.replica.deregister(aLease("b"));
+  void plane.replica.drain(aLeaseKey("a"), 0, new AbortController().signal);
+  await plane.replica.deregister(aLeaseKey("b"));
   return plane.watches.epoch;
 }
 
@@ -89,13 +89,13 @@ test("restored leases last until the replica has settled, and a lease renewed be
   const agent = new TestAgent(plane, "agent").watch();
   clock.advance(25_000);
   agent.ack();
-  void plane.replica.renew([aLease("c")]);
+  void plane.replica.renew([aLeaseKey("c")]);
   const removed = () => agent.updates.flatMap(({ removals }) => removals.map(({ id }) => id));
   clock.advance(4_000);
   expect(removed()).toEqual([]);
   clock.advance(6_000);
   expect(removed()).toEqual(["a"]);
-  expect(plane.replica.registry.find(aLease("c"))?.endpoint.state).toBe("healthy");
+  expect(plane.replica.registry.find(aLeaseKey("c"))?.endpoint.state).toBe("healthy");
 });
 
 test("snapshots are written only after changes", async () => {
@@ -109,7 +109,7 @@ test("snapshots are written only after changes", async () => {
   const written = store.snapshotCount;
   for (let i = 0; i < 10; i++) {
     clock.advance(1_000);
-    void plane.replica.renew([aLease("a")]);
+    void plane.replica.renew([aLeaseKey("a")]);
     await Promise.resolve();
   }
   expect(store.snapshotCount).toBe(written);
@@ -126,16 +126,16 @@ test("after a restart, instances adopted from a dead replica are probed instead 
   ];
   const loaded = { header: undefined, records, journal: [], problems: [] };
   const { registry } = cluster.replica("one").replica;
-  restore(registry, loaded, { nowMs: 0, wallMs: cluster.clock.wallMs() }, 30_000);
+  restoreRegistry(registry, loaded, { nowMs: 0, wallMs: cluster.clock.wallMs() }, 30_000);
   expect(registry.unowned.group.members().map(({ id }) => id)).toEqual(["unowned"]);
-  expect(registry.find(aLease("unowned"))).toMatchObject({ isSuspect: true, adoption: 1 });
+  expect(registry.find(aLeaseKey("unowned"))).toMatchObject({ isSuspect: true, adoption: 1 });
   await cluster.pass(60_000, 100);
-  expect(registry.find(aLease("kept"))).toBeUndefined();
-  expect(registry.find(aLease("unowned"))?.endpoint.state).toBe("suspect");
+  expect(registry.find(aLeaseKey("kept"))).toBeUndefined();
+  expect(registry.find(aLeaseKey("unowned"))?.endpoint.state).toBe("suspect");
 });
 
 const SIGNS_OF_LIFE: [string, (plane: ControlPlane, id: string) => unknown][] = [
-  ["renew", ({ replica }, id) => replica.renew([aLease(id)])],
+  ["renew", ({ replica }, id) => replica.renew([aLeaseKey(id)])],
   ["register again", ({ replica }, id) => replica.register(input(id))],
 ];
 
@@ -155,7 +155,7 @@ test.each(SIGNS_OF_LIFE)(
       for (const id of living) speak(plane, id);
       clock.advance(1_000);
     }
-    expect(plane.replica.registry.find(aLease("dead"))?.id).toBeUndefined();
+    expect(plane.replica.registry.find(aLeaseKey("dead"))?.id).toBeUndefined();
     expect(plane.replica.registry.instanceCount).toBe(5);
   },
 );
@@ -172,6 +172,6 @@ test.each(SIGNS_OF_LIFE)(
       if (second === 0) speak(plane, "c");
       clock.advance(1_000);
     }
-    expect(plane.replica.registry.find(aLease("c"))?.id).toBeUndefined();
+    expect(plane.replica.registry.find(aLeaseKey("c"))?.id).toBeUndefined();
   },
 );

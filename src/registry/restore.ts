@@ -38,7 +38,7 @@ export function longestLeaseMs(loaded: LoadedState): number {
  *
  * @returns the number of restored instances.
  */
-export function restore(
+export function restoreRegistry(
   registry: Registry,
   loaded: LoadedState,
   { nowMs, wallMs }: RegistryTime,

@@ -11,7 +11,10 @@ import type { InstanceRecord } from "./core/record.ts";
 import type { Registry } from "./core/registry.ts";
 import type { JournalEntry, SavedTombstone, SnapshotRecord } from "./store/registry-store.ts";
 
-export function savedRecord({ unowned, dates }: Registry, record: InstanceRecord): SnapshotRecord {
+export function toSnapshotRecord(
+  { unowned, dates }: Registry,
+  record: InstanceRecord,
+): SnapshotRecord {
   const { owner, revision } = record.process.attachment;
   const repeatedHlc = dates.lastRepeated(record);
   return {
@@ -51,11 +54,11 @@ export function processFromDrainEntry(entry: DrainEntry, firstHlc: number): Proc
   return { registrationId, firstHlc, attachment: undefined, decision, end: undefined };
 }
 
-export function savedEnds({ tombstones, services }: Registry): SavedTombstone[] {
+export function toSavedTombstones({ tombstones, services }: Registry): SavedTombstone[] {
   const ends: SavedTombstone[] = [];
   const save = (serviceKey: ServiceKey, id: InstanceId, state: InstanceState) => {
     for (const process of state) {
-      const saved = savedEnd(serviceKey, id, process);
+      const saved = toSavedTombstone(serviceKey, id, process);
       if (saved !== undefined) ends.push(saved);
     }
   };
@@ -65,7 +68,7 @@ export function savedEnds({ tombstones, services }: Registry): SavedTombstone[] 
   return ends;
 }
 
-export function savedEnd(
+export function toSavedTombstone(
   service: ServiceKey,
   instanceId: InstanceId,
   { registrationId, firstHlc, decision, end }: ProcessState,

@@ -2,7 +2,7 @@ import { errorMessage } from "../shared/core/mesh-error.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { Registry } from "./core/registry.ts";
-import { savedEnds, savedRecord } from "./saved-states.ts";
+import { toSavedTombstones, toSnapshotRecord } from "./saved-states.ts";
 import type { RegistryStore, SnapshotHeader, SnapshotRecord } from "./store/registry-store.ts";
 
 /** The minimum time between snapshots. Clients whose registrations are lost in a crash register again. */
@@ -58,7 +58,7 @@ export class SnapshotScheduler {
         ...this.#registry.self,
         hlc: this.#registry.hlc.last,
         savedAtWallMs: this.#clock.wallMs(),
-        tombstones: savedEnds(this.#registry),
+        tombstones: toSavedTombstones(this.#registry),
         ...(peers && { peers }),
       });
       if (this.#failure !== "") this.#log.info({}, "snapshots are written again");
@@ -104,7 +104,7 @@ function* snapshotRecords(registry: Registry): Iterable<SnapshotRecord> {
   for (const service of registry.services.values()) {
     for (const record of service.records.values()) {
       // The iterator is read lazily, so a record may have been removed. Peers resend their own records.
-      if (!record.isGone && record.isOwn) yield savedRecord(registry, record);
+      if (!record.isGone && record.isOwn) yield toSnapshotRecord(registry, record);
     }
   }
 }

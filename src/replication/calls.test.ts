@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { aRegisterInput, TestAgent } from "../../test/support/control-plane/control-plane.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
 import type { DrainResult } from "../drains/drain-waits.ts";
@@ -26,18 +26,18 @@ async function during<T>(promise: Promise<T>, atMostMs = 5_000): Promise<T> {
 }
 
 const drain = (plane: ControlPlane, deadlineMs = 10_000): Promise<DrainResult> =>
-  plane.replica.drain(aLease("a"), deadlineMs, patience);
+  plane.replica.drain(aLeaseKey("a"), deadlineMs, patience);
 
 const reasons = ({ pending }: DrainResult): string[] =>
   pending.map(({ agentId, kind }) => `${agentId} ${kind}`);
 
-const recordAt = (plane: ControlPlane, id = "a") => plane.replica.registry.find(aLease(id));
+const recordAt = (plane: ControlPlane, id = "a") => plane.replica.registry.find(aLeaseKey(id));
 
 const ownersOf = (id = "a"): (string | undefined)[] =>
   planes.map((plane) => recordAt(plane, id)?.group.ownerId);
 
 const renew = (plane: ControlPlane, ...ids: string[]): Promise<LeaseResult[]> =>
-  during(Promise.resolve(plane.replica.renew(ids.map((id) => aLease(id)))));
+  during(Promise.resolve(plane.replica.renew(ids.map((id) => aLeaseKey(id)))));
 
 async function passRenewing(ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 4_000) {
@@ -68,11 +68,11 @@ describe("a renewal at a replica that does not own the lease", () => {
   });
 
   test("a renewal returns synchronously when the replica owns all its leases", () => {
-    expect(one.replica.renew([aLease("a")])).toEqual(["renewed"]);
+    expect(one.replica.renew([aLeaseKey("a")])).toEqual(["renewed"]);
   });
 
   test("renewing a deregistered or unknown lease at another replica returns not-found", async () => {
-    await one.replica.deregister(aLease("a"));
+    await one.replica.deregister(aLeaseKey("a"));
     await cluster.pass(50);
     expect(await renew(three, "a", "nobody")).toEqual(["not-found", "not-found"]);
   });
@@ -94,7 +94,7 @@ describe("a renewal at a replica that does not own the lease", () => {
 
   test("a renewal at a replica that has just started fails with NOT_SYNCED", async () => {
     const fresh = cluster.replica("four");
-    await expect(Promise.resolve(fresh.replica.renew([aLease("a")]))).rejects.toMatchObject({
+    await expect(Promise.resolve(fresh.replica.renew([aLeaseKey("a")]))).rejects.toMatchObject({
       code: "NOT_SYNCED",
     });
   });
@@ -102,7 +102,7 @@ describe("a renewal at a replica that does not own the lease", () => {
   test("a connected replica that does not have the lease yet forwards the renewal", async () => {
     const fresh = cluster.replica("four");
     await cluster.pass(1_200);
-    const answer = Promise.resolve(fresh.replica.renew([aLease("a")]));
+    const answer = Promise.resolve(fresh.replica.renew([aLeaseKey("a")]));
     expect(await during(answer)).toEqual(["renewed"]);
   });
 });
@@ -113,7 +113,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(await during(drain(two))).toMatchObject({ outcome: "safe", agentCount: 0 });
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
     expect(ownersOf()).toEqual(["", "one", "one"]);
-    expect(await during(three.replica.undrain(aLease("a")))).toBe(2);
+    expect(await during(three.replica.undrain(aLeaseKey("a")))).toBe(2);
     expect(recordAt(three)?.isDraining).toBe(false);
   });
 
@@ -147,7 +147,7 @@ describe("a drain at a replica that does not own the instance", () => {
     agent.inFlight("a", "ra", 0);
     agent.ack();
     expect((await during(first)).outcome).toBe("safe");
-    await during(three.replica.undrain(aLease("a")));
+    await during(three.replica.undrain(aLeaseKey("a")));
     agent.ack();
     const again = drain(three, 600);
     await cluster.pass(50);
@@ -174,7 +174,7 @@ describe("a drain at a replica that does not own the instance", () => {
     const answer = drain(three, 2_000);
     await cluster.pass(50);
     agent.inFlight("a", "ra", 0);
-    await during(one.replica.undrain(aLease("a")));
+    await during(one.replica.undrain(aLeaseKey("a")));
     agent.ack();
     expect((await during(answer)).outcome).toBe("deadline");
   });
@@ -183,7 +183,7 @@ describe("a drain at a replica that does not own the instance", () => {
     const agents = planes.map((plane, i) => new TestAgent(plane, `agent-${i}`).watch());
     const answer = drain(two);
     await cluster.pass(50);
-    await one.replica.deregister(aLease("a"));
+    await one.replica.deregister(aLeaseKey("a"));
     await cluster.pass(50);
     for (const agent of agents) {
       agent.inFlight("a", "ra", 0);
@@ -233,17 +233,17 @@ describe("while a replica cannot be reached", () => {
     await cluster.pass(5_000);
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
     expect(ownersOf()).toEqual(["", "one", "one"]);
-    await during(three.replica.undrain(aLease("a")));
+    await during(three.replica.undrain(aLeaseKey("a")));
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([false, false, false]);
   });
 
   test("after a partition, the newest drain decision wins, whichever side made it", async () => {
     cluster.network.partition(["one"], ["two", "three"]);
-    await during(one.replica.drain(aLease("a"), 0, patience));
-    await during(one.replica.undrain(aLease("a")));
-    await during(one.replica.drain(aLease("a"), 0, patience));
+    await during(one.replica.drain(aLeaseKey("a"), 0, patience));
+    await during(one.replica.undrain(aLeaseKey("a")));
+    await during(one.replica.drain(aLeaseKey("a"), 0, patience));
     await during(drain(two, 0));
-    await during(two.replica.undrain(aLease("a")));
+    await during(two.replica.undrain(aLeaseKey("a")));
     cluster.network.calm();
     await cluster.pass(5_000);
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([false, false, false]);
@@ -258,8 +258,8 @@ test("any replica can deregister or evict an instance, and the instance's sessio
   session.register(aRegisterInput({ id: "c", registrationId: "rc" as never }));
   session.flush();
   await cluster.pass(50);
-  expect(await three.replica.deregister(aLease("a"))).toBe("ra");
-  expect(await three.replica.evict(aLease("c"))).toBe("rc");
+  expect(await three.replica.deregister(aLeaseKey("a"))).toBe("ra");
+  expect(await three.replica.evict(aLeaseKey("c"))).toBe("rc");
   await cluster.pass(50);
   for (const id of ["a", "c"]) {
     expect(planes.map((plane) => recordAt(plane, id))).toEqual([undefined, undefined, undefined]);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
 import { noRegistryStore } from "../registry/store/no-registry-store.ts";
@@ -99,7 +99,7 @@ test("a cut-off replica returns NOT_SYNCED instead of a not-found error", async 
   const code = (code: string) => expect.objectContaining({ code });
   expect(() => list(one)).toThrow(code("NOT_SYNCED"));
   expect(() => one.replica.resolve(key)).toThrow(code("NOT_SYNCED"));
-  await expect(one.replica.evict(aLease("a"))).rejects.toEqual(code("NOT_SYNCED"));
+  await expect(one.replica.evict(aLeaseKey("a"))).rejects.toEqual(code("NOT_SYNCED"));
   expect(() => list(two)).toThrow(code("SERVICE_NOT_FOUND"));
 });
 
@@ -173,7 +173,8 @@ test("an instance timestamped by a clock that is ahead is replicated, and does n
   await cluster.pass(500);
   const ids = ({ replica }: ControlPlane) =>
     ["a", "b"].map(
-      (id) => replica.registry.find({ ...aLease(id), registrationId: "" })?.instance.registrationId,
+      (id) =>
+        replica.registry.find({ ...aLeaseKey(id), registrationId: "" })?.instance.registrationId,
     );
   expect([ids(one), ids(two)]).toEqual([
     ["next", "r1"],

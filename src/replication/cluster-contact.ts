@@ -1,5 +1,5 @@
 import { LOST_AGENT_MS } from "../discovery/core/drain-state/drain-barrier.ts";
-import type { Contact } from "../registry/contact.ts";
+import type { PeerContact } from "../registry/contact.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { ClusterMembers } from "./cluster-members.ts";
 import type { MemberView } from "./core/member.ts";
@@ -32,7 +32,7 @@ export interface ClusterContactOptions {
 }
 
 /** Tracks this replica's connectivity to the other replicas, based on their heartbeats. */
-export class ClusterContact implements Contact {
+export class ClusterContact implements PeerContact {
   readonly #options: ClusterContactOptions;
   readonly #startedAtMs: number;
   #lookedAtMs = Number.NEGATIVE_INFINITY;

@@ -1,8 +1,8 @@
 import * as wire from "../gen/weir/v1/admin.ts";
 import {
-  choice,
   convert,
   count,
+  enumShape,
   flag,
   list,
   message,
@@ -16,12 +16,12 @@ import {
 
 const MEMBER = message<wire.Member>()({
   self: flag,
-  state: choice(wire.MemberState, "MEMBER_STATE", "unknown"),
+  state: enumShape(wire.MemberState, "MEMBER_STATE", "unknown"),
   epoch: count,
   sequence: count,
   lag: count,
   pulling: flag,
-  digest: choice(wire.DigestAgreement, "DIGEST_AGREEMENT", "unknown"),
+  digest: enumShape(wire.DigestAgreement, "DIGEST_AGREEMENT", "unknown"),
   clockOffset: millis,
   settled: flag,
   isolated: flag,
@@ -29,7 +29,7 @@ const MEMBER = message<wire.Member>()({
   silent: millis,
 });
 
-const PROBLEM = choice(wire.BusProblem, "BUS_PROBLEM", "unknown");
+const PROBLEM = enumShape(wire.BusProblem, "BUS_PROBLEM", "unknown");
 
 const BUS = message<wire.BusStatus>()({
   connected: flag,
@@ -45,13 +45,13 @@ const BUS = message<wire.BusStatus>()({
 
 const REDUNDANCY = message<wire.Redundancy>()({ faults: list(message<wire.ReplicaFault>()({})) });
 
-export const CLUSTER = message<wire.ListMembersResponse>()({
+export const CLUSTER_MESSAGE = message<wire.ListMembersResponse>()({
   cluster: named("name", same<string>()),
   members: list(MEMBER),
   bus: optional(BUS),
   synced: flag,
   garbageCount: count,
-  identity: choice(wire.ReplicaIdentity, "REPLICA_IDENTITY", "sole"),
+  identity: enumShape(wire.ReplicaIdentity, "REPLICA_IDENTITY", "sole"),
   waiting: list(message<wire.WaitingFeature>()({})),
   strays: list(message<wire.StrayReplica>()({})),
   redundancy: optional(REDUNDANCY),
@@ -65,7 +65,7 @@ export type BusSummary = ValueOf<typeof BUS>;
 export type Redundancy = ValueOf<typeof REDUNDANCY>;
 
 /** The responding replica is first in `members`. */
-export type ClusterSummary = ValueOf<typeof CLUSTER>;
+export type ClusterSummary = ValueOf<typeof CLUSTER_MESSAGE>;
 
 export const STANDALONE_CLUSTER_SUMMARY: ClusterSummary = {
   name: "",

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aRegisterInput, TestAgent } from "../../test/support/control-plane/control-plane.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import { aHeartbeat } from "../../test/support/replication/replication.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
@@ -211,7 +211,7 @@ test("a replica that cannot reach a peer receives that peer's records through a 
   await cluster.pass(10_000, 100);
   expect(other.admin.status().instanceCount).toBe(1);
   expect(third.admin.status().instanceCount).toBe(1);
-  await one.replica.deregister(aLease("a"));
+  await one.replica.deregister(aLeaseKey("a"));
   await cluster.pass(10_000, 100);
   expect(third.admin.status().instanceCount).toBe(0);
 });

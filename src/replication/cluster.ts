@@ -1,5 +1,5 @@
 import type { Discovery } from "../discovery/discovery.ts";
-import { rearmAll } from "../registry/core/expiry.ts";
+import { restartAllLeases } from "../registry/core/expiry.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 import type {
   LoadedState,
@@ -23,14 +23,14 @@ import type { TrafficCodec } from "../telemetry/wire/traffic-codec.ts";
 import { ClusterContact } from "./cluster-contact.ts";
 import type { ClusterMembers, MemberEvents } from "./cluster-members.ts";
 import { ClusterViews } from "./cluster-views.ts";
-import type { GateFacts } from "./core/feature-gate.ts";
+import type { FeatureGateInput } from "./core/feature-gate.ts";
 import type { MemberView } from "./core/member.ts";
 import { MEMBERSHIP_TICK_MS } from "./core/membership.ts";
 import type { Heartbeat } from "./core/messages.ts";
-import { isAlone, MissingReplicas } from "./missing-replicas.ts";
+import { hasNoPeersToAwait, MissingReplicas } from "./missing-replicas.ts";
 import { MixedReleases } from "./mixed-releases.ts";
 import { MonotonicReads } from "./monotonic-reads.ts";
-import { NewerEpoch } from "./newer-epoch.ts";
+import { NewerEpochTracker } from "./newer-epoch.ts";
 import { OrphanManager } from "./orphan-manager.ts";
 import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
 import { PeerCopies } from "./peer-copies.ts";
@@ -116,7 +116,7 @@ export class Cluster {
   readonly #orphans: OrphanManager | undefined;
   readonly #copies: PeerCopies | undefined;
   readonly #formerPeers: readonly ReplicaAddress[] | undefined;
-  readonly #newerEpoch = new NewerEpoch(TWIN_HEARD_WITHIN_MS);
+  readonly #newerEpoch = new NewerEpochTracker(TWIN_HEARD_WITHIN_MS);
   readonly #ends: (() => void)[] = [];
   #duties: ClusterCallbacks | undefined;
   #startedAtMs = 0;
@@ -303,7 +303,7 @@ export class Cluster {
     else membership.witness = isHere ? "here" : "elsewhere";
   }
 
-  #gateFacts(): GateFacts {
+  #gateFacts(): FeatureGateInput {
     const { isConnected, sinceMs } = this.#options.bus.state;
     const hasListened = isConnected && this.#context.clock.nowMs() - sinceMs >= HEARD_WITHIN_MS;
     const isListComplete = hasListened && !this.members.membership.isIsolated;
@@ -319,7 +319,8 @@ export class Cluster {
     if (this.contact.isCutOff) discovery.setCutOff(true);
     else if (this.isSynced) {
       discovery.setCutOff(false);
-      const hasMet = this.members.hearsAny || isAlone(this.#formerPeers, this.#options.leadership);
+      const hasMet =
+        this.members.hearsAny || hasNoPeersToAwait(this.#formerPeers, this.#options.leadership);
       if (discovery.awaitsPeers && hasMet) discovery.stopAwaitingPeers();
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
@@ -369,7 +370,7 @@ export class Cluster {
       stale: () => this.replicator.reload(),
       renewed: () => {
         this.contact.paused();
-        rearmAll(this.#context.registry.records, this.#context.clock.nowMs());
+        restartAllLeases(this.#context.registry.records, this.#context.clock.nowMs());
       },
     };
   }

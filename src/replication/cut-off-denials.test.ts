@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { TestConsul } from "../../test/support/control-plane/consul-listener.ts";
 import { aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import { eurekaApi } from "../apps/control-plane/compat/eureka/eureka-api.ts";
-import { serviceNames } from "../apps/control-plane/compat/nacos/answers.ts";
+import { listServiceNames } from "../apps/control-plane/compat/nacos/answers.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
 
 const NO_ID = "" as RegistrationId;
@@ -30,9 +30,9 @@ test("a cut-off replica fails a service listing instead of returning an empty li
     pageSize: 10,
   };
   expect(() => one.listServices(caller, "", PAGE)).toThrow(/cut off/);
-  expect(() => serviceNames({ registry: one, caller }, page)).toThrow(/cut off/);
+  expect(() => listServiceNames({ registry: one, caller }, page)).toThrow(/cut off/);
   expect(two.listServices(caller, "", PAGE).items).toEqual([]);
-  expect(serviceNames({ registry: two, caller }, page).count).toBe(0);
+  expect(listServiceNames({ registry: two, caller }, page).count).toBe(0);
 });
 
 test("a cut-off replica returns 503 instead of an empty result for a Eureka virtual address", async () => {
@@ -56,7 +56,7 @@ test.each([
       );
     if (!isAfter) register();
     await cluster.pass(1_000, 250);
-    const lease = { ...aLease("a"), registrationId: NO_ID };
+    const lease = { ...aLeaseKey("a"), registrationId: NO_ID };
     await expect(two.deregister(caller, lease)).rejects.toThrow(/no instance/);
     if (isAfter) register();
     cluster.network.connect("one");
@@ -74,7 +74,9 @@ test.each([true, false])(
     await cluster.pass(10_000, 100);
     two.replica.register(aRegisterInput({ id: "a", leaseMs: 300_000 }));
     const decide = ({ replica }: typeof one, drains: boolean) =>
-      drains ? replica.drain(aLease("a"), 0, AbortSignal.abort()) : replica.undrain(aLease("a"));
+      drains
+        ? replica.drain(aLeaseKey("a"), 0, AbortSignal.abort())
+        : replica.undrain(aLeaseKey("a"));
     await decide(two, isDraining);
     await cluster.pass(2_000, 100);
     cluster.network.disconnect("one");
@@ -85,6 +87,6 @@ test.each([true, false])(
     cluster.network.connect("one");
     await cluster.pass(10_000, 250);
     for (const { replica } of [one, two])
-      expect(replica.registry.find(aLease("a"))?.isDraining).toBe(isDraining);
+      expect(replica.registry.find(aLeaseKey("a"))?.isDraining).toBe(isDraining);
   },
 );

@@ -1,6 +1,6 @@
 import { withoutGuess } from "../registry/core/guesses.ts";
 import { hlcWallMs } from "../registry/core/hlc.ts";
-import { join, type ProcessState } from "../registry/core/instance-state.ts";
+import { joinStates, type ProcessState } from "../registry/core/instance-state.ts";
 import type { Registry } from "../registry/core/registry.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { StateEntry } from "./core/messages.ts";
@@ -58,7 +58,7 @@ export class IncomingStates {
     const key = `${entry.service}/${entry.id}`;
     const waiting = this.#early.get(key);
     if (waiting === undefined && this.#early.size >= MAX_EARLY) return this.#apply(entry, from);
-    const state = join(waiting?.state ?? [], entry.state);
+    const state = joinStates(waiting?.state ?? [], entry.state);
     const senders = new Set(waiting?.senders).add(from);
     const sinceMs = waiting?.sinceMs ?? this.#clock.nowMs();
     this.#early.set(key, { ...entry, state, sinceMs, senders });

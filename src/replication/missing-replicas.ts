@@ -191,7 +191,7 @@ export class MissingReplicas {
  * Whether a replica that reaches no peers has none to wait for. Peers that are down may have newer data. With an empty
  * disk, only the cluster's first leader can be sure that no such peers exist.
  */
-export function isAlone(
+export function hasNoPeersToAwait(
   formerPeers: readonly unknown[] | undefined,
   leadership: Leadership | undefined,
 ): boolean {

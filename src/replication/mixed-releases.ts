@@ -1,7 +1,11 @@
 import { REPLICA_CAPABILITIES, type ReplicaCapability } from "../shared/core/capabilities.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import { findWaitingFeature, type GateFacts, type WaitingFeature } from "./core/feature-gate.ts";
+import {
+  type FeatureGateInput,
+  findWaitingFeature,
+  type WaitingFeature,
+} from "./core/feature-gate.ts";
 import {
   describeIncompatibleReplica,
   type IncompatibleReplica,
@@ -10,13 +14,13 @@ import {
 
 /** Tracks peers on other releases: older replicas that features wait for, and incompatible replicas. */
 export class MixedReleases {
-  readonly #facts: () => GateFacts;
+  readonly #facts: () => FeatureGateInput;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #strays = new IncompatibleReplicas();
   readonly #logged = new Map<string, string>();
 
-  constructor(facts: () => GateFacts, clock: Clock, log: Log) {
+  constructor(facts: () => FeatureGateInput, clock: Clock, log: Log) {
     this.#facts = facts;
     this.#clock = clock;
     this.#log = log;

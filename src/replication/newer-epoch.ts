@@ -2,7 +2,7 @@
  * Tracks a higher epoch that peers report for this replica's id. Either this replica's clock was set back, or another
  * process has the same id and has not been seen yet.
  */
-export class NewerEpoch {
+export class NewerEpochTracker {
   readonly #waitMs: number;
   #epoch = 0;
   #sinceMs = 0;

@@ -2,7 +2,11 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { aRegisterInput, quietLog } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import type { anInstance } from "../../test/support/registry/builders.ts";
-import { aProcess, aRegistry, mergeInstanceState } from "../../test/support/registry/registry.ts";
+import {
+  aProcessState,
+  aRegistry,
+  mergeInstanceState,
+} from "../../test/support/registry/registry.ts";
 import { expireDue } from "../registry/core/expiry.ts";
 import { LeaseGroup } from "../registry/core/lease.ts";
 import type { InstanceRecord } from "../registry/core/record.ts";
@@ -80,7 +84,10 @@ function theirRecord(
 ): InstanceRecord {
   const registrationId = `r-${id}` as RegistrationId;
   const address = { kind: "ip" as const, value: "10.0.0.7" };
-  return mergeInstanceState(registry, aProcess({ registrationId, address, ...of, id }, { owner }));
+  return mergeInstanceState(
+    registry,
+    aProcessState({ registrationId, address, ...of, id }, { owner }),
+  );
 }
 
 describe("an orphan", () => {

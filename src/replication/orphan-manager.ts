@@ -1,6 +1,6 @@
 import type { InstanceRecord, RecordLeases } from "../registry/core/record.ts";
 import type { Registry } from "../registry/core/registry.ts";
-import { renewsAnywhere } from "../shared/core/eureka-native.ts";
+import { renewsAtAnyReplica } from "../shared/core/eureka-native.ts";
 import type { Random } from "../shared/core/random.ts";
 import { isLive, type ReplicaState } from "../shared/core/replica-state.ts";
 import type { Log } from "../shared/log/log.ts";
@@ -235,7 +235,7 @@ export class OrphanManager {
       formerId !== undefined &&
       this.#options.hasNoClients(formerId) &&
       record.group === this.#options.registry.unowned.group &&
-      renewsAnywhere(record.instance)
+      renewsAtAnyReplica(record.instance)
     );
   }
 

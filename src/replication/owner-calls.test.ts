@@ -2,11 +2,11 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { quietLog } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import type { FakeBus } from "../../test/support/replication/fake-bus.ts";
 import { FakeBusNetwork } from "../../test/support/replication/fake-bus-network.ts";
 import { aHeartbeat } from "../../test/support/replication/replication.ts";
-import type { PendingAnswer } from "../discovery/core/drain-state/drain-question.ts";
+import type { PendingAgentsAnswer } from "../discovery/core/drain-state/drain-question.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
 import { ClusterSubjects } from "../shared/nats/core/subjects.ts";
 import { Member } from "./core/member.ts";
@@ -16,12 +16,17 @@ import { ReplicationWire } from "./wire/replication.ts";
 const subjects = new ClusterSubjects("test");
 const codec = new ReplicationWire("test");
 const question = {
-  ...aLease("a"),
+  ...aLeaseKey("a"),
   registrationId: "ra" as RegistrationId,
   operatorRevision: 1,
   lostAgentIds: [],
 };
-const noAgents: PendingAnswer = { pending: [], moreCount: 0, agentCount: 0, backAgentIds: [] };
+const noAgents: PendingAgentsAnswer = {
+  pending: [],
+  moreCount: 0,
+  agentCount: 0,
+  backAgentIds: [],
+};
 
 let clock: FakeClock;
 let asking: OwnerCalls;
@@ -88,7 +93,7 @@ describe("an owner", () => {
         },
       }),
     );
-    const leases = Array.from({ length: 40 }, (_, i) => aLease(i % 2 === 0 ? "a" : "b"));
+    const leases = Array.from({ length: 40 }, (_, i) => aLeaseKey(i % 2 === 0 ? "a" : "b"));
     const outcomes = await during(asking.renew("two", leases));
     expect(outcomes).toEqual(leases.map((_, i) => (i % 2 === 0 ? "done" : "not-found")));
     expect(sizes).toEqual([40]);
@@ -96,9 +101,9 @@ describe("an owner", () => {
 
   test("a renewal for an unknown or dead owner returns immediately without a result", async () => {
     answering.serve(handlers());
-    expect(await asking.renew("nobody", [aLease("a")])).toBeUndefined();
+    expect(await asking.renew("nobody", [aLeaseKey("a")])).toBeUndefined();
     state = "dead";
-    expect(await asking.renew("two", [aLease("a")])).toBeUndefined();
+    expect(await asking.renew("two", [aLeaseKey("a")])).toBeUndefined();
   });
 
   test("an owner whose renewal handler throws is treated as unreachable", async () => {
@@ -106,7 +111,7 @@ describe("an owner", () => {
       throw new Error("a fault");
     };
     answering.serve(handlers({ renew }));
-    expect(await during(asking.renew("two", [aLease("a")]))).toBeUndefined();
+    expect(await during(asking.renew("two", [aLeaseKey("a")]))).toBeUndefined();
   });
 });
 

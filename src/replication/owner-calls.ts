@@ -1,7 +1,7 @@
 import {
   MAX_NAMED_AGENTS,
-  type PendingAnswer,
-  type PendingQuestion,
+  type PendingAgentsAnswer,
+  type PendingAgentsQuery,
 } from "../discovery/core/drain-state/drain-question.ts";
 import type { LeaseOutcome } from "../registry/core/lease.ts";
 import type { LeaseKey } from "../registry/core/registry.ts";
@@ -31,7 +31,7 @@ const FEW_AGENTS = 20;
 
 export interface CallHandlers {
   renew(leases: readonly LeaseKey[]): LeaseOutcome[];
-  pending(question: PendingQuestion): PendingAnswer;
+  pending(question: PendingAgentsQuery): PendingAgentsAnswer;
 }
 
 export interface OwnerCallsOptions {
@@ -94,7 +94,10 @@ export class OwnerCalls implements Peers {
     return outcomes;
   }
 
-  async pending(replicaId: string, question: PendingQuestion): Promise<PendingAnswer | string> {
+  async pending(
+    replicaId: string,
+    question: PendingAgentsQuery,
+  ): Promise<PendingAgentsAnswer | string> {
     const answer = await this.#ask(replicaId, { kind: "pending", question }, PENDING_TIMEOUT_MS);
     if (typeof answer === "string") return answer;
     if (answer.kind === "pending") return answer;
@@ -147,7 +150,7 @@ export class OwnerCalls implements Peers {
   }
 
   /** Replies with as many pending agents as fit in one message. The caller mainly needs to know that some exist. */
-  #tellPending(message: BusMessage, answer: PendingAnswer): void {
+  #tellPending(message: BusMessage, answer: PendingAgentsAnswer): void {
     const isSent = this.#reply(message, {
       kind: "pending",
       ...shortened(answer, MAX_NAMED_AGENTS),
@@ -167,7 +170,7 @@ export class OwnerCalls implements Peers {
   }
 }
 
-function shortened(answer: PendingAnswer, count: number): PendingAnswer {
+function shortened(answer: PendingAgentsAnswer, count: number): PendingAgentsAnswer {
   const { pending, backAgentIds } = answer;
   const moreCount = answer.moreCount + Math.max(0, pending.length - count);
   return {

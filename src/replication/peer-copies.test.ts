@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
 import { noRegistryStore } from "../registry/store/no-registry-store.ts";
@@ -94,7 +94,7 @@ test.each([
 test("a restarted replica never serves an instance that was deregistered while it was down", async () => {
   const { cluster, start, stop, one, owner } = await three();
   await stop(one);
-  await owner.replica.deregister(aLease("a"));
+  await owner.replica.deregister(aLeaseKey("a"));
   const again = start("one");
   const counts = new Set<number>();
   for (let i = 0; i < 100; i++) {
@@ -136,7 +136,7 @@ test("a registration repeated after its deregistration at another replica surviv
   const { id, registrationId } = owner.replica.register(manual).instance;
   await cluster.pass(1_000, 250);
   cluster.network.disconnect("three");
-  await one.registry.deregister([aLease(id, registrationId)]);
+  await one.registry.deregister([aLeaseKey(id, registrationId)]);
   await cluster.pass(1_000, 250);
   owner.replica.register(manual);
   await stop(owner);

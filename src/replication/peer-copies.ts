@@ -1,5 +1,5 @@
 import { servedProcessOf } from "../registry/core/instance-state.ts";
-import { MAX_FORMER } from "../registry/core/record.ts";
+import { MAX_FORMER_PROCESSES } from "../registry/core/record.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 import { pauseAfterWriteMs } from "../registry/snapshot-scheduler.ts";
 import type { PeerCopyStore, SavedPeerCopies } from "../registry/store/registry-store.ts";
@@ -75,7 +75,7 @@ export class PeerCopies {
     if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
     const missing = entries.filter(({ service, id, state }) => {
       // Skip an id that so many processes have used that the saved process's tombstone may have been dropped.
-      if (registry.records.stateOf(service, id).length > MAX_FORMER) return false;
+      if (registry.records.stateOf(service, id).length > MAX_FORMER_PROCESSES) return false;
       const owner = servedProcessOf(state)?.attachment.owner.replicaId;
       return !knowing.some(({ origin }) => origin.replicaId === owner);
     });

@@ -1,6 +1,6 @@
 import type { Random } from "../shared/core/random.ts";
 import type { PullCounts } from "./cluster-view.ts";
-import { CatchUp } from "./core/catch-up.ts";
+import { PullScheduler } from "./core/catch-up.ts";
 import type { ChangeBatch, PullSelection } from "./core/messages.ts";
 import type { PullSlots } from "./core/pull-slots.ts";
 import { ReceivedChanges } from "./core/received-changes.ts";
@@ -18,7 +18,7 @@ const COMPARE_AGAIN_MS = 5_000;
 
 export class Peer {
   readonly received: ReceivedChanges;
-  readonly catchUp: CatchUp;
+  readonly catchUp: PullScheduler;
   /** The monotonic time of the peer's last message or, before any message, of its first mention by another replica. */
   heardAtMs: number;
   /** False for a replica that was only mentioned by others. */
@@ -42,7 +42,7 @@ export class Peer {
     wake: (dueMs: number) => void,
   ) {
     this.received = new ReceivedChanges(replicaId);
-    this.catchUp = new CatchUp(random, slots, wake);
+    this.catchUp = new PullScheduler(random, slots, wake);
     this.heardAtMs = nowMs;
     this.#random = random;
   }

@@ -1,6 +1,6 @@
 import type {
-  PendingAnswer,
-  PendingQuestion,
+  PendingAgentsAnswer,
+  PendingAgentsQuery,
 } from "../discovery/core/drain-state/drain-question.ts";
 import type { LeaseOwners } from "../registry/renewals.ts";
 import type { MemberView } from "./core/member.ts";
@@ -13,7 +13,7 @@ export interface Peers extends LeaseOwners {
   /** Returns the replicas that have sent nothing since this process started, and that may have clients. */
   unmet(): readonly { readonly replicaId: string; readonly silentMs: number }[];
   /** Asks a replica which of its agents are pending. Never rejects. @returns the answer, or the reason for its absence */
-  pending(replicaId: string, question: PendingQuestion): Promise<PendingAnswer | string>;
+  pending(replicaId: string, question: PendingAgentsQuery): Promise<PendingAgentsAnswer | string>;
 }
 
 /** A standalone replica owns all leases. */

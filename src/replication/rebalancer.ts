@@ -4,10 +4,10 @@ import {
   meanClientCount,
   type PeerClientCount,
   planShutdownMoves,
+  planSurplusMoves,
   STREAM_KINDS,
   type StreamKind,
-  shortfall,
-  surplusMoves,
+  totalPeerDeficit,
 } from "../shared/streams/core/stream-shares.ts";
 import type { StreamTurnover } from "../shared/streams/stream-turnover.ts";
 import type { Clock } from "../shared/timing/clock.ts";
@@ -110,7 +110,7 @@ export class Rebalancer {
     const own = turnover.counts[kind];
     if (!isUneven(own, others)) return false;
     const { last } = effort;
-    const lacking = shortfall(own, others);
+    const lacking = totalPeerDeficit(own, others);
     const hasHelped =
       last !== undefined && last.shortfall - lacking >= MIN_ARRIVED_SHARE * last.asked;
     if (last !== undefined) effort.failedRounds = hasHelped ? 0 : effort.failedRounds + 1;
@@ -120,7 +120,11 @@ export class Rebalancer {
     }
     effort.share = Math.max(effort.share, Math.ceil(meanClientCount(own, others)));
     const surplus = own - effort.share;
-    const moves = surplusMoves(own, others, hasHelped ? surplus : Math.min(surplus, TRIAL_MOVES));
+    const moves = planSurplusMoves(
+      own,
+      others,
+      hasHelped ? surplus : Math.min(surplus, TRIAL_MOVES),
+    );
     const { asked, withinMs } = turnover.move(kind, moves);
     if (asked > 0)
       log.info({ kind, own, moved: asked }, "sending clients to replicas that have fewer");

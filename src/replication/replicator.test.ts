@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { quietLog } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
-import { aLease, anInstance } from "../../test/support/registry/builders.ts";
+import { aLeaseKey, anInstance } from "../../test/support/registry/builders.ts";
 import { aRegistry } from "../../test/support/registry/registry.ts";
 import { FakeBusNetwork } from "../../test/support/replication/fake-bus-network.ts";
 import { LeaseGroup } from "../registry/core/lease.ts";
@@ -70,7 +70,7 @@ class Replica {
   }
 
   end(id: string, reason: "deregistered" | "expired"): void {
-    const record = this.registry.find(aLease(id));
+    const record = this.registry.find(aLeaseKey(id));
     if (record === undefined) throw new Error(`there is no ${id}`);
     this.registry.remove(record, reason, this.#clock.wallMs());
     this.replicator.publish();
@@ -78,7 +78,7 @@ class Replica {
 
   /** The served instances with their owners: `a=p1.1@one`. */
   get view(): string[] {
-    const records = this.registry.services.get(aLease("a").service)?.records.values() ?? [];
+    const records = this.registry.services.get(aLeaseKey("a").service)?.records.values() ?? [];
     return [...records]
       .map(({ instance: { id, registrationId, generation }, group }) => {
         return `${id}=${registrationId}.${generation}${group.ownerId === "" ? "" : `@${group.ownerId}`}`;
@@ -217,14 +217,14 @@ describe("after a fault", () => {
     world.network.partition(["one"], ["two", "three"]);
     one.end("a", "deregistered");
     one.register("a", "p2", 1);
-    const drained = one.registry.find(aLease("a"));
+    const drained = one.registry.find(aLeaseKey("a"));
     if (drained === undefined) throw new Error("there is no a");
     expect(one.registry.setDraining(drained, true)).toBe(1);
     // At this replica, p2 replaces p1, which is still registered.
     two.register("a", "p2", 2);
     world.network.calm();
     await world.pass(10_000);
-    const endpoints = replicas.map(({ registry }) => registry.find(aLease("a"))?.endpoint);
+    const endpoints = replicas.map(({ registry }) => registry.find(aLeaseKey("a"))?.endpoint);
     const told = { registrationId: "p2", state: "draining", operatorRevision: 1 };
     expect(endpoints).toMatchObject([told, told, told]);
   });
@@ -239,7 +239,7 @@ describe("after a fault", () => {
       for (let i = 1; i <= 200; i++) {
         const replica = replicas[i % 3];
         const id = `i${Math.floor(random() * 20)}`;
-        const held = replica?.registry.find(aLease(id));
+        const held = replica?.registry.find(aLeaseKey(id));
         // Only the owner can expire a lease, but any replica can receive a deregistration.
         const reason = held?.isOwn === true && random() < 0.5 ? "expired" : "deregistered";
         if (held !== undefined && random() < 0.4) replica?.end(id, reason);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeLog } from "../../test/support/client/fake-streams.ts";
 import { aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
-import { aLease } from "../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
 
@@ -21,7 +21,7 @@ async function afterWrongStart(offsetMs: number) {
 }
 
 function recordAt({ replica }: ControlPlane) {
-  const record = replica.registry.find(aLease("a"));
+  const record = replica.registry.find(aLeaseKey("a"));
   if (record === undefined) throw new Error("the instance is missing");
   return record;
 }
@@ -49,15 +49,21 @@ test.each<[string, (plane: ControlPlane) => unknown]>([
     "a registration",
     (plane) => plane.replica.register(aRegisterInput({ id: "a", health: "unhealthy" })),
   ],
-])("%s overrides instance state written by a forgotten run of the replica that had a higher epoch", async (_, change) => {
-  const { service, id, state } = recordAt((await afterWrongStart(MONTHS_MS)).two);
-  const cluster = new FakeCluster();
-  const [one, two] = [cluster.replica("one"), cluster.replica("two")];
-  await cluster.pass(5_000);
-  const time = { nowMs: cluster.clock.nowMs(), wallMs: cluster.clock.wallMs() };
-  for (const { replica } of [one, two]) replica.registry.merge(service.key, id, state, time);
-  change(one);
-  one.replica.publish();
-  await cluster.pass(1_000);
-  expect([one, two].map((at) => recordAt(at).instance.health)).toEqual(["unhealthy", "unhealthy"]);
-});
+])(
+  "%s overrides instance state written by a forgotten run of the replica that had a higher epoch",
+  async (_, change) => {
+    const { service, id, state } = recordAt((await afterWrongStart(MONTHS_MS)).two);
+    const cluster = new FakeCluster();
+    const [one, two] = [cluster.replica("one"), cluster.replica("two")];
+    await cluster.pass(5_000);
+    const time = { nowMs: cluster.clock.nowMs(), wallMs: cluster.clock.wallMs() };
+    for (const { replica } of [one, two]) replica.registry.merge(service.key, id, state, time);
+    change(one);
+    one.replica.publish();
+    await cluster.pass(1_000);
+    expect([one, two].map((at) => recordAt(at).instance.health)).toEqual([
+      "unhealthy",
+      "unhealthy",
+    ]);
+  },
+);

@@ -2,7 +2,7 @@ import { type PolicyStore, PolicyStoreProblem } from "../gen/weir/v1/admin.ts";
 import type { Policy, PolicyRevision as PolicyRevisionMessage } from "../gen/weir/v1/policy.ts";
 import { splitServiceKey } from "../shared/core/names.ts";
 import type { PolicyStoreState } from "../shared/nats/policy-store.ts";
-import { choice, convert } from "../shared/wire/shape.ts";
+import { convert, enumShape } from "../shared/wire/shape.ts";
 import type { PolicyRevision } from "./core/service-policy.ts";
 
 export function policyToWire(revision: PolicyRevision): Policy {
@@ -22,7 +22,7 @@ export function policyRevisionToWire(revision: PolicyRevision): PolicyRevisionMe
   return { policy: policyToWire(revision), deleted: revision.policy === undefined };
 }
 
-const STORE_PROBLEM = choice(PolicyStoreProblem, "POLICY_STORE_PROBLEM", "other");
+const STORE_PROBLEM = enumShape(PolicyStoreProblem, "POLICY_STORE_PROBLEM", "other");
 
 /** `note` stays empty, because the API sends notes with the responses to changes. */
 export const POLICY_STORE = convert<PolicyStore, PolicyStoreState>(

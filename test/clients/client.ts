@@ -1,7 +1,7 @@
 import type { Stage } from "../e2e/harness/stage.ts";
 
 /** An unmodified third-party client of another registry, or of DNS, that is tested against Weir. */
-export interface Client {
+export interface ClientUnderTest {
   /** The client's name and version, for example `python-consul 1.1.0`. */
   readonly name: string;
   /** Small and quick enough for CI. */

@@ -1,6 +1,6 @@
 import { buildRunOutcome } from "../e2e/harness/scale.ts";
 import { Stage } from "../e2e/harness/stage.ts";
-import type { Client } from "./client.ts";
+import type { ClientUnderTest } from "./client.ts";
 import { CONSUL_CLIENTS } from "./consul.ts";
 import { DNS_CLIENTS } from "./dns.ts";
 import { EUREKA_CLIENTS } from "./eureka.ts";
@@ -9,7 +9,7 @@ import { MIGRATIONS } from "./migrate.ts";
 import { MIRROR_CLIENTS } from "./mirror.ts";
 import { NACOS_CLIENTS } from "./nacos.ts";
 
-export const CLIENTS: readonly Client[] = [
+export const CLIENTS: readonly ClientUnderTest[] = [
   ...CONSUL_CLIENTS,
   ...EUREKA_CLIENTS,
   ...NACOS_CLIENTS,
@@ -20,7 +20,7 @@ export const CLIENTS: readonly Client[] = [
 ];
 
 /** Runs a client's test. @returns `ok`, or the error message */
-export async function runClientTest(client: Client): Promise<string> {
+export async function runClientTest(client: ClientUnderTest): Promise<string> {
   const note = (line: string): void => void process.stderr.write(`${client.name}: ${line}\n`);
   try {
     await Stage.run(note, async (stage) => {

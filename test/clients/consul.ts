@@ -11,7 +11,7 @@ import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
-import type { Client } from "./client.ts";
+import type { ClientUnderTest } from "./client.ts";
 import { serviceClientTest, springClient } from "./service-client.ts";
 
 const run = promisify(execFile);
@@ -30,7 +30,7 @@ const REQUESTS = [
   ...["charset-normalizer==3.5.3", "six==1.17.0"],
 ];
 
-export const CONSUL_CLIENTS: readonly Client[] = [
+export const CONSUL_CLIENTS: readonly ClientUnderTest[] = [
   python("python-consul", "1.1.0"),
   python("python-consul2", "0.1.5"),
   python("py-consul", "1.8.0"),
@@ -41,7 +41,7 @@ export const CONSUL_CLIENTS: readonly Client[] = [
   spring("5.0.5", "4.0.10"),
 ];
 
-function spring(cloud: string, boot: string): Client {
+function spring(cloud: string, boot: string): ClientUnderTest {
   const install = springClient(FOLDER, "consul-discovery", { boot, cloud });
   return {
     name: `Spring Cloud Consul ${cloud}`,
@@ -69,7 +69,7 @@ async function finish(stage: Stage, name: string, command: readonly string[]): P
 }
 
 /** The three Python packages all import as `consul`, so they share one test program. */
-function python(packageName: string, version: string): Client {
+function python(packageName: string, version: string): ClientUnderTest {
   return {
     name: `${packageName} ${version}`,
     isSmall: true,

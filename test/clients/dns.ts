@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
-import type { Client } from "./client.ts";
+import type { ClientUnderTest } from "./client.ts";
 import { aServer, expectClientSeesChanges, ORDERS_PORT } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
 
@@ -19,7 +19,7 @@ resolveSrv("_orders._tcp.weir").then(async (records) => {
 });`;
 
 /** Programs that use the system resolver, which the tests point at Weir. */
-export const DNS_CLIENTS: readonly Client[] = [
+export const DNS_CLIENTS: readonly ClientUnderTest[] = [
   { name: "dig", isSmall: false, run: lookupCommandTest("dig", "+short", "orders.weir") },
   {
     name: "glibc getaddrinfo",
@@ -33,7 +33,7 @@ export const DNS_CLIENTS: readonly Client[] = [
 ];
 
 /** Returns a test for a command that prints addresses, with or without ports, and exits. */
-function lookupCommandTest(...command: readonly string[]): Client["run"] {
+function lookupCommandTest(...command: readonly string[]): ClientUnderTest["run"] {
   return async (stage) => {
     const { api, within } = await startSystemResolver(stage);
     await expectClientSeesChanges(stage, api, async () => {

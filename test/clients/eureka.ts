@@ -6,8 +6,8 @@ import { javaProgram } from "../e2e/harness/java-program.ts";
 import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
-import { runIn } from "../support/programs/npm.ts";
-import type { Client } from "./client.ts";
+import { runProgramIn } from "../support/programs/npm.ts";
+import type { ClientUnderTest } from "./client.ts";
 import { aServer, expectClientSeesChanges } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
 import { serviceClientTest, springClient } from "./service-client.ts";
@@ -24,11 +24,11 @@ const PYTHON_PACKAGES = [
 ];
 
 /** Netflix Eureka clients, each configured only with Weir's URL. */
-export const EUREKA_CLIENTS: readonly Client[] = [
+export const EUREKA_CLIENTS: readonly ClientUnderTest[] = [
   {
     name: "py-eureka-client 0.13.3",
     isSmall: true,
-    run: serviceClientTest("eureka", pythonClient),
+    run: serviceClientTest("eureka", installPythonClient),
   },
   { name: "eureka-js-client 4.5.0", isSmall: false, run: serviceClientTest("eureka", nodeClient) },
   {
@@ -47,7 +47,7 @@ export const EUREKA_CLIENTS: readonly Client[] = [
   { name: "Prometheus eureka_sd_configs", isSmall: false, run: prometheus },
 ];
 
-export async function pythonClient(): Promise<readonly string[]> {
+export async function installPythonClient(): Promise<readonly string[]> {
   const folder = join(FOLDER, "py-eureka-client-0.13.3");
   const python = await ensurePythonPackages(
     folder,
@@ -61,7 +61,13 @@ async function nodeClient(): Promise<readonly string[]> {
   const folder = join(FOLDER, "eureka-js-client-4.5.0");
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const quiet = ["--no-audit", "--no-fund", "--loglevel=error"];
-  await runIn(folder, "npm", ["install", "--prefix", folder, ...quiet, "eureka-js-client@4.5.0"]);
+  await runProgramIn(folder, "npm", [
+    "install",
+    "--prefix",
+    folder,
+    ...quiet,
+    "eureka-js-client@4.5.0",
+  ]);
   const installed = join(folder, "node_modules", "eureka-js-client");
   return [process.execPath, join(SOURCES, "client.cjs"), installed];
 }

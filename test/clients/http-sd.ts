@@ -1,10 +1,14 @@
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
-import type { Client } from "./client.ts";
+import type { ClientUnderTest } from "./client.ts";
 import { aServer, expectSoon, leaseOf, ORDERS_PORT, register } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
 
-export const HTTP_SD_CLIENT: Client = { name: "Prometheus http_sd_configs", isSmall: false, run };
+export const HTTP_SD_CLIENT: ClientUnderTest = {
+  name: "Prometheus http_sd_configs",
+  isSmall: false,
+  run,
+};
 
 /** Checks that the targets are exactly the registered instances with a `metrics` label. */
 async function run(stage: Stage): Promise<void> {

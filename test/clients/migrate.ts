@@ -7,19 +7,19 @@ import { startEureka } from "../e2e/harness/eureka-server.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
-import type { Client } from "./client.ts";
-import { pythonClient } from "./eureka.ts";
+import type { ClientUnderTest } from "./client.ts";
+import { installPythonClient } from "./eureka.ts";
 import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
 
 const run = promisify(execFile);
 
 /** Tests of `weir migrate` between a mesh and real Consul and Eureka servers. */
-export const MIGRATIONS: readonly Client[] = [
+export const MIGRATIONS: readonly ClientUnderTest[] = [
   { name: "migrate: Consul 1.7.3", isSmall: false, run: runConsul },
   {
     name: "migrate: Eureka's server 5.0, with py-eureka-client",
     isSmall: false,
-    run: serviceClientTest(startEurekaMigration, pythonClient),
+    run: serviceClientTest(startEurekaMigration, installPythonClient),
   },
 ];
 

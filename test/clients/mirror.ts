@@ -6,7 +6,7 @@ import { javaProgram } from "../e2e/harness/java-program.ts";
 import type { SpawnedProgram, Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
-import type { Client } from "./client.ts";
+import type { ClientUnderTest } from "./client.ts";
 
 const SOURCES = fileURLToPath(new URL("mirror", import.meta.url));
 
@@ -14,7 +14,7 @@ const SOURCES = fileURLToPath(new URL("mirror", import.meta.url));
 const BUILDS = join(tmpdir(), `weir-mirror-${userInfo().uid}`);
 
 /** Tests of `weir mirror` with programs that support only etcd or ZooKeeper. */
-export const MIRROR_CLIENTS: readonly Client[] = [
+export const MIRROR_CLIENTS: readonly ClientUnderTest[] = [
   { name: "mirror: grpc-go 1.86 with etcd/client 3.7", isSmall: false, run: runGrpcGo },
   { name: "mirror: curator-x-discovery 5.9.0", isSmall: false, run: runCurator },
 ];

@@ -6,8 +6,8 @@ import { javaProgram } from "../e2e/harness/java-program.ts";
 import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
-import { runIn } from "../support/programs/npm.ts";
-import type { Client } from "./client.ts";
+import { runProgramIn } from "../support/programs/npm.ts";
+import type { ClientUnderTest } from "./client.ts";
 import { aServer, expectSoon } from "./orders.ts";
 import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
 
@@ -17,7 +17,7 @@ const SOURCES = fileURLToPath(new URL("nacos", import.meta.url));
 const FOLDER = join(tmpdir(), `weir-nacos-${userInfo().uid}`);
 
 /** Nacos clients, each configured only with Weir's address. */
-export const NACOS_CLIENTS: readonly Client[] = [
+export const NACOS_CLIENTS: readonly ClientUnderTest[] = [
   {
     name: "nacos-sdk-python 3.2.0",
     isSmall: false,
@@ -40,7 +40,7 @@ async function weirAsHttp(stage: Stage): Promise<ClientRegistry> {
 async function nodeClient(): Promise<readonly string[]> {
   const folder = join(FOLDER, "nacos-2.6.0");
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  await runIn(folder, "npm", [
+  await runProgramIn(folder, "npm", [
     "install",
     "--prefix",
     folder,

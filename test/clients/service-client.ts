@@ -5,7 +5,7 @@ import { NO_METADATA } from "../../src/shared/core/instance.ts";
 import { javaProgram } from "../e2e/harness/java-program.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
-import type { Client } from "./client.ts";
+import type { ClientUnderTest } from "./client.ts";
 import { aServer, expectClientSeesChanges, expectSoon } from "./orders.ts";
 
 /** The base path of each registry's API. */
@@ -26,7 +26,7 @@ export interface ClientRegistry {
 export function serviceClientTest(
   registry: keyof typeof PATHS | ((stage: Stage) => Promise<ClientRegistry>),
   install: () => Promise<readonly string[]>,
-): Client["run"] {
+): ClientUnderTest["run"] {
   return async (stage) => {
     const command = await install();
     const start = typeof registry === "string" ? weirAs(registry) : registry;

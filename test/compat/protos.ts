@@ -15,13 +15,14 @@ function buf(...args: string[]): string {
 }
 
 /** Returns the breaking changes against the committed proto image, by the rules in buf.yaml; `""` for none. */
-export function brokenProtos(): string {
+export function breakingProtoChanges(): string {
   return buf("breaking", "--against", IMAGE);
 }
 
 /** Rebuilds the committed proto image, unless there are breaking changes. @returns the error, or `""` */
 export function recordProtos(): string {
   return (
-    brokenProtos() || buf("build", "--path", "proto/weir", "--exclude-source-info", "-o", IMAGE)
+    breakingProtoChanges() ||
+    buf("build", "--path", "proto/weir", "--exclude-source-info", "-o", IMAGE)
   );
 }

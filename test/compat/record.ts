@@ -4,7 +4,7 @@ import { commandLines } from "./commands.ts";
 import { libraryLines } from "./library.ts";
 import { PROBES, readProbeLines } from "./probes.ts";
 import { recordProtos } from "./protos.ts";
-import { sampleMesh } from "./sample-mesh.ts";
+import { startSampleMesh } from "./sample-mesh.ts";
 import { settingLines } from "./settings.ts";
 import { addSnapshotLines, missingSnapshotLines, type SnapshotName } from "./snapshot.ts";
 
@@ -17,7 +17,7 @@ const ROUNDS = 45;
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
-  const mesh = await sampleMesh();
+  const mesh = await startSampleMesh();
   const seen = { json: new Set<string>(), metrics: new Set<string>() };
   try {
     await delay(WARM_UP_MS);

@@ -40,7 +40,7 @@ const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 const portOf = (at: string): number => Number(at.split(":")[1]);
 
-export async function sampleMesh(): Promise<SampleMesh> {
+export async function startSampleMesh(): Promise<SampleMesh> {
   const folder = mkdtempSync(join(tmpdir(), "weir-compat-"));
   const at = {} as Record<PortName, string>;
   for (const name of PORTS) at[name] = await address();

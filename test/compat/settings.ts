@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { SCHEMAS } from "../../src/apps/agent/config.ts";
-import { schema as alarmsSchema } from "../../src/apps/control-plane/alarms/settings.ts";
+import { alarmSettingsSchema as alarmsSchema } from "../../src/apps/control-plane/alarms/settings.ts";
 import { schema as serverSchema } from "../../src/apps/control-plane/config.ts";
 import { RESOURCE_KINDS } from "../../src/apps/control-plane/features.ts";
 import { devConfigFrom } from "../../src/apps/dev/config.ts";

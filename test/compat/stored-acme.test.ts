@@ -10,7 +10,7 @@ import {
   ACME_HOST,
   ACME_HOST_IN_PROGRESS,
 } from "./fixtures/contents.ts";
-import { fixture } from "./state-folder.ts";
+import { fixturePath } from "./state-folder.ts";
 
 test.each([
   ["1bd9ccdb", { key: ACME_ACCOUNT_KEY }, ACME_HOST],
@@ -19,7 +19,7 @@ test.each([
   "a gateway's ACME account and hosts written by commit %s load completely",
   (commit, account, saved) => {
     const stateDir = scratchFolder();
-    cpSync(fixture(commit), join(stateDir, "acme"), { recursive: true });
+    cpSync(fixturePath(commit), join(stateDir, "acme"), { recursive: true });
     const store = new AcmeFolder(stateDir, quietLog);
     expect(store.hosts().map((host) => store.read(host))).toEqual([saved]);
     expect(store.readAccount()).toEqual(account);

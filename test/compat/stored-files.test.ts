@@ -18,12 +18,12 @@ import { resourceKey } from "../../src/shared/core/resource.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "../../src/shared/files/formats.ts";
 import { systemClock } from "../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../support/control-plane/control-plane.ts";
-import { policiesIn, policyChange } from "../support/control-plane/policy-changes.ts";
+import { policyChange, policyRevisionsIn } from "../support/control-plane/policy-changes.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import { WeirProcess } from "../support/programs/weir-process.ts";
 import * as contents from "./fixtures/contents.ts";
-import { contentOf, fixture, stateFolder } from "./state-folder.ts";
+import { fixturePath, readFolderFiles, stateFolder } from "./state-folder.ts";
 
 const clock = { ...systemClock, wallMs: () => contents.SAVED_AT_MS + 1_000 };
 const JOURNAL = "journal-00000001.log";
@@ -69,11 +69,11 @@ async function get(address: string, path: string): Promise<unknown> {
 }
 
 describe("files written by earlier commits", () => {
-  test.each(Object.entries(contents.REGISTRIES))(
+  test.each(Object.entries(contents.REGISTRY_CONTENTS))(
     "the snapshot and journal written by commit %s load completely",
     async (commit, { records, ends, journal }) => {
       const store = openRegistryStore(stateFolder(`${commit}/snapshot`, `${commit}/${JOURNAL}`));
-      const header = { ...contents.HEADER, tombstones: ends };
+      const header = { ...contents.SNAPSHOT_HEADER, tombstones: ends };
       expect(store.load()).toMatchObject({ header, records, journal, problems: [] });
       await store.close();
     },
@@ -95,11 +95,11 @@ describe("files written by earlier commits", () => {
     const store = openFileStore(join(stateFolder("a461264/policies"), "policies"), clock);
     expect(store.state.problem).toBe("");
     expect(store.history.list().map(asPolicy)).toMatchObject([REVISIONS[2]]);
-    expect(policiesIn(store, serviceKey("shop", "orders"))).toMatchObject([
+    expect(policyRevisionsIn(store, serviceKey("shop", "orders"))).toMatchObject([
       REVISIONS[2],
       REVISIONS[0],
     ]);
-    expect(policiesIn(store, serviceKey("shop", "carts"))).toMatchObject([
+    expect(policyRevisionsIn(store, serviceKey("shop", "carts"))).toMatchObject([
       REVISIONS[3],
       REVISIONS[1],
     ]);
@@ -124,7 +124,9 @@ describe("files written by earlier commits", () => {
   });
 
   test("an old lease token decodes completely", () => {
-    expect(decodeLeaseToken(readFileSync(fixture("a4c7eae/lease-token")))).toEqual(contents.LEASE);
+    expect(decodeLeaseToken(readFileSync(fixturePath("a4c7eae/lease-token")))).toEqual(
+      contents.LEASE,
+    );
   });
 
   test("a server starts from an old state directory and serves its contents", async () => {
@@ -169,7 +171,7 @@ describe("files with a newer format version", () => {
     const folder = stateFolder(later, ...others);
     const path = join(folder, basename(later));
     writeFileSync(path, `${readFileSync(path, "latin1").split(" ")[0]} 99\nanything`);
-    return { folder, path, before: contentOf(folder) };
+    return { folder, path, before: readFolderFiles(folder) };
   }
 
   test.each([...SERVER_FILES, "70f3af6/policies-last-good"])(
@@ -178,7 +180,7 @@ describe("files with a newer format version", () => {
       const { folder, path, before } = withLater(later, SERVER_FILES);
       expect(() => openRegistryStore(folder)).toThrow(REFUSAL);
       expect(() => openRegistryStore(folder)).toThrow(path);
-      expect(contentOf(folder)).toEqual(before);
+      expect(readFolderFiles(folder)).toEqual(before);
     },
   );
 
@@ -187,7 +189,7 @@ describe("files with a newer format version", () => {
     const process = server(folder, "--admin", "127.0.0.1:0");
     expect(await process.exited).toBe(1);
     expect(process.stderr).toMatch(REFUSAL);
-    expect(contentOf(folder)).toEqual(before);
+    expect(readFolderFiles(folder)).toEqual(before);
   });
 
   test("importing a policy file with a newer format version fails", () => {
@@ -201,7 +203,7 @@ describe("files with a newer format version", () => {
     expect(file.load()).toBeUndefined();
     expect(problems).toEqual([expect.stringMatching(REFUSAL)]);
     await expect(file.save({ services: [], positions: [] })).rejects.toThrow(REFUSAL);
-    expect(contentOf(folder)).toEqual(before);
+    expect(readFolderFiles(folder)).toEqual(before);
   });
 });
 
@@ -225,7 +227,7 @@ test("state that uses no newer feature is written in the format versions that re
     await file.save(file.load() ?? fail(`no ${name}`));
   }
   expect(
-    Object.values(contentOf(folder))
+    Object.values(readFolderFiles(folder))
       .map((text) => text.split(/\s/, 2).join(" "))
       .sort(),
   ).toEqual([
@@ -247,7 +249,7 @@ test("resources are written in format version 3 or 4 only while a Route needs th
   for (const spec of [{ rules: [{}] }, { rules: [closed] }, { guards: [closed] }, { maxBody: 1 }]) {
     const route = { key: resourceKey("Route", service), spec: JSON.stringify(spec) };
     await store.write(policyChange(service, undefined, route));
-    heads.push(contentOf(folder)["policies"]?.split(" ")[1]);
+    heads.push(readFolderFiles(folder)["policies"]?.split(" ")[1]);
   }
   expect(heads).toEqual(["2", "3", "4", "2"]);
 });

@@ -5,15 +5,19 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { serviceKey } from "../../src/shared/core/names.ts";
 import { natsLeaseCell } from "../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../src/shared/timing/system-clock.ts";
-import { balancingIn, policiesIn, policyChange } from "../support/control-plane/policy-changes.ts";
-import { policyKv } from "../support/control-plane/resource-stores.ts";
+import {
+  balancingPolicyIn,
+  policyChange,
+  policyRevisionsIn,
+} from "../support/control-plane/policy-changes.ts";
+import { createNatsStore } from "../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../support/harness/scratch-folder.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
-import { INBOX_PREFIX, natsServer } from "../support/replication/nats-bus.ts";
+import { INBOX_PREFIX, startNatsServer } from "../support/replication/nats-bus.ts";
 import { findNatsServer } from "../support/replication/nats-server.ts";
-import { LEADER, POLICY_CHANGES } from "./fixtures/contents.ts";
+import { LEADER_ID, POLICY_CHANGES } from "./fixtures/contents.ts";
 import { dumpBucket, loadBucket, publish } from "./jetstream.ts";
-import { fixture } from "./state-folder.ts";
+import { fixturePath } from "./state-folder.ts";
 
 const POLICIES = "weir-weir-policies";
 const LEADERS = "weir-weir-leader";
@@ -22,12 +26,12 @@ const REFUSAL =
 const orders = serviceKey("shop", "orders");
 
 async function natsWith(commit: string, bucket: string) {
-  const server = await natsServer({ hasJetStream: true });
+  const server = await startNatsServer({ hasJetStream: true });
   const connection = await connect({ servers: server.url });
   onTestFinished(() => connection.close());
   await loadBucket(
     connection,
-    JSON.parse(readFileSync(fixture(`${commit}/${bucket}.json`), "utf8")),
+    JSON.parse(readFileSync(fixturePath(`${commit}/${bucket}.json`), "utf8")),
   );
   return { server, connection, kv: await connection.jetstream().views.kv(bucket) };
 }
@@ -35,7 +39,7 @@ async function natsWith(commit: string, bucket: string) {
 async function policies() {
   const nats = await natsWith("70f3af6", POLICIES);
   const path = join(scratchFolder(), "policies-last-good");
-  const store = policyKv({ server: nats.server, path }, { bucket: POLICIES });
+  const store = createNatsStore({ server: nats.server, path }, { bucket: POLICIES });
   await waitUntil("the store has read the bucket", () => store.state.isWritable);
   const write = (service: string, changeId: string) =>
     store.write(policyChange(serviceKey("shop", service), "random", { changeId }));
@@ -56,8 +60,8 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
   test("policies written by commit 70f3af6 load, and the new format only adds a version field", async () => {
     const { store, write, kv } = await policies();
     const [first, second, third, fourth] = POLICY_CHANGES;
-    expect(policiesIn(store, orders)).toMatchObject([third, first]);
-    expect(policiesIn(store, serviceKey("shop", "carts"))).toMatchObject([fourth, second]);
+    expect(policyRevisionsIn(store, orders)).toMatchObject([third, first]);
+    expect(policyRevisionsIn(store, serviceKey("shop", "carts"))).toMatchObject([fourth, second]);
     const old = (await kv.get("shop.orders"))?.json<object>();
     await write("orders", "new");
     expect((await kv.get("shop.orders"))?.json()).toEqual({
@@ -76,19 +80,19 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
     await kv.put("shop.orders", JSON.stringify(later));
     const before = await dumpBucket(connection, POLICIES);
     expect(await waitUntil("it is reported", () => store.state.problem || false)).toMatch(REFUSAL);
-    expect(balancingIn(store, orders)).toBe("least_request");
+    expect(balancingPolicyIn(store, orders)).toBe("least_request");
     await expect(write("orders", "refused")).rejects.toThrow(REFUSAL);
     expect(await dumpBucket(connection, POLICIES)).toEqual(before);
     await write("carts", "of another service");
     await kv.purge("shop.orders");
     await write("orders", "again");
-    expect(balancingIn(store, orders)).toBe("random");
+    expect(balancingPolicyIn(store, orders)).toBe("random");
     await waitUntil("the problem ends", () => store.state.problem === "");
   });
 
   test("a leader lease from commit f609d6c loads, and new writes stay readable by release 0.1", async () => {
     const { cell, kv, connection } = await leader();
-    expect(await cell.read()).toEqual({ revision: 1, value: LEADER });
+    expect(await cell.read()).toEqual({ revision: 1, value: LEADER_ID });
     expect(await cell.write("two", 1)).toBe(2);
     expect((await kv.get("policies"))?.string()).toBe("two");
     expect((await dumpBucket(connection, LEADERS)).messages).toMatchObject([

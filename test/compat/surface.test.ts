@@ -4,8 +4,8 @@ import { findNatsServer } from "../support/replication/nats-server.ts";
 import { commandLines } from "./commands.ts";
 import { libraryLines } from "./library.ts";
 import { PROBES, readProbeLines } from "./probes.ts";
-import { brokenProtos } from "./protos.ts";
-import { sampleMesh } from "./sample-mesh.ts";
+import { breakingProtoChanges } from "./protos.ts";
+import { startSampleMesh } from "./sample-mesh.ts";
 import { settingLines } from "./settings.ts";
 import { missingSnapshotLines, readSnapshotLines } from "./snapshot.ts";
 
@@ -25,7 +25,7 @@ function expectKept(
 
 describe("the recorded public API", () => {
   test("the protos have no breaking changes", () => {
-    expect(brokenProtos()).toBe("");
+    expect(breakingProtoChanges()).toBe("");
   });
 
   test.each([
@@ -40,7 +40,7 @@ describe("the recorded public API", () => {
     "no recorded JSON field or metric is removed or changed [full]",
     { timeout: 300_000 },
     async () => {
-      const mesh = await sampleMesh();
+      const mesh = await startSampleMesh();
       onTestFinished(() => mesh.stop());
       const missing = new Set([...readSnapshotLines("json"), ...readSnapshotLines("metrics")]);
       expect(missing.size).toBeGreaterThan(0);

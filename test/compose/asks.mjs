@@ -4,7 +4,7 @@
  * Sends GETs for all services in turn through this container's agent, until standard input ends. Its four workers
  * pause between requests, so that the load itself causes no failures.
  */
-export const LOAD = `
+export const LOAD_SCRIPT = `
   const { Agent, get } = require("node:http");
   const services = process.argv.slice(1);
   const agent = new Agent({ keepAlive: true, maxSockets: 4 });
@@ -41,7 +41,7 @@ export const LOAD = `
   });`;
 
 /** Sends one GET through this container's agent. */
-export const REQUEST = `
+export const REQUEST_SCRIPT = `
   const { get } = require("node:http");
   const headers = { host: process.argv[1] + ".weir" };
   get({ host: "127.0.0.1", port: 15001, headers }, async (answer) => {
@@ -51,7 +51,7 @@ export const REQUEST = `
   }).on("error", (error) => console.log(JSON.stringify({ status: 0, body: error.message })));`;
 
 /** Prints the health problems of the given NATS servers. Consumers are left out, because replicas replace a broken consumer. */
-export const NATS_PROBLEMS = `
+export const NATS_PROBLEMS_SCRIPT = `
   const of = async (server) => {
     const signal = AbortSignal.timeout(10000);
     const response = await fetch("http://" + server + ":8222/healthz?details=true", { signal });
@@ -61,7 +61,7 @@ export const NATS_PROBLEMS = `
   Promise.all(process.argv.slice(1).map(of)).then((lists) => console.log(lists.flat().join("; ")));`;
 
 /** Prints the privileges of process 1 in this container. */
-export const RIGHTS = `
+export const PRIVILEGES_SCRIPT = `
   const { readFileSync, writeFileSync } = require("node:fs");
   const write = (path) => { try { writeFileSync(path, "x"); return "ok"; } catch (error) { return error.code; } };
   console.log(JSON.stringify({
@@ -71,7 +71,7 @@ export const RIGHTS = `
   }));`;
 
 /** Prints the instance records of this container's replica, which must be the same at all replicas. */
-export const RECORDS = `
+export const RECORDS_SCRIPT = `
   const services = process.argv.slice(1);
   const of = async (service) => {
     const answer = await fetch("http://127.0.0.1:7401/instances?service=" + service);
@@ -82,7 +82,7 @@ export const RECORDS = `
   Promise.all(services.map(of)).then((lists) => console.log(JSON.stringify(lists.flat().sort())));`;
 
 /** Prints the endpoints that this container's agent balances over, and the policy of each service. */
-export const PICKS = `
+export const ENDPOINTS_SCRIPT = `
   fetch("http://127.0.0.1:15000/endpoints").then((answer) => answer.json()).then(({ services }) => {
     const picked = services.flatMap(({ service, endpoints }) => endpoints
       .filter((one) => one.isPicked)

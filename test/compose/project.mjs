@@ -1,7 +1,14 @@
 /** Runs docker-compose.yml under a unique project name, injects faults, and queries its containers. */
 import { spawn, spawnSync } from "node:child_process";
 import { root } from "../../scripts/run-step.mjs";
-import { LOAD, NATS_PROBLEMS, PICKS, RECORDS, REQUEST, RIGHTS } from "./asks.mjs";
+import {
+  ENDPOINTS_SCRIPT,
+  LOAD_SCRIPT,
+  NATS_PROBLEMS_SCRIPT,
+  PRIVILEGES_SCRIPT,
+  RECORDS_SCRIPT,
+  REQUEST_SCRIPT,
+} from "./asks.mjs";
 
 /** Includes the time to pull four images and install packages. */
 const UP_TIMEOUT_S = 300;
@@ -124,12 +131,12 @@ export class ComposeProject {
   }
 
   async request(agent, service) {
-    return JSON.parse(await this.#node(agent, REQUEST, service));
+    return JSON.parse(await this.#node(agent, REQUEST_SCRIPT, service));
   }
 
   /** Sends GETs through `agent` until `stop` is called. Resolves after the first response. */
   async load(agent) {
-    const { child, ended } = this.#compose(this.#nodeArgs(agent, LOAD, ...SERVICES));
+    const { child, ended } = this.#compose(this.#nodeArgs(agent, LOAD_SCRIPT, ...SERVICES));
     await Promise.race([new Promise((resolve) => child.stdout.once("data", resolve)), ended]);
     return {
       stop: async () => {
@@ -141,16 +148,16 @@ export class ComposeProject {
 
   /** @returns `""` when every NATS server has a leader and up-to-date streams. */
   async natsProblems() {
-    return (await this.#node(REPLICAS[0], NATS_PROBLEMS, ...NATS)).trim();
+    return (await this.#node(REPLICAS[0], NATS_PROBLEMS_SCRIPT, ...NATS)).trim();
   }
 
   async rightsOf(service) {
-    return JSON.parse(await this.#node(service, RIGHTS));
+    return JSON.parse(await this.#node(service, PRIVILEGES_SCRIPT));
   }
 
   /** The records of a replica, one line for each instance. */
   async recordsAt(replica) {
-    return JSON.parse(await this.#node(replica, RECORDS, ...SERVICES));
+    return JSON.parse(await this.#node(replica, RECORDS_SCRIPT, ...SERVICES));
   }
 
   /** Returns the cluster membership that a replica reports. */
@@ -160,7 +167,7 @@ export class ComposeProject {
 
   /** @returns `picked`, a line for each endpoint, and `policies` by service. */
   async viewOf(agent) {
-    return JSON.parse(await this.#node(agent, PICKS));
+    return JSON.parse(await this.#node(agent, ENDPOINTS_SCRIPT));
   }
 
   async exitCodeOf(service) {

@@ -5,7 +5,7 @@
 import type { Duplex, Readable } from "node:stream";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
-import { agentInFront, type FrontAgent, type Mesh } from "./suite.ts";
+import { type FrontAgent, type Mesh, startAgentInFront } from "./suite.ts";
 
 /** Field numbers in the package `connectrpc.conformance.v1`. */
 const SERVER_REQUEST = { httpVersion: 2 };
@@ -62,7 +62,7 @@ function otherVersion(version: number): number {
 
 function frontFor(mesh: Mesh, port: number, version: number): Promise<FrontAgent> {
   const protocol = version === 1 ? Protocol.PROTOCOL_HTTP1 : Protocol.PROTOCOL_HTTP2;
-  return agentInFront(mesh, { name: `connect-http${version}`, port, protocol });
+  return startAgentInFront(mesh, { name: `connect-http${version}`, port, protocol });
 }
 
 async function* messages(stream: Readable): AsyncGenerator<Buffer> {

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { actAsClient, actAsServer } from "./connect-adapters.ts";
-import { type Mesh, runToEnd, type SuiteResult, suiteProgram } from "./suite.ts";
+import { buildSuiteProgram, type Mesh, runToEnd, type SuiteResult } from "./suite.ts";
 
 const COMMANDS = "connectrpc.com/conformance/cmd";
 const PIPE = fileURLToPath(new URL("stdio-pipe.ts", import.meta.url));
@@ -25,23 +25,23 @@ const CROSSED_FEATURES = {
 };
 
 /** Runs the suite's server cases, which send unusual requests from connect-go and grpc-go clients. */
-export async function connectServer(mesh: Mesh): Promise<SuiteResult> {
-  const server = await suiteProgram(`${COMMANDS}/referenceserver`);
+export async function runConnectServerCases(mesh: Mesh): Promise<SuiteResult> {
+  const server = await buildSuiteProgram(`${COMMANDS}/referenceserver`);
   const act = (runner: Socket) => actAsServer(mesh, runner, server, false);
   return runCases(mesh, { name: "connect-server", mode: "server", features: FEATURES, act });
 }
 
 /** Runs the server cases from HTTP/1.1 to HTTP/2 and the reverse. Case names show the client's version. */
-export async function connectCrossed(mesh: Mesh): Promise<SuiteResult> {
-  const server = await suiteProgram(`${COMMANDS}/referenceserver`);
+export async function runConnectCrossVersion(mesh: Mesh): Promise<SuiteResult> {
+  const server = await buildSuiteProgram(`${COMMANDS}/referenceserver`);
   const act = (runner: Socket) => actAsServer(mesh, runner, server, true);
   const features = CROSSED_FEATURES;
   return runCases(mesh, { name: "connect-crossed", mode: "server", features, act });
 }
 
 /** Runs the suite's client cases (unusual responses, cancellation) against connect-go and grpc-go servers. */
-export async function connectClient(mesh: Mesh): Promise<SuiteResult> {
-  const client = await suiteProgram(`${COMMANDS}/referenceclient`);
+export async function runConnectClientCases(mesh: Mesh): Promise<SuiteResult> {
+  const client = await buildSuiteProgram(`${COMMANDS}/referenceclient`);
   const act = (runner: Socket) => actAsClient(mesh, runner, client);
   return runCases(mesh, { name: "connect-client", mode: "client", features: FEATURES, act });
 }
@@ -57,7 +57,7 @@ interface Cases {
 
 async function runCases({ stage }: Mesh, cases: Cases): Promise<SuiteResult> {
   const { name, mode, features, act } = cases;
-  const runner = await suiteProgram(`${COMMANDS}/connectconformance`);
+  const runner = await buildSuiteProgram(`${COMMANDS}/connectconformance`);
   const configPath = join(stage.directory, `${name}.yaml`);
   await writeFile(configPath, JSON.stringify({ features }));
   const listener = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {

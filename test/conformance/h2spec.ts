@@ -8,12 +8,12 @@ import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
 import {
-  agentInFront,
+  buildSuiteProgram,
   type FailedCase,
   type Mesh,
   runToEnd,
   type SuiteResult,
-  suiteProgram,
+  startAgentInFront,
 } from "./suite.ts";
 
 /** A generous limit for the whole run. A failing case takes 2 s. */
@@ -23,8 +23,8 @@ const TIMEOUT_MS = 600_000;
 const BODY = "a response of some length\n";
 
 /** Runs h2spec. A case must pass with both HTTP/1.1 and HTTP/2 instances, which the agent proxies differently. */
-export async function h2spec(mesh: Mesh): Promise<SuiteResult> {
-  const program = await suiteProgram("github.com/summerwind/h2spec/cmd/h2spec");
+export async function runH2spec(mesh: Mesh): Promise<SuiteResult> {
+  const program = await buildSuiteProgram("github.com/summerwind/h2spec/cmd/h2spec");
   const results = await Promise.all([
     runH2specAgainst(mesh, program, "http2"),
     runH2specAgainst(mesh, program, "http1"),
@@ -52,7 +52,7 @@ async function runH2specAgainst(
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
   const protocol = kind === "http1" ? Protocol.PROTOCOL_HTTP1 : Protocol.PROTOCOL_HTTP2;
-  const front = await agentInFront(mesh, { name, port, protocol });
+  const front = await startAgentInFront(mesh, { name, port, protocol });
   const reportPath = join(mesh.stage.directory, `${name}.xml`);
   const command = [program, "-h", "127.0.0.1", "-p", String(front.port), "-j", reportPath];
   const { output } = await runToEnd(mesh.stage, name, command, TIMEOUT_MS);

@@ -5,12 +5,12 @@ import { Protocol } from "../../src/gen/weir/v1/types.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import {
-  agentInFront,
+  buildSuiteProgram,
   type FailedCase,
   type Mesh,
   runToEnd,
   type SuiteResult,
-  suiteProgram,
+  startAgentInFront,
 } from "./suite.ts";
 
 /** The cases that grpc-go's `interop_test.sh` runs. The others need Google credentials or several servers. */
@@ -40,9 +40,9 @@ const SERVICE_CONFIG = { loadBalancingConfig: [{ test_backend_metrics_load_balan
 
 const TIMEOUT_MS = 60_000;
 
-export async function interop(mesh: Mesh): Promise<SuiteResult> {
-  const server = await suiteProgram("google.golang.org/grpc/interop/server");
-  const client = await suiteProgram("google.golang.org/grpc/interop/client");
+export async function runGrpcInterop(mesh: Mesh): Promise<SuiteResult> {
+  const server = await buildSuiteProgram("google.golang.org/grpc/interop/server");
+  const client = await buildSuiteProgram("google.golang.org/grpc/interop/client");
   const port = await freePort();
   mesh.stage.spawnCommand("interop-server", [server, `--port=${port}`]);
   await waitUntil("the interop server listens", async () => {
@@ -52,7 +52,7 @@ export async function interop(mesh: Mesh): Promise<SuiteResult> {
     return true;
   });
   const protocol = Protocol.PROTOCOL_GRPC;
-  const front = await agentInFront(mesh, { name: "interop", port, protocol });
+  const front = await startAgentInFront(mesh, { name: "interop", port, protocol });
   const failures: FailedCase[] = [];
   for (const name of CASES) {
     const command = [

@@ -1,12 +1,12 @@
 /** `npm run test:conformance [-- NAME...]`: runs third-party test suites, and prints `N passed, N failed`. */
 import { parseArgs } from "node:util";
 import type { Run } from "../e2e/harness/scale.ts";
-import { differential } from "./differential/differential.ts";
-import { gatewayConformance } from "./kubernetes/gateway-api/conformance.ts";
-import { gatewayOperation } from "./kubernetes/gateway-api/operation.ts";
-import { kubernetesMesh } from "./kubernetes/mesh/mesh.ts";
-import { kubernetesServices } from "./kubernetes/services/services.ts";
-import { RELAY_SUITES, relayConformance } from "./relay.ts";
+import { runDifferential } from "./differential/differential.ts";
+import { runGatewayConformance } from "./kubernetes/gateway-api/conformance.ts";
+import { runGatewayOperation } from "./kubernetes/gateway-api/operation.ts";
+import { runKubernetesMesh } from "./kubernetes/mesh/mesh.ts";
+import { runServiceSyncTest } from "./kubernetes/services/services.ts";
+import { RELAY_SUITES, runRelayConformance } from "./relay.ts";
 
 interface ConformanceRun {
   readonly name: string;
@@ -16,13 +16,13 @@ interface ConformanceRun {
 const RUNS: readonly ConformanceRun[] = [
   ...RELAY_SUITES.map((name) => ({
     name,
-    run: (say: (line: string) => void) => relayConformance(name, say),
+    run: (say: (line: string) => void) => runRelayConformance(name, say),
   })),
-  { name: "kubernetes", run: kubernetesMesh },
-  { name: "differential", run: (say) => differential(undefined, say) },
-  { name: "gateway-conformance", run: (say) => gatewayConformance(undefined, say) },
-  { name: "gateway-api", run: gatewayOperation },
-  { name: "kubernetes-services", run: kubernetesServices },
+  { name: "kubernetes", run: runKubernetesMesh },
+  { name: "differential", run: (say) => runDifferential(undefined, say) },
+  { name: "gateway-conformance", run: (say) => runGatewayConformance(undefined, say) },
+  { name: "gateway-api", run: runGatewayOperation },
+  { name: "kubernetes-services", run: runServiceSyncTest },
 ];
 
 function say(line: string): void {

@@ -2,9 +2,9 @@
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
 import { buildRunOutcome, type Run } from "../e2e/harness/scale.ts";
 import { Stage } from "../e2e/harness/stage.ts";
-import { connectClient, connectCrossed, connectServer } from "./connect.ts";
-import { h2spec } from "./h2spec.ts";
-import { interop } from "./interop.ts";
+import { runConnectClientCases, runConnectCrossVersion, runConnectServerCases } from "./connect.ts";
+import { runH2spec } from "./h2spec.ts";
+import { runGrpcInterop } from "./interop.ts";
 import type { Mesh, SuiteResult } from "./suite.ts";
 
 interface Suite {
@@ -16,17 +16,17 @@ interface Suite {
 
 const SUITES: readonly Suite[] = [
   // h2spec tests RFC 7540, and RFC 9113 has dropped some of its rules.
-  { name: "h2spec", parts: { h2spec }, maxFailed: 5 },
+  { name: "h2spec", parts: { h2spec: runH2spec }, maxFailed: 5 },
   {
     name: "connect",
     parts: {
-      "connect-server": connectServer,
-      "connect-client": connectClient,
-      "connect-crossed": connectCrossed,
+      "connect-server": runConnectServerCases,
+      "connect-client": runConnectClientCases,
+      "connect-crossed": runConnectCrossVersion,
     },
     maxFailed: 0,
   },
-  { name: "interop", parts: { interop }, maxFailed: 0 },
+  { name: "interop", parts: { interop: runGrpcInterop }, maxFailed: 0 },
 ];
 
 export const RELAY_SUITES: readonly string[] = SUITES.map(({ name }) => name);
@@ -35,7 +35,7 @@ export const RELAY_SUITES: readonly string[] = SUITES.map(({ name }) => name);
 const MESSAGE_CHARACTERS = 600;
 
 /** Runs the suites, and passes each failure to `say`. @param only a suite or a part of one; `undefined` for all */
-export async function relayConformance(
+export async function runRelayConformance(
   only: string | undefined,
   say: (line: string) => void,
 ): Promise<Run> {

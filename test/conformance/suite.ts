@@ -27,7 +27,7 @@ export interface SuiteResult {
 }
 
 /** Builds a `tool` listed in go.mod, unless it is up to date. @returns the binary's path */
-export async function suiteProgram(source: string): Promise<string> {
+export async function buildSuiteProgram(source: string): Promise<string> {
   try {
     return await buildGo(MODULE, `conformance-${basename(source)}`, source);
   } catch (cause) {
@@ -43,7 +43,7 @@ export interface FrontAgent {
 }
 
 /** Starts an agent that routes every path to one server, because the suites' clients cannot name a service. */
-export async function agentInFront(
+export async function startAgentInFront(
   { stage, plane }: Mesh,
   server: { readonly name: string; readonly port: number; readonly protocol: Protocol },
 ): Promise<FrontAgent> {

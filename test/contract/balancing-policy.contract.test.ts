@@ -6,7 +6,7 @@ import { POLICY_NAMES, type Policy, type PolicyName } from "../../src/balancing/
 import { mix32 } from "../../src/shared/core/hash.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
-import { equalLoads, loadsWeighing } from "../support/proxy/loads.ts";
+import { equalLoads, loadsWithWeights } from "../support/proxy/loads.ts";
 
 /** Policies that give each endpoint a share proportional to its weight while nothing is in flight. */
 const WEIGHTED: readonly PolicyName[] = [
@@ -50,7 +50,7 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
         fc.array(fc.record({ weight: fc.nat(10_000), inFlight: fc.nat(5) }), { minLength: 1 }),
         fc.integer(),
         (shapes, seed) => {
-          const loads = loadsWeighing(...shapes.map(({ weight }) => weight));
+          const loads = loadsWithWeights(...shapes.map(({ weight }) => weight));
           for (const [i, load] of loads.entries()) load.inFlight = shapes[i]?.inFlight ?? 0;
           const policy = policyOver(name, loads);
           const random = seededRandom(seed);
@@ -67,7 +67,11 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
         fc.integer(),
         (weights, seed) => {
           fc.pre(weights.some((weight) => weight > 0));
-          const ids = pickIds(policyOver(name, loadsWeighing(...weights)), 100, seededRandom(seed));
+          const ids = pickIds(
+            policyOver(name, loadsWithWeights(...weights)),
+            100,
+            seededRandom(seed),
+          );
           const zeros = weights.flatMap((weight, i) => (weight === 0 ? [`e${i}`] : []));
           expect(ids.filter((id) => zeros.includes(id))).toEqual([]);
         },
@@ -76,13 +80,13 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
   });
 
   test("a policy uses all endpoints when every weight is 0", () => {
-    const ids = pickIds(policyOver(name, loadsWeighing(0, 0, 0)), 200, seededRandom(3));
+    const ids = pickIds(policyOver(name, loadsWithWeights(0, 0, 0)), 200, seededRandom(3));
     expect(new Set(ids)).toEqual(new Set(["e0", "e1", "e2"]));
   });
 
   test("a policy makes the same picks for the same random seed", () => {
     const run = (seed: number): string[] =>
-      pickIds(policyOver(name, loadsWeighing(10, 20, 30, 40)), 200, seededRandom(seed));
+      pickIds(policyOver(name, loadsWithWeights(10, 20, 30, 40)), 200, seededRandom(seed));
     expect(run(42)).toEqual(run(42));
   });
 
@@ -92,7 +96,7 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
         fc.array(fc.uniqueArray(fc.nat(19), { maxLength: 20 }), { minLength: 1, maxLength: 8 }),
         fc.integer(),
         (subsets, seed) => {
-          const all = loadsWeighing(...Array.from({ length: 20 }, (_, i) => 10 + i));
+          const all = loadsWithWeights(...Array.from({ length: 20 }, (_, i) => 10 + i));
           const policy = newPolicy(name);
           const random = seededRandom(seed);
           for (const subset of subsets) {
@@ -135,7 +139,7 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
 describe.each(WEIGHTED)("the %s policy with weights", (name) => {
   // The largest standard deviation of the expected counts is 69. The tolerance is five deviations.
   test("traffic shares follow weights while no request is in flight", () => {
-    const policy = policyOver(name, loadsWeighing(10, 20, 30, 40));
+    const policy = policyOver(name, loadsWithWeights(10, 20, 30, 40));
     const counts = countsOf(pickIds(policy, 20_000, seededRandom(11)));
     for (const [i, expected] of [2_000, 4_000, 6_000, 8_000].entries()) {
       expect(Math.abs((counts.get(`e${i}`) ?? 0) - expected)).toBeLessThan(350);
@@ -143,7 +147,7 @@ describe.each(WEIGHTED)("the %s policy with weights", (name) => {
   });
 
   test("traffic shares follow a weight that an update changed", () => {
-    const loads = loadsWeighing(50, 50);
+    const loads = loadsWithWeights(50, 50);
     const policy = policyOver(name, loads);
     for (const load of loads) {
       const weight = load.endpoint.id === "e0" ? 90 : 10;
@@ -173,14 +177,14 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
 
     // With replacement, both samples would be the busiest endpoint once in n^2 picks, and it would be chosen.
     test("a load-aware policy never picks the busiest endpoint, because its two samples differ", () => {
-      const loads = loadsWeighing(100, 200, 300, 300);
+      const loads = loadsWithWeights(100, 200, 300, 300);
       for (const load of loads) load.inFlight = load.endpoint.id === "e0" ? 1_000 : 1;
       const ids = pickIds(policyOver(name, loads), 5_000, seededRandom(9));
       expect(ids).not.toContain("e0");
     });
 
     test("a load-aware policy keeps in-flight requests proportional to weights", () => {
-      const loads = loadsWeighing(100, 300);
+      const loads = loadsWithWeights(100, 300);
       const policy = policyOver(name, loads);
       const random = seededRandom(13);
       for (let i = 0; i < 40; i++) {

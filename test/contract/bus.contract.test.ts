@@ -2,7 +2,11 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { BusRequestError } from "../../src/replication/core/bus-request-error.ts";
 import type { Bus, BusChange, BusMessage } from "../../src/shared/nats/bus.ts";
 import { ClusterSubjects } from "../../src/shared/nats/core/subjects.ts";
-import { BUS_FIXTURES, type BusFixture, LIMIT_MS } from "../support/replication/bus-fixtures.ts";
+import {
+  BUS_FIXTURES,
+  BUS_TIMEOUT_MS,
+  type BusFixture,
+} from "../support/replication/bus-fixtures.ts";
 
 const subjects = new ClusterSubjects("contract");
 
@@ -14,8 +18,8 @@ for (const { name, start, isHere } of BUS_FIXTURES)
     let fixture: BusFixture;
     beforeEach(async () => {
       fixture = await start();
-    }, LIMIT_MS);
-    afterEach(() => fixture.end(), LIMIT_MS);
+    }, BUS_TIMEOUT_MS);
+    afterEach(() => fixture.end(), BUS_TIMEOUT_MS);
 
     async function joined(...names: string[]): Promise<Bus[]> {
       const buses = names.map((name) => fixture.join(name));

@@ -21,10 +21,10 @@ import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
 import { registeredToWire } from "../../src/registry/wire/registration.ts";
-import { endpoint, removal, snapshot } from "../support/client/endpoint-updates.ts";
-import { choicesOf, filledMessage } from "../support/control-plane/filled-messages.ts";
+import { anEndpoint, aRemoval, aSnapshot } from "../support/client/endpoint-updates.ts";
+import { buildFilledMessage, oneofChoiceCount } from "../support/control-plane/filled-messages.ts";
 import { repositoryFile } from "../support/docs/text-fences.ts";
-import { aRecord } from "../support/registry/instance-record.ts";
+import { anInstanceRecord } from "../support/registry/instance-record.ts";
 
 /**
  * Round-trips every wire message between two protobuf implementations: the code in src/gen, and protobufjs, which reads
@@ -94,8 +94,8 @@ describe.each(MESSAGES.map((type) => ({ type, name: type.typeName })))(
   ({ type, name }) => {
     const ours = OURS[type.file.proto.package]?.[type.name] as Codec;
     const theirs = THEIRS[name] as MessageTypeDefinition<object, object>;
-    const filled = Array.from({ length: choicesOf(type) }, (_, choice) =>
-      filledMessage(type, choice),
+    const filled = Array.from({ length: oneofChoiceCount(type) }, (_, choice) =>
+      buildFilledMessage(type, choice),
     );
 
     test("the generated code decodes a message that protobufjs encoded", () => {
@@ -122,18 +122,18 @@ describe("custom message encoders", () => {
   }
 
   test("a Watch update survives a round trip through protobufjs", () => {
-    const upserts = [endpoint("a", { state: "draining", revision: 3 }), endpoint("b")].map(
+    const upserts = [anEndpoint("a", { state: "draining", revision: 3 }), anEndpoint("b")].map(
       (one, i) => ({ ...one, firstRegistered: i + 1 }),
     );
     const positions = [{ replicaId: "r1", epoch: 7, sequence: 2 ** 40 }];
-    const update = snapshot(upserts, { removals: [removal("c", "evicted")], positions });
+    const update = aSnapshot(upserts, { removals: [aRemoval("c", "evicted")], positions });
     const bytes = throughOthers("weir.v1.WatchResponse", encodeUpdate(update));
     const { message } = discovery.WatchResponse.decode(bytes);
     expect(message?.$case === "update" && updateFromWire(message.value)).toEqual(update);
   });
 
   test("a registration response survives a round trip through protobufjs", () => {
-    const record = aRecord("r1", 2 ** 40);
+    const record = anInstanceRecord("r1", 2 ** 40);
     const bytes = Buffer.from(registry.RegisterResponse.encode(registeredToWire(record)).finish());
     const again = throughOthers("weir.v1.RegisterResponse", bytes);
     const { RegisterResponse } = registry;

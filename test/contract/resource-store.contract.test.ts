@@ -4,10 +4,10 @@ import type { ResourceStore } from "../../src/apps/control-plane/resources/resou
 import { serviceKey } from "../../src/shared/core/names.ts";
 import { resourceKey } from "../../src/shared/core/resource.ts";
 import {
-  balancingIn,
-  policiesIn,
+  balancingPolicyIn,
   policyChange,
-  policyOf,
+  policyKeyOf,
+  policyRevisionsIn,
 } from "../support/control-plane/policy-changes.ts";
 import { POLICY_STORE_FIXTURES } from "../support/control-plane/resource-stores.ts";
 
@@ -41,8 +41,8 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       if (again !== undefined) await store.close();
       store = (await again?.()) ?? store;
       expect(store.history.get(key)?.spec).toBe(spec);
-      expect(store.history.get(policyOf(carts))?.spec).toBe('{"later":true}');
-      expect(balancingIn(store, orders)).toBe("random");
+      expect(store.history.get(policyKeyOf(carts))?.spec).toBe('{"later":true}');
+      expect(balancingPolicyIn(store, orders)).toBe("random");
       await store.write(policyChange(orders, undefined, { key }));
       expect(store.history.usage).toEqual({ count: 2, bytes: 36 });
     });
@@ -57,13 +57,13 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
     test("a store returns the resources that were written", async () => {
       const written = await write("random", { key: carts });
       await write("peak_ewma");
-      expect(store.history.get(policyOf(carts))).toEqual(written);
-      expect(store.history.get(policyOf(carts))).toMatchObject({
+      expect(store.history.get(policyKeyOf(carts))).toEqual(written);
+      expect(store.history.get(policyKeyOf(carts))).toMatchObject({
         changedBy: "ann",
         spec: '{"balancing":"random"}',
       });
-      expect(store.history.list().map(({ key }) => key)).toEqual([carts, orders].map(policyOf));
-      expect(balancingIn(store, serviceKey("default", "none"))).toBeUndefined();
+      expect(store.history.list().map(({ key }) => key)).toEqual([carts, orders].map(policyKeyOf));
+      expect(balancingPolicyIn(store, serviceKey("default", "none"))).toBeUndefined();
     });
 
     test("a store rejects a write with an outdated etag", async () => {
@@ -74,7 +74,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
         code: "ETAG_MISMATCH",
         detail: { info: { etag: next.etag } },
       });
-      expect(balancingIn(store, orders)).toBe("round_robin");
+      expect(balancingPolicyIn(store, orders)).toBe("round_robin");
     });
 
     test("exactly one of several concurrent writes with the same etag succeeds", async () => {
@@ -83,7 +83,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
         Array.from({ length: 8 }, () => write("peak_ewma", { expected: etag })),
       );
       expect(all.filter(({ status }) => status === "fulfilled")).toHaveLength(1);
-      expect(policiesIn(store, orders)).toHaveLength(2);
+      expect(policyRevisionsIn(store, orders)).toHaveLength(2);
     });
 
     test("a write that expects `none` succeeds only if the resource is absent or deleted", async () => {
@@ -92,20 +92,20 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       const { etag } = await write(undefined);
       await expect(write("random", { expected: etag })).rejects.toThrow(/no longer exists/);
       await write("peak_ewma", { expected: "none" });
-      expect(balancingIn(store, orders)).toBe("peak_ewma");
+      expect(balancingPolicyIn(store, orders)).toBe("peak_ewma");
     });
 
     test("a repeated write with the same change id is applied once", async () => {
       const first = await write("random", { expected: "none", changeId: "same" });
       expect(await write("random", { expected: "none", changeId: "same" })).toEqual(first);
-      expect(policiesIn(store, orders)).toHaveLength(1);
+      expect(policyRevisionsIn(store, orders)).toHaveLength(1);
     });
 
     test("a retried write does not undo a change made after its first attempt", async () => {
       const first = await write("random", { changeId: "same" });
       await write("peak_ewma");
       expect(await write("random", { changeId: "same" })).toEqual(first);
-      expect(policiesIn(store, orders)).toHaveLength(2);
+      expect(policyRevisionsIn(store, orders)).toHaveLength(2);
     });
 
     test("a deletion stays in the history, and revisions keep increasing after it", async () => {
@@ -113,7 +113,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       const second = await write(undefined);
       const third = await write("round_robin");
       expect(store.history.list()).toHaveLength(1);
-      const history = policiesIn(store, orders);
+      const history = policyRevisionsIn(store, orders);
       expect(history.map(({ policy }) => policy?.balancing)).toEqual([
         "round_robin",
         undefined,
@@ -125,7 +125,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
 
     test("a store keeps only the last MAX_REVISIONS revisions of a resource", async () => {
       for (let i = 0; i < MAX_REVISIONS + 3; i++) await write(i % 2 === 0 ? "random" : "peak_ewma");
-      const history = policiesIn(store, orders);
+      const history = policyRevisionsIn(store, orders);
       expect(history).toHaveLength(MAX_REVISIONS);
       expect(history[0]?.revision).toBe(store.history.lastRevision);
     });
@@ -150,9 +150,9 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       await store.close();
       store = await again();
       expect(store.state.isWritable).toBe(true);
-      expect(store.history.get(policyOf(orders))?.etag).toBe(etag);
-      expect(policiesIn(store, carts)).toHaveLength(1);
+      expect(store.history.get(policyKeyOf(orders))?.etag).toBe(etag);
+      expect(policyRevisionsIn(store, carts)).toHaveLength(1);
       await write("peak_ewma", { expected: etag });
-      expect(policiesIn(store, orders)).toHaveLength(2);
+      expect(policyRevisionsIn(store, orders)).toHaveLength(2);
     });
   });

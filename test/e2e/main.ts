@@ -1,102 +1,102 @@
 /** `npm run e2e -- NAME [FLAGS]` performs one end-to-end run. Without a name, it prints the usage. */
 
 import { parseArgs } from "node:util";
-import { differential } from "../conformance/differential/differential.ts";
-import { gatewayConformance } from "../conformance/kubernetes/gateway-api/conformance.ts";
-import { gatewayOperation } from "../conformance/kubernetes/gateway-api/operation.ts";
-import { kubernetesMesh } from "../conformance/kubernetes/mesh/mesh.ts";
-import { relayConformance } from "../conformance/relay.ts";
-import { alarms } from "./alarms/alarms.ts";
-import { application } from "./application/application.ts";
-import { sessionCookies } from "./balancing/session-cookies.ts";
-import { smallFleet } from "./balancing/small-fleet.ts";
-import { clients } from "./clients/clients.ts";
-import { natsOutage } from "./cluster/nats-outage.ts";
-import { partition } from "./cluster/partition.ts";
-import { rebalance } from "./cluster/rebalance.ts";
-import { replicas } from "./cluster/replicas.ts";
-import { dashboard } from "./dashboard/dashboard.ts";
-import { deploy } from "./deploy/deploy.ts";
-import { drain } from "./deploy/drain.ts";
-import { headless } from "./deploy/headless.ts";
-import { kill } from "./deploy/kill.ts";
-import { grpcurl } from "./docs/grpcurl.ts";
-import { edge } from "./edge/edge.ts";
-import { failover } from "./failover/failover.ts";
-import { grpc } from "./grpc/grpc.ts";
-import { haproxy } from "./haproxy/haproxy.ts";
+import { runDifferential } from "../conformance/differential/differential.ts";
+import { runGatewayConformance } from "../conformance/kubernetes/gateway-api/conformance.ts";
+import { runGatewayOperation } from "../conformance/kubernetes/gateway-api/operation.ts";
+import { runKubernetesMesh } from "../conformance/kubernetes/mesh/mesh.ts";
+import { runRelayConformance } from "../conformance/relay.ts";
+import { runAlarmsTest } from "./alarms/alarms.ts";
+import { runApplicationTest } from "./application/application.ts";
+import { runSessionCookies } from "./balancing/session-cookies.ts";
+import { runSmallFleet } from "./balancing/small-fleet.ts";
+import { runClientContracts } from "./clients/clients.ts";
+import { runNatsOutage } from "./cluster/nats-outage.ts";
+import { runPartitionTest } from "./cluster/partition.ts";
+import { runRebalanceTest } from "./cluster/rebalance.ts";
+import { runReplicaFaults } from "./cluster/replicas.ts";
+import { runDashboardTest } from "./dashboard/dashboard.ts";
+import { runDeployTest } from "./deploy/deploy.ts";
+import { runDrainTest } from "./deploy/drain.ts";
+import { runControlPlaneOutage } from "./deploy/headless.ts";
+import { runKillTest } from "./deploy/kill.ts";
+import { runGrpcurlDocs } from "./docs/grpcurl.ts";
+import { runEdgeTest } from "./edge/edge.ts";
+import { runFailoverTest } from "./failover/failover.ts";
+import { runGrpcTest } from "./grpc/grpc.ts";
+import { runHaproxyTest } from "./haproxy/haproxy.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.ts";
-import { identityClients } from "./identity/identity-clients.ts";
-import { rotate } from "./identity/rotate.ts";
-import { library } from "./library/library.ts";
-import { rateLimit } from "./limits/rate-limit.ts";
-import { nemesis } from "./nemesis/nemesis.ts";
-import { outcomes } from "./outcomes/outcomes.ts";
-import { threeMachines } from "./packages/three-machines.ts";
-import { tutorial } from "./packages/tutorial.ts";
+import { runIdentityClients } from "./identity/identity-clients.ts";
+import { runRotateScenario } from "./identity/rotate.ts";
+import { runLibraryScenario } from "./library/library.ts";
+import { runRateLimitScenario } from "./limits/rate-limit.ts";
+import { runNemesis } from "./nemesis/nemesis.ts";
+import { runOutcomesScenario } from "./outcomes/outcomes.ts";
+import { runThreeMachines } from "./packages/three-machines.ts";
+import { runTutorial } from "./packages/tutorial.ts";
 import { runSigtermDeploy } from "./programs/leave.ts";
 import { runProgramSignalChecks } from "./programs/programs.ts";
-import { registryFailover } from "./registries/registry-failover.ts";
-import { reload } from "./reload/reload.ts";
-import { canary } from "./routes/canary.ts";
-import { rollout } from "./routes/rollout.ts";
-import { soak } from "./soak/soak.ts";
-import { systemd } from "./systemd/systemd.ts";
-import { tcp } from "./tcp/tcp.ts";
-import { transparent } from "./transparent/transparent.ts";
-import { upgrade } from "./upgrade/upgrade.ts";
+import { runRegistryFailover } from "./registries/registry-failover.ts";
+import { runReloadScenario } from "./reload/reload.ts";
+import { runCanaryScenario } from "./routes/canary.ts";
+import { runRolloutScenario } from "./routes/rollout.ts";
+import { runSoakScenario } from "./soak/soak.ts";
+import { runSystemdScenario } from "./systemd/systemd.ts";
+import { runTcpScenario } from "./tcp/tcp.ts";
+import { runTransparencyChecks } from "./transparent/transparent.ts";
+import { runUpgradeScenarios } from "./upgrade/upgrade.ts";
 import { runWeightsScenario } from "./weights/weights.ts";
 import { runXdsScenario } from "./xds/xds.ts";
 import { xdsDeploy } from "./xds/xds-deploy.ts";
 
 const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) => Promise<Run>>> =
   {
-    deploy,
-    kill,
-    headless,
-    library,
-    grpc,
-    grpcurl: (_, say) => grpcurl(say),
+    deploy: runDeployTest,
+    kill: runKillTest,
+    headless: runControlPlaneOutage,
+    library: runLibraryScenario,
+    grpc: runGrpcTest,
+    grpcurl: (_, say) => runGrpcurlDocs(say),
     leave: runSigtermDeploy,
     programs: runProgramSignalChecks,
-    reload,
-    drain,
-    sessions: sessionCookies,
-    replicas,
-    rebalance,
-    "nats-outage": natsOutage,
-    partition,
-    nemesis,
-    "three-machines": (_, say) => threeMachines(say),
-    systemd: (_, say) => systemd(say),
-    tutorial: (_, say) => tutorial(say),
-    tcp,
-    transparent,
+    reload: runReloadScenario,
+    drain: runDrainTest,
+    sessions: runSessionCookies,
+    replicas: runReplicaFaults,
+    rebalance: runRebalanceTest,
+    "nats-outage": runNatsOutage,
+    partition: runPartitionTest,
+    nemesis: runNemesis,
+    "three-machines": (_, say) => runThreeMachines(say),
+    systemd: (_, say) => runSystemdScenario(say),
+    tutorial: (_, say) => runTutorial(say),
+    tcp: runTcpScenario,
+    transparent: runTransparencyChecks,
     xds: runXdsScenario,
     "xds-deploy": xdsDeploy,
-    "identity-clients": identityClients,
-    "rate-limit": rateLimit,
-    application: (_, say) => application(say),
-    outcomes,
-    haproxy,
-    dashboard,
-    alarms,
-    "small-fleet": smallFleet,
-    failover,
-    clients,
-    upgrade,
+    "identity-clients": runIdentityClients,
+    "rate-limit": runRateLimitScenario,
+    application: (_, say) => runApplicationTest(say),
+    outcomes: runOutcomesScenario,
+    haproxy: runHaproxyTest,
+    dashboard: runDashboardTest,
+    alarms: runAlarmsTest,
+    "small-fleet": runSmallFleet,
+    failover: runFailoverTest,
+    clients: runClientContracts,
+    upgrade: runUpgradeScenarios,
     weights: runWeightsScenario,
-    canary,
-    rollout,
-    soak,
-    rotate,
-    "registry-failover": registryFailover,
-    kubernetes: (_, say) => kubernetesMesh(say),
-    differential: ({ only }, say) => differential(only, say),
-    conformance: ({ only }, say) => relayConformance(only, say),
-    "gateway-conformance": ({ only }, say) => gatewayConformance(only, say),
-    "gateway-api": (_, say) => gatewayOperation(say),
-    edge: ({ only }, say) => edge(only, say),
+    canary: runCanaryScenario,
+    rollout: runRolloutScenario,
+    soak: runSoakScenario,
+    rotate: runRotateScenario,
+    "registry-failover": runRegistryFailover,
+    kubernetes: (_, say) => runKubernetesMesh(say),
+    differential: ({ only }, say) => runDifferential(only, say),
+    conformance: ({ only }, say) => runRelayConformance(only, say),
+    "gateway-conformance": ({ only }, say) => runGatewayConformance(only, say),
+    "gateway-api": (_, say) => runGatewayOperation(say),
+    edge: ({ only }, say) => runEdgeTest(only, say),
   };
 
 const USAGE = `usage: npm run e2e -- ${Object.keys(RUNS).join("|")} [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`;

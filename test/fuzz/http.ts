@@ -1,16 +1,16 @@
 import type { Random } from "../../src/shared/core/random.ts";
 import {
   INTERIM_WITHOUT_BODY,
-  listedRule,
   REFUSED_BY_NODE,
   REFUSED_BY_WEIR,
   RESPONSES_REFUSED_BY_NODE,
+  ruleExplaining,
 } from "./listed-differences.ts";
 import { mutatedRequests, mutatedResponse } from "./mutations.ts";
 import { readWithNode } from "./node-reading.ts";
 import { forwardedRequestBytes, relayResponseBytes } from "./passed-on.ts";
-import { type HttpParseResult, type Message, textOf } from "./reading.ts";
-import { CLOSED, readWithWeir } from "./weir-reading.ts";
+import { formatMessage, type HttpParseResult, type ParsedHttpMessage } from "./reading.ts";
+import { CONNECTION_CLOSED, readWithWeir } from "./weir-reading.ts";
 
 export interface FuzzReport {
   cases: number;
@@ -69,7 +69,8 @@ function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): voi
   for (let i = 0; i < count; i++) {
     const ours = weir.messages[i];
     const theirs = node.messages[i];
-    if (ours !== undefined && theirs !== undefined && textOf(ours) === textOf(theirs)) continue;
+    if (ours !== undefined && theirs !== undefined && formatMessage(ours) === formatMessage(theirs))
+      continue;
     const isExplained =
       stopsEarly(weir, node, i) ||
       isListed(report, REFUSED_BY_WEIR, weir.fault) ||
@@ -81,7 +82,7 @@ function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): voi
 
 /** The agent stops parsing after a connection's last request; Node's parser stops after an upgrade request. */
 function stopsEarly(weir: HttpParseResult, node: HttpParseResult, at: number): boolean {
-  if (weir.fault === CLOSED && at === weir.messages.length) return true;
+  if (weir.fault === CONNECTION_CLOSED && at === weir.messages.length) return true;
   const last = node.messages.at(-1);
   return at === node.messages.length && last?.fields.some(([name]) => name === "upgrade") === true;
 }
@@ -106,11 +107,14 @@ function compareResponse(report: FuzzReport, bytes: Buffer, random: Random, diff
   differ(`another response than the endpoint's: ${describe(client)}, said ${describe(direct)}`);
 }
 
-function isInterimWithLength({ status, fields }: Message): boolean {
+function isInterimWithLength({ status, fields }: ParsedHttpMessage): boolean {
   return status < 200 && fields.some(([name]) => FRAMING.has(name));
 }
 
-function isSame({ messages: [first, ...more] }: HttpParseResult, expected: Message): boolean {
+function isSame(
+  { messages: [first, ...more] }: HttpParseResult,
+  expected: ParsedHttpMessage,
+): boolean {
   if (first === undefined || more.length > 0) return false;
   const { method, target, body, isWhole } = first;
   return (
@@ -120,10 +124,10 @@ function isSame({ messages: [first, ...more] }: HttpParseResult, expected: Messa
 
 function isListed(
   report: FuzzReport,
-  listed: Parameters<typeof listedRule>[0],
+  listed: Parameters<typeof ruleExplaining>[0],
   fault: string,
 ): boolean {
-  const rule = listedRule(listed, fault);
+  const rule = ruleExplaining(listed, fault);
   if (rule !== undefined) countRule(report, rule);
   return rule !== undefined;
 }
@@ -133,7 +137,7 @@ function countRule({ byRule }: FuzzReport, rule: string): void {
 }
 
 function describe({ messages, fault }: HttpParseResult): string {
-  return JSON.stringify({ messages: messages.map(textOf), fault });
+  return JSON.stringify({ messages: messages.map(formatMessage), fault });
 }
 
 function keepExample(report: FuzzReport, what: string, bytes: Buffer): void {

@@ -2,12 +2,16 @@ import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { PREFACE } from "../../src/proxy/http2/frames.ts";
 import type { Random } from "../../src/shared/core/random.ts";
-import { type Frame, type RecordedRequest, recordRequests } from "../support/proxy/http2-frames.ts";
+import {
+  type Frame,
+  type RequestToRecord,
+  recordRequestFrames,
+} from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 
 const TO_ORDERS = { ":authority": "orders.weir" };
 
-const REQUESTS: readonly RecordedRequest[] = [
+const REQUESTS: readonly RequestToRecord[] = [
   { headers: { ...TO_ORDERS, ":path": "/small" } },
   { headers: { ...TO_ORDERS, ":path": "/large" } },
   { headers: { ...TO_ORDERS, ":path": "/", ":method": "POST" }, body: "x".repeat(20_000) },
@@ -33,7 +37,7 @@ const REQUESTS: readonly RecordedRequest[] = [
 /** Records the frames of each sample request on a new connection, so that each can be replayed independently. */
 export async function recordedRequests(): Promise<Frame[][]> {
   const all: Frame[][] = [];
-  for (const request of REQUESTS) all.push(await recordRequests([request]));
+  for (const request of REQUESTS) all.push(await recordRequestFrames([request]));
   return all;
 }
 

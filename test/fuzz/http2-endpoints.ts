@@ -3,7 +3,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { HEADERS, PREFACE } from "../../src/proxy/http2/frames.ts";
 import type { Random } from "../../src/shared/core/random.ts";
-import { type Frame, framesOf, recordAnswer } from "../support/proxy/http2-frames.ts";
+import { type Frame, parseFrames, recordResponseFrames } from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 
 /** An endpoint that responds with mutated HTTP/2 frames. */
@@ -16,12 +16,12 @@ export interface BadEndpoint {
 
 export async function badEndpoint(random: Random): Promise<BadEndpoint> {
   const answers: Frame[][] = [
-    await recordAnswer({ ":status": 200, "content-length": 5 }, "hello"),
-    await recordAnswer({ ":status": 200 }, "x".repeat(40_000), { "x-sum": "1" }),
-    await recordAnswer({ ":status": 200, "content-type": "application/grpc" }, "", {
+    await recordResponseFrames({ ":status": 200, "content-length": 5 }, "hello"),
+    await recordResponseFrames({ ":status": 200 }, "x".repeat(40_000), { "x-sum": "1" }),
+    await recordResponseFrames({ ":status": 200, "content-type": "application/grpc" }, "", {
       "grpc-status": "0",
     }),
-    await recordAnswer({ ":status": 503 }, ""),
+    await recordResponseFrames({ ":status": 503 }, ""),
   ];
   const endpoint = { port: 0, answers: 0, close: () => {} };
   const sockets = new Set<Socket>();
@@ -32,7 +32,7 @@ export async function badEndpoint(random: Random): Promise<BadEndpoint> {
     socket.on("close", () => sockets.delete(socket));
     socket.on("data", (bytes: Buffer) => {
       // A frame split across two reads is missed. Its request gets no response, which is also a useful test case.
-      const frames = framesOf(isBegun ? bytes : bytes.subarray(PREFACE.length));
+      const frames = parseFrames(isBegun ? bytes : bytes.subarray(PREFACE.length));
       isBegun = true;
       for (const { type, id } of frames) {
         if (type !== HEADERS || socket.destroyed) continue;

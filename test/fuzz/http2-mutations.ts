@@ -14,7 +14,7 @@ import {
   WINDOW_UPDATE,
 } from "../../src/proxy/http2/frames.ts";
 import type { Random } from "../../src/shared/core/random.ts";
-import { type Frame, frameBytes } from "../support/proxy/http2-frames.ts";
+import { encodeFrame, type Frame } from "../support/proxy/http2-frames.ts";
 
 const NUMBERS = [0, 1, 127, 128, 16_384, 65_535, 65_536, MAX_WINDOW, 2 ** 32 - 1];
 
@@ -40,7 +40,7 @@ export function mutatedFrames(valid: readonly Frame[], id: number, random: Rando
   let frames = valid.map((frame) => (frame.id === 0 ? frame : { ...frame, id }));
   const changes = Math.floor(random() * 5);
   for (let i = 0; i < changes; i++) frames = changed(frames, id, random);
-  const bytes = Buffer.concat(frames.map(frameBytes));
+  const bytes = Buffer.concat(frames.map(encodeFrame));
   // A wrong frame length corrupts all later frames, so this mutation is rare.
   if (random() < 0.02 && bytes.length > 2) bytes[2] = below(256, random);
   return bytes;

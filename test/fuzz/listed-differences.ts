@@ -44,6 +44,9 @@ export const RESPONSES_REFUSED_BY_NODE: readonly ListedDifference[] = [
 export const INTERIM_WITHOUT_BODY = "an interim response has no body, whatever length it names";
 
 /** @returns the rule that explains a parser error, or `undefined`. */
-export function listedRule(listed: readonly ListedDifference[], fault: string): string | undefined {
+export function ruleExplaining(
+  listed: readonly ListedDifference[],
+  fault: string,
+): string | undefined {
   return listed.find((difference) => difference.fault.test(fault))?.rule;
 }

@@ -1,5 +1,5 @@
 import common from "node:_http_common";
-import type { HttpParseResult, Message } from "./reading.ts";
+import type { HttpParseResult, ParsedHttpMessage } from "./reading.ts";
 
 /** Node's HTTP parser, without the server. It is an undocumented API that only tests use. */
 const { HTTPParser } = common;
@@ -76,7 +76,7 @@ export function readWithNode(bytes: Buffer, kind: "request" | "response"): HttpP
   return { messages: messages.map(asMessage), fault: String(fault) };
 }
 
-function asMessage({ fields, ...rest }: OpenMessage): Message {
+function asMessage({ fields, ...rest }: OpenMessage): ParsedHttpMessage {
   const pairs: [string, string][] = [];
   for (let i = 0; i + 1 < fields.length; i += 2) {
     pairs.push([(fields[i] ?? "").toLowerCase(), fields[i + 1] ?? ""]);

@@ -1,5 +1,5 @@
-import { endpointHead } from "../../src/proxy/http1/endpoint-head.ts";
-import { ResponseHeads } from "../../src/proxy/http1/response-head.ts";
+import { buildEndpointHead } from "../../src/proxy/http1/endpoint-head.ts";
+import { ResponseHeadCache } from "../../src/proxy/http1/response-head.ts";
 import { ResponseRelay } from "../../src/proxy/http1/response-relay.ts";
 import type { RequestHead } from "../../src/proxy/http1-parser/request-head.ts";
 import type { Random } from "../../src/shared/core/random.ts";
@@ -16,7 +16,7 @@ export function forwardedRequestBytes(head: RequestHead, body: Buffer): Buffer {
   const origin = { host: head.host, address: "192.0.2.1", scheme: "http" } as const;
   const route = { path: head.target, strippedPrefix: "" };
   return Buffer.concat([
-    Buffer.from(endpointHead(head, origin, route, ENDPOINT, ""), "latin1"),
+    Buffer.from(buildEndpointHead(head, origin, route, ENDPOINT, ""), "latin1"),
     body,
   ]);
 }
@@ -39,7 +39,7 @@ export function relayResponseBytes(bytes: Buffer, random: Random): RelayedRespon
   };
   const plain = { isHead: false, isOld: false, asksForReport: false };
   const request = { ...plain, upgrade: "", expectsContinue: false };
-  const relay = new ResponseRelay(request, sink, new ResponseHeads(), () => "");
+  const relay = new ResponseRelay(request, sink, new ResponseHeadCache(), () => "");
   let at = 0;
   while (at < bytes.length && !isOver(relay)) {
     const end = Math.min(bytes.length, at + 1 + Math.floor(random() * bytes.length));

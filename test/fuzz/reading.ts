@@ -1,5 +1,5 @@
 /** An HTTP message as a parser interpreted it. */
-export interface Message {
+export interface ParsedHttpMessage {
   readonly method: string;
   readonly target: string;
   /** The response status, or 0 for a request. */
@@ -14,13 +14,20 @@ export interface Message {
 
 /** The result of parsing a byte sequence. */
 export interface HttpParseResult {
-  readonly messages: readonly Message[];
+  readonly messages: readonly ParsedHttpMessage[];
   /** The reason that parsing stopped; `""` if the parser needs more input or has consumed all input. */
   readonly fault: string;
 }
 
 /** Formats a message as text for comparison and display. */
-export function textOf({ method, target, status, fields, body, isWhole }: Message): string {
+export function formatMessage({
+  method,
+  target,
+  status,
+  fields,
+  body,
+  isWhole,
+}: ParsedHttpMessage): string {
   const lines = fields.map(([name, value]) => `${name}: ${value}`);
   const first = status === 0 ? `${method} ${target}` : String(status);
   return [first, ...lines, "", body, isWhole ? "" : "..."].join("\n");

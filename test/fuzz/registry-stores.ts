@@ -6,7 +6,7 @@ import { ENTRY_FORMATS, type EntryFormatName } from "../../src/apps/mirror/core/
 import type { EntryStore } from "../../src/apps/mirror/entry-store.ts";
 import { consulStore } from "../../src/apps/mirror/io/registries/consul-store.ts";
 import { eurekaStore } from "../../src/apps/mirror/io/registries/eureka-store.ts";
-import { int, text } from "../../src/apps/mirror/io/zookeeper/jute.ts";
+import { encodeInt, encodeString } from "../../src/apps/mirror/io/zookeeper/jute.ts";
 import { zookeeperStore } from "../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import { FakeClock } from "../support/determinism/fake-clock.ts";
@@ -72,17 +72,17 @@ async function firstList(store: EntryStore, format: EntryFormatName): Promise<vo
 
 /** Sends a session response, a folder's child list, an event and the child's data, then closes the connection. */
 function answerAsZookeeper(socket: Socket, random: Random, note: (input: string) => void): void {
-  const header = (xid: number) => [int(xid), Buffer.alloc(8), int(0)];
-  const data = text(mutatedJson(random, STORED_ENTRIES.curator));
+  const header = (xid: number) => [encodeInt(xid), Buffer.alloc(8), encodeInt(0)];
+  const data = encodeString(mutatedJson(random, STORED_ENTRIES.curator));
   const framed = (fields: readonly Buffer[]): Buffer => {
     const valid = Buffer.concat(fields);
     const message = random() < 0.25 ? mutatedBytes(random, valid) : valid;
-    const whole = Buffer.concat([int(message.length), message]);
+    const whole = Buffer.concat([encodeInt(message.length), message]);
     return random() < 0.05 ? mutatedBytes(random, whole) : whole;
   };
-  const first = [[Buffer.alloc(36)], [...header(1), int(1), text("a")]];
+  const first = [[Buffer.alloc(36)], [...header(1), encodeInt(1), encodeString("a")]];
   const rest = [
-    [...header(-1), Buffer.alloc(8), text("/other")],
+    [...header(-1), Buffer.alloc(8), encodeString("/other")],
     [...header(2), data, Buffer.alloc(68)],
   ];
   const [early, late] = [Buffer.concat(first.map(framed)), Buffer.concat(rest.map(framed))];

@@ -1,21 +1,21 @@
-import { HeadFields } from "../../src/proxy/http1-parser/head-fields.ts";
+import { HeadFieldReader } from "../../src/proxy/http1-parser/head-fields.ts";
 import {
-  headAt,
   RequestHead,
+  readHeadText,
   skipLeadingEmptyLines,
 } from "../../src/proxy/http1-parser/request-head.ts";
-import type { HttpParseResult, Message } from "./reading.ts";
+import type { HttpParseResult, ParsedHttpMessage } from "./reading.ts";
 
 /** Called for each complete request. `body` includes its framing. */
-export type OnRequest = (head: RequestHead, message: Message, body: Buffer) => void;
+export type RequestCallback = (head: RequestHead, message: ParsedHttpMessage, body: Buffer) => void;
 
 /** Parses the bytes in the same way as the agent's connections, but without a socket. */
-export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): HttpParseResult {
-  const messages: Message[] = [];
+export function readWithWeir(bytes: Buffer, onRequest?: RequestCallback): HttpParseResult {
+  const messages: ParsedHttpMessage[] = [];
   let at = 0;
   while (at < bytes.length) {
     at = skipLeadingEmptyLines(bytes, at);
-    const text = headAt(bytes, at);
+    const text = readHeadText(bytes, at);
     if (text === undefined) break;
     if (typeof text !== "string") return { messages, fault: text.message };
     const head = RequestHead.read(text);
@@ -33,13 +33,13 @@ export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): HttpParseRes
     if (framing.fault !== "") return { messages, fault: framing.fault };
     if (!isWhole) break;
     onRequest?.(head, message, bytes.subarray(from, at));
-    if (!head.keepsConnection) return { messages, fault: CLOSED };
+    if (!head.keepsConnection) return { messages, fault: CONNECTION_CLOSED };
   }
   return { messages, fault: "" };
 }
 
 /** The `fault` value when parsing stopped because a request closed the connection. */
-export const CLOSED = "closed";
+export const CONNECTION_CLOSED = "closed";
 
 function joined(bytes: Buffer, runs: readonly number[]): string {
   let body = "";
@@ -49,7 +49,7 @@ function joined(bytes: Buffer, runs: readonly number[]): string {
 
 function fieldsOf(text: string): [string, string][] {
   const fields: [string, string][] = [];
-  const reader = new HeadFields();
+  const reader = new HeadFieldReader();
   reader.begin(text, text.indexOf("\r\n") + 2, text.length - 2);
   while (reader.next()) fields.push([reader.name.toLowerCase(), reader.value]);
   return fields;

@@ -2,7 +2,7 @@ import { ALL_FAULTS } from "./features/all.ts";
 import type { FeatureRun } from "./features/feature.ts";
 import { drain, evict, undrain } from "./operator.ts";
 import type { Step, StepKind } from "./plan.ts";
-import { type Action, BUS_ACTIONS, REPLICA_ACTIONS, replicaOf } from "./replica-actions.ts";
+import { BUS_ACTIONS, REPLICA_ACTIONS, replicaOf, type StepAction } from "./replica-actions.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
 import type { World } from "./world.ts";
@@ -15,7 +15,7 @@ export function executePlanStep(world: World, features: readonly FeatureRun[], s
   if (hasFired !== false && ALL_FAULTS.includes(kind)) world.count(kind);
 }
 
-const ACTIONS: Readonly<Record<StepKind, Action>> = {
+const ACTIONS: Readonly<Record<StepKind, StepAction>> = {
   pick(world, { who, what, durationMs }) {
     agentOf(world, who).pick(what, durationMs / 10);
     return undefined;

@@ -2,7 +2,7 @@ import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { digestsEqual } from "../../src/shared/core/digest.ts";
 import type { Endpoint } from "../../src/shared/core/endpoint.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
-import type { Ledger } from "./ledger.ts";
+import type { RegistrationLedger } from "./ledger.ts";
 import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
@@ -11,7 +11,7 @@ import type { SimReplica } from "./sim-replica.ts";
 export function whyAgentDisagrees(
   agent: SimAgent,
   { plane, name }: SimReplica,
-  ledger: Ledger,
+  ledger: RegistrationLedger,
 ): string | undefined {
   for (const key of SERVICE_KEYS) {
     const set = agent.plane?.table.entry(key)?.set;
@@ -48,7 +48,7 @@ export function whyAgentDisagrees(
   return undefined;
 }
 
-function isRunning(ledger: Ledger, { registrationId }: Endpoint): boolean {
+function isRunning(ledger: RegistrationLedger, { registrationId }: Endpoint): boolean {
   const entry = ledger.find(registrationId);
   // When two processes claim one id, the loser may not have been notified yet.
   return entry?.isRunning() === true && !ledger.hasRival(entry);

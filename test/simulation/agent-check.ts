@@ -4,11 +4,11 @@ import type { DataPlane } from "../../src/proxy/data-plane.ts";
 import type { ServiceEntry } from "../../src/proxy/upstream/service-table.ts";
 import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
-import { AgentOrder } from "./agent-order.ts";
+import { AgentRegressionCheck } from "./agent-order.ts";
 import { SeenByAgent } from "./seen-by-agent.ts";
 import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimWorld } from "./sim-world.ts";
-import { StreamOrder } from "./stream-order.ts";
+import { StreamOrderCheck } from "./stream-order.ts";
 
 /** The value to which an older agent decodes an address of an unknown kind. */
 const NO_ADDRESS = { kind: "ip", value: "" } as const;
@@ -24,7 +24,7 @@ export class AgentCheck {
   readonly #world: SimWorld;
   readonly #agent: CheckedAgent;
   readonly #seen = new SeenByAgent();
-  readonly #order = new AgentOrder();
+  readonly #order = new AgentRegressionCheck();
 
   constructor(world: SimWorld, agent: CheckedAgent) {
     this.#world = world;
@@ -41,7 +41,7 @@ export class AgentCheck {
 
   /** Wraps the agent's listener so that every update from the network is checked. */
   observe(listener: WatchListener): WatchListener {
-    const order = new StreamOrder((what) => this.#violate(what));
+    const order = new StreamOrderCheck((what) => this.#violate(what));
     return {
       welcome: (welcome) => {
         this.#world.say(`${this.#agent.name} is welcomed, epoch ${welcome.epoch}`);
@@ -77,7 +77,7 @@ export class AgentCheck {
     }
   }
 
-  #update(update: Update, listener: WatchListener, order: StreamOrder): void {
+  #update(update: Update, listener: WatchListener, order: StreamOrderCheck): void {
     if (update.type === "service") {
       listener.update(update);
       return;

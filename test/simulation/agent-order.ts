@@ -17,7 +17,7 @@ interface Applied extends Pick<EndpointsUpdate, "settled" | "positions" | "upser
  * Checks that an unsettled replica never makes an agent revert to older state. A settled replica has everything that
  * the agent has seen, unless that state was lost with a disk or a replica.
  */
-export class AgentOrder {
+export class AgentRegressionCheck {
   /** The version of the content that the agent last used, by registration id. */
   readonly #used = new Map<string, ContentVersion | undefined>();
   readonly #expired = new Map<string, ContentVersion>();

@@ -7,8 +7,8 @@ import type {
   Registration,
   RegistrationResult,
 } from "../../src/client/attach-source.ts";
-import type { OpenSession } from "../../src/registry/attach-sessions.ts";
-import type { AttachSink, NoticeKind } from "../../src/registry/attach-sink.ts";
+import type { OpenAttachSession } from "../../src/registry/attach-sessions.ts";
+import type { AttachSink, SessionNoticeKind } from "../../src/registry/attach-sink.ts";
 import type { RegisterInput } from "../../src/registry/core/admission.ts";
 import { DEFAULT_LEASE_MS, renewIntervalMs } from "../../src/registry/core/lease.ts";
 import type { LeaseKey } from "../../src/registry/core/registry.ts";
@@ -32,7 +32,7 @@ export interface AttachObserver {
   heard(end: AttachServerEnd): void;
   /** @param wanted the id that the client sent. It differs from `registrationId` when a superseded process returns. */
   registered(end: AttachServerEnd, registrationId: string, wanted: string): void;
-  announced(session: OpenSession): void;
+  announced(session: OpenAttachSession): void;
   /** Called when an instance has been deregistered and the confirmation is sent to the client. */
   out(registrationId: string): void;
 }
@@ -45,7 +45,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
   isOpen = true;
   readonly #plane: ControlPlane;
   readonly #observer: AttachObserver;
-  #session: OpenSession | undefined;
+  #session: OpenAttachSession | undefined;
 
   constructor(plane: ControlPlane, connection: Connection, observer: AttachObserver) {
     this.#plane = plane;
@@ -69,7 +69,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
     this.connection.answer(() => this.listener?.welcome(welcome));
   }
 
-  message(step: (session: OpenSession) => void): void {
+  message(step: (session: OpenAttachSession) => void): void {
     this.#observer.heard(this);
     try {
       if (this.#session !== undefined) step(this.#session);
@@ -78,7 +78,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
     }
   }
 
-  register(session: OpenSession, requestId: number, batch: readonly Registration[]): void {
+  register(session: OpenAttachSession, requestId: number, batch: readonly Registration[]): void {
     const results = batch.map((registration): RegistrationResult => {
       try {
         const { instance, firstRegisteredHlc } = session.register(inputOf(registration));
@@ -102,7 +102,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
     this.connection.answer(() => this.listener?.registered(requestId, results, !isShared));
   }
 
-  isShared(session: OpenSession): boolean {
+  isShared(session: OpenAttachSession): boolean {
     const { isShared } = session;
     if (isShared) this.#observer.announced(session);
     return isShared;
@@ -119,7 +119,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
     this.connection.answer(() => this.listener?.deregistered(requestId));
   }
 
-  notice(lease: LeaseKey, kind: NoticeKind, detail: string): void {
+  notice(lease: LeaseKey, kind: SessionNoticeKind, detail: string): void {
     const { instanceId, registrationId } = lease;
     const name = { ...splitServiceKey(lease.service), instanceId, registrationId };
     this.connection.answer(() => this.listener?.notice({ lease: name, kind, detail }));
@@ -183,7 +183,7 @@ function clientEnd(
   connection: Connection,
   changed: (registration: Registration) => Registration,
 ): AttachSession {
-  const send = (step: (end: AttachServerEnd, session: OpenSession) => void): void =>
+  const send = (step: (end: AttachServerEnd, session: OpenAttachSession) => void): void =>
     connection.send((end) => {
       const server = end as AttachServerEnd;
       server.message((session) => step(server, session));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ALL_BREAKS, FEATURES, wholePlanOf } from "./features/all.ts";
-import { run } from "./run.ts";
+import { ALL_PLANTED_FAULTS, FEATURES, planWithFeatures } from "./features/all.ts";
+import { runPlan } from "./run.ts";
 
 /** The seeds to search. The first few seeds find most planted faults. */
 const SEEDS = Array.from({ length: 1_000 }, (_, i) => i + 1);
@@ -14,7 +14,7 @@ const LIKELY_SEEDS: Readonly<Record<string, readonly number[]>> = {
   "token-date": [141],
 };
 
-test.each(Object.entries(ALL_BREAKS))(
+test.each(Object.entries(ALL_PLANTED_FAULTS))(
   "the simulation detects the planted fault %s",
   async (name, planted) => {
     const feature = FEATURES.find(({ breaks = {} }) => name in breaks);
@@ -22,7 +22,7 @@ test.each(Object.entries(ALL_BREAKS))(
     for (const seed of [...(LIKELY_SEEDS[name] ?? []), ...SEEDS]) {
       if (found !== undefined) break;
       if (feature?.isIn(seed) !== false)
-        found = (await run(wholePlanOf(seed), { planted })).violation;
+        found = (await runPlan(planWithFeatures(seed), { planted })).violation;
     }
     expect(found).toBeDefined();
   },

@@ -4,7 +4,7 @@ import { RetiredRegistrations } from "../../src/discovery/core/retired-registrat
 import { type ProcessState, servedProcessOf } from "../../src/registry/core/instance-state.ts";
 import { Registry } from "../../src/registry/core/registry.ts";
 import { Tombstones } from "../../src/registry/core/tombstones.ts";
-import { CatchUp } from "../../src/replication/core/catch-up.ts";
+import { PullScheduler } from "../../src/replication/core/catch-up.ts";
 
 /** A bug that is deliberately injected into the production code, to verify that the simulation detects it. */
 export interface PlantedFault {
@@ -20,7 +20,7 @@ export interface PlantedFault {
 const nothing = (): (() => void) => () => undefined;
 
 /** The planted faults, keyed by the names that `--break` accepts. */
-export const BREAKS: Readonly<Record<string, PlantedFault>> = {
+export const BASE_PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = {
   /** A registry forgets which instances were deregistered, superseded, evicted or expired. */
   tombstones: { plant: () => patchMember(Tombstones.prototype, "get", () => undefined) },
   /** A client attaches again without raising its generation. */
@@ -32,7 +32,9 @@ export const BREAKS: Readonly<Record<string, PlantedFault>> = {
     }),
   },
   /** A replica does not request the messages that it missed from a peer. */
-  "gap-pull": { plant: () => patchMember(CatchUp.prototype, "schedulePull", () => undefined) },
+  "gap-pull": {
+    plant: () => patchMember(PullScheduler.prototype, "schedulePull", () => undefined),
+  },
   /** A restarted replica treats its own instances that are missing from its disk as expired. */
   "epoch-swap": { plant: plantEpochSwap },
   /** An agent accepts any later update for an endpoint that it has seen draining or removed. */

@@ -1,7 +1,7 @@
 import type {
-  AgentKnownState,
+  AgentSnapshot,
   LastKnownGood,
-  SavedAgentKnownState,
+  SavedAgentSnapshot,
 } from "../../src/client/last-known-good.ts";
 import type {
   JournalEntry,
@@ -37,7 +37,7 @@ export class ReplicaDisk {
   }
 }
 
-export interface DiskWorld {
+export interface DiskDependencies {
   readonly timeline: Timeline;
   readonly random: Random;
 }
@@ -49,7 +49,7 @@ export interface DiskWorld {
 export function createSimRegistryStore(
   disk: ReplicaDisk,
   process: SimProcess,
-  world: DiskWorld,
+  world: DiskDependencies,
 ): RegistryStore {
   let lastMs = 0;
   const { machine } = disk;
@@ -99,12 +99,12 @@ export function createSimRegistryStore(
 
 /** The simulated file that holds an agent's last known good state. */
 export class AgentDisk {
-  saved: SavedAgentKnownState | undefined;
+  saved: SavedAgentSnapshot | undefined;
 
-  store(process: SimProcess, { timeline, random }: DiskWorld): LastKnownGood {
+  store(process: SimProcess, { timeline, random }: DiskDependencies): LastKnownGood {
     return {
       load: () => this.saved,
-      save: (known: AgentKnownState) =>
+      save: (known: AgentSnapshot) =>
         new Promise((resolve) => {
           timeline.after(random() * 20, () => {
             if (!process.isAlive) return;

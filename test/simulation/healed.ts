@@ -7,7 +7,7 @@ import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
 
 /** Clears all faults: restarts or resumes every process, and restores every link. */
-export function heal(world: World): void {
+export function clearAllFaults(world: World): void {
   world.say("everything is healed");
   world.network.heal();
   world.bus.calm();

@@ -31,7 +31,7 @@ export interface LedgerEntry {
 }
 
 /** The ground truth about instance processes. Checkers compare the state of replicas and agents with it. */
-export class Ledger {
+export class RegistrationLedger {
   readonly #entries = new Map<string, LedgerEntry>();
   readonly #successors = new Map<string, string>();
   readonly #byInstance = new Map<string, string[]>();

@@ -1,13 +1,13 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { ALL_BREAKS, ALL_FAULTS, wholePlanOf } from "./features/all.ts";
+import { ALL_FAULTS, ALL_PLANTED_FAULTS, planWithFeatures } from "./features/all.ts";
 import type { Plan } from "./plan.ts";
-import { shrink } from "./shrink.ts";
+import { shrinkPlan } from "./shrink.ts";
 import { violationKindOf } from "./violation-kind.ts";
 import type { SeedOutcome, WorkerTask } from "./worker.ts";
 
-const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_BREAKS).join("|")}] [--json]`;
+const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_PLANTED_FAULTS).join("|")}] [--json]`;
 
 /** The maximum number of failing seeds printed for each kind of violation. */
 const MAX_NAMED = 20;
@@ -24,13 +24,13 @@ async function main(): Promise<number> {
     },
   });
   const numbers = [values.seeds, values.first, values.seed ?? "0", values.replicas].map(Number);
-  const isKnown = values.break === "" || Object.hasOwn(ALL_BREAKS, values.break);
+  const isKnown = values.break === "" || Object.hasOwn(ALL_PLANTED_FAULTS, values.break);
   if (!isKnown || !numbers.every((number) => Number.isSafeInteger(number) && number >= 0)) {
     process.stderr.write(`${USAGE}\n`);
     return 2;
   }
   const [seeds = 0, first = 0, seed = 0, replicas = 0] = numbers;
-  if (values.seed !== undefined) return explain(wholePlanOf(seed, replicas), values.break);
+  if (values.seed !== undefined) return explain(planWithFeatures(seed, replicas), values.break);
 
   const startedMs = performance.now();
   const outcomes = await runAll({
@@ -47,7 +47,7 @@ async function main(): Promise<number> {
     process.stderr.write(`${seedsOf.length} x ${kind}: ${seedsOf.slice(0, MAX_NAMED).join(" ")}\n`);
   }
   const worst = failed[0];
-  if (worst !== undefined) await explain(wholePlanOf(worst.seed, replicas), values.break);
+  if (worst !== undefined) await explain(planWithFeatures(worst.seed, replicas), values.break);
   const figures = figuresOf(outcomes, failed.length, seconds);
   if (values.json) {
     const cores = availableParallelism();
@@ -64,7 +64,7 @@ async function main(): Promise<number> {
 /** Shrinks a failing plan and prints its trace. @returns the exit code: 1 if the plan fails */
 async function explain(whole: Plan, planted: string): Promise<number> {
   const { seed, replicaCount } = whole;
-  const { plan, result } = await shrink(whole, ALL_BREAKS[planted]);
+  const { plan, result } = await shrinkPlan(whole, ALL_PLANTED_FAULTS[planted]);
   const say = (line: string): boolean => process.stderr.write(`${line}\n`);
   if (result.violation === undefined) {
     say(`seed ${seed}: nothing is wrong`);

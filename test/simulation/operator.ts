@@ -1,5 +1,5 @@
 import { LOST_AGENT_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
-import { ANSWER_AGE_MS } from "../../src/drains/drain-polls.ts";
+import { MAX_ANSWER_AGE_MS } from "../../src/drains/drain-polls.ts";
 import type { InstanceRecord } from "../../src/registry/core/record.ts";
 import type { LeaseKey } from "../../src/registry/core/registry.ts";
 import { MeshError } from "../../src/shared/core/mesh-error.ts";
@@ -110,7 +110,7 @@ function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: Servi
   if (asked.countedAgents(key).has(agent.name)) return false;
   return world.replicas.every((replica) => {
     const sinceMs = replica.countedAgents(key).get(agent.name) ?? world.timeline.nowMs;
-    return world.timeline.nowMs - sinceMs < ANSWER_AGE_MS;
+    return world.timeline.nowMs - sinceMs < MAX_ANSWER_AGE_MS;
   });
 }
 

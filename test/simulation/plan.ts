@@ -2,7 +2,7 @@ import type { Random } from "../../src/shared/core/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 
 /** The base fault kinds. Each seed enables a random subset. */
-export const FAULTS = [
+export const SIM_FAULT_KINDS = [
   "crash_replica",
   "stop_replica",
   "pause_replica",
@@ -32,12 +32,12 @@ export const FAULTS = [
   "vanished_client",
 ] as const;
 
-export type Fault = (typeof FAULTS)[number];
+export type SimFaultKind = (typeof SIM_FAULT_KINDS)[number];
 
 /** The normal actions of operators and programs, as opposed to faults. */
 const OPERATIONS = ["pick", "start", "stop", "health", "drain", "undrain", "evict"] as const;
 
-export type StepKind = Fault | (typeof OPERATIONS)[number];
+export type StepKind = SimFaultKind | (typeof OPERATIONS)[number];
 
 /** One action and the delay before it. `who` and `what` are random numbers that select its target at run time. */
 export interface Step {
@@ -62,7 +62,7 @@ export interface Plan {
 }
 
 /** The number of steps in a run without long silences. Fewer steps would test too little per seed. */
-export const STEPS = 520;
+export const STEPS_PER_RUN = 520;
 
 /** The fraction of steps that are operations rather than faults. */
 const OPERATION_SHARE = 0.65;
@@ -82,7 +82,7 @@ const OPERATION_WEIGHTS: Readonly<Record<(typeof OPERATIONS)[number], number>> =
 const SLOW_STEPS = 200;
 
 /** The faults that are always enabled in runs with long silences. */
-const SLOW_FAULTS: readonly Fault[] = [
+const SLOW_FAULTS: readonly SimFaultKind[] = [
   "vanished_client",
   "twin_client",
   "replica_partition",
@@ -103,14 +103,16 @@ export function isLongSilenceSeed(seed: number): boolean {
  * @param replicaCount overrides the seed's replica count, unless it is 0
  * @param hasLongSilences whether partitions, pauses and absences last for up to ten minutes
  */
-export function planOf(
+export function generatePlan(
   seed: number,
   replicaCount = 0,
   hasLongSilences = isLongSilenceSeed(seed),
 ): Plan {
   const random = seededRandom(seed);
   const share = 0.15 + random() * 0.6;
-  const drawnFaults = FAULTS.filter((fault) => fault !== "vanished_client" && random() < share);
+  const drawnFaults = SIM_FAULT_KINDS.filter(
+    (fault) => fault !== "vanished_client" && random() < share,
+  );
   const faults = hasLongSilences ? [...drawnFaults, ...SLOW_FAULTS] : drawnFaults;
   const operations = OPERATIONS.flatMap((kind) =>
     Array.from({ length: OPERATION_WEIGHTS[kind] }, () => kind),
@@ -125,7 +127,7 @@ export function planOf(
     clientCount: 2 + whole(4),
     settleAfterMs: random() < 0.5 ? 30_000 : 5_000,
     features: [],
-    steps: Array.from({ length: hasLongSilences ? SLOW_STEPS : STEPS }, (): Step => {
+    steps: Array.from({ length: hasLongSilences ? SLOW_STEPS : STEPS_PER_RUN }, (): Step => {
       const isOperation = faults.length === 0 || random() < OPERATION_SHARE;
       const kinds: readonly StepKind[] = isOperation ? operations : faults;
       return randomStep(kinds[whole(kinds.length)] ?? "pick", random, hasLongSilences);

@@ -1,7 +1,7 @@
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { ServiceView } from "../../src/discovery/core/service-view.ts";
 import type { Follower } from "../../src/discovery/follower.ts";
-import { DEFAULT_PRESERVATION } from "../../src/registry/core/self-preservation.ts";
+import { DEFAULT_PRESERVATION_LIMITS } from "../../src/registry/core/self-preservation.ts";
 import { UNREACHABLE_AFTER_MS } from "../../src/registry/core/unowned.ts";
 import type { Endpoint, RemovalReason } from "../../src/shared/core/endpoint.ts";
 import type { InstanceId, ServiceKey } from "../../src/shared/core/names.ts";
@@ -127,7 +127,7 @@ export class RegistryCheck implements Follower {
 
   #checkBudget(key: ServiceKey, listedCount: number): void {
     const { nowMs } = this.#world.timeline;
-    const { windowMs, fleetShare, fleetMinimum, serviceShare } = DEFAULT_PRESERVATION;
+    const { windowMs, fleetShare, fleetMinimum, serviceShare } = DEFAULT_PRESERVATION_LIMITS;
     this.#expiries = this.#expiries.filter(({ atMs }) => nowMs - atMs < windowMs - ROUNDING_MS);
     const gone = this.#expiries.length;
     const count = [...this.#listed.values()].reduce((sum, { size }) => sum + size, 0);

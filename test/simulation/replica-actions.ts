@@ -1,10 +1,10 @@
 import { type LinkFaults, NO_LINK_FAULTS } from "../support/replication/fake-bus-network.ts";
-import type { Fault, Step } from "./plan.ts";
+import type { SimFaultKind, Step } from "./plan.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";
 
 /** Performs a step. @returns false if the step is not applicable */
-export type Action = (world: World, step: Step) => boolean | undefined;
+export type StepAction = (world: World, step: Step) => boolean | undefined;
 
 /** Faults of the replicas' machines. */
 export const REPLICA_ACTIONS = {
@@ -63,7 +63,7 @@ export const REPLICA_ACTIONS = {
     });
     return true;
   },
-} satisfies Partial<Record<Fault, Action>>;
+} satisfies Partial<Record<SimFaultKind, StepAction>>;
 
 /** Faults of the bus between replicas. */
 export const BUS_ACTIONS = {
@@ -88,7 +88,7 @@ export const BUS_ACTIONS = {
     world.timeline.after(durationMs, () => world.bus.connect(name));
     return true;
   },
-} satisfies Partial<Record<Fault, Action>>;
+} satisfies Partial<Record<SimFaultKind, StepAction>>;
 
 export function replicaOf({ replicas }: World, who: number): SimReplica {
   const replica = replicas[who % replicas.length];

@@ -6,7 +6,7 @@ import type { SimProcess } from "./sim-process.ts";
 const FOLLOW_MS = 3;
 
 /** Returns one process's delayed view of the store. JetStream is not simulated, so the store never fails. */
-export function followerOf(store: ResourceStore, process: SimProcess): ResourceStore {
+export function delayedStoreView(store: ResourceStore, process: SimProcess): ResourceStore {
   const history = new ResourceHistory([...store.history.revisions()]);
   return {
     history,

@@ -2,7 +2,7 @@ import { executePlanStep } from "./actions.ts";
 import type { PlantedFault } from "./breaks.ts";
 import { FEATURES } from "./features/all.ts";
 import type { FeatureRun } from "./features/feature.ts";
-import { heal, whyNotConverged } from "./healed.ts";
+import { clearAllFaults, whyNotConverged } from "./healed.ts";
 import type { Plan } from "./plan.ts";
 import { World } from "./world.ts";
 
@@ -18,7 +18,7 @@ const STEADY_MS = 20_000;
 
 const POLL_EVERY_MS = 500;
 
-export interface RunResult {
+export interface SimRunResult {
   readonly seed: number;
   /** The first invariant violation, if any. */
   readonly violation: string | undefined;
@@ -32,10 +32,10 @@ export interface RunResult {
 }
 
 /** Runs a plan's steps, then clears all faults and waits for convergence. */
-export async function run(
+export async function runPlan(
   plan: Plan,
   options: { readonly planted?: PlantedFault | undefined; readonly isTracing?: boolean } = {},
-): Promise<RunResult> {
+): Promise<SimRunResult> {
   const world = new World(plan, {
     isTracing: options.isTracing ?? false,
     planted: options.planted,
@@ -86,7 +86,7 @@ async function advance(world: World, byMs: number): Promise<void> {
 /** Clears all faults and waits for convergence. @returns the time to converge, in milliseconds */
 async function converge(world: World, features: readonly FeatureRun[]): Promise<number> {
   for (const feature of features) feature.heal?.();
-  heal(world);
+  clearAllFaults(world);
   const startMs = world.timeline.nowMs;
   let sinceMs: number | undefined;
   let reason: string | undefined;

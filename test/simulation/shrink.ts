@@ -1,6 +1,6 @@
 import type { PlantedFault } from "./breaks.ts";
 import type { Plan, Step } from "./plan.ts";
-import { type RunResult, run } from "./run.ts";
+import { runPlan, type SimRunResult } from "./run.ts";
 import { violationKindOf } from "./violation-kind.ts";
 
 /** The maximum number of runs spent on shrinking a plan. They take a few seconds in total. */
@@ -9,15 +9,18 @@ const MAX_ATTEMPTS = 200;
 /** A minimized plan and the result of running it. */
 export interface ShrunkPlan {
   readonly plan: Plan;
-  readonly result: RunResult;
+  readonly result: SimRunResult;
 }
 
 /**
  * Looks for a shorter plan that fails in the same way: whole kinds of steps first, then halves, quarters
  * and so on. Source: Zeller, "Simplifying and Isolating Failure-Inducing Input", 2002.
  */
-export async function shrink(plan: Plan, planted: PlantedFault | undefined): Promise<ShrunkPlan> {
-  let best: ShrunkPlan = { plan, result: await run(plan, { planted, isTracing: true }) };
+export async function shrinkPlan(
+  plan: Plan,
+  planted: PlantedFault | undefined,
+): Promise<ShrunkPlan> {
+  let best: ShrunkPlan = { plan, result: await runPlan(plan, { planted, isTracing: true }) };
   best = { ...best, plan: { ...plan, steps: plan.steps.slice(0, best.result.stepCount) } };
   const { violation } = best.result;
   if (violation === undefined) return best;
@@ -26,7 +29,7 @@ export async function shrink(plan: Plan, planted: PlantedFault | undefined): Pro
   const tries = async (steps: readonly Step[]): Promise<boolean> => {
     if (attempts++ >= MAX_ATTEMPTS || steps.length === best.plan.steps.length) return false;
     const shorter = { ...plan, steps };
-    const result = await run(shorter, { planted, isTracing: true });
+    const result = await runPlan(shorter, { planted, isTracing: true });
     const isSame = result.violation !== undefined && violationKindOf(result.violation) === kind;
     if (isSame) best = { plan: shorter, result };
     return isSame;

@@ -2,15 +2,15 @@ import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
 import { LOST_AGENT_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
 import { updateEncoder } from "../../src/discovery/wire/update.ts";
-import type { OpenSession } from "../../src/registry/attach-sessions.ts";
+import type { OpenAttachSession } from "../../src/registry/attach-sessions.ts";
 import { ReplicationWire } from "../../src/replication/wire/replication.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
 import { ClusterSubjects } from "../../src/shared/nats/core/subjects.ts";
-import { quietHost, quietLog, testResolver } from "../support/control-plane/control-plane.ts";
+import { emptyServerHost, quietLog, testResolver } from "../support/control-plane/control-plane.ts";
 import { AttachServerEnd } from "./attach-link.ts";
 import { createSimRegistryStore, ReplicaDisk } from "./disks.ts";
 import { RegistryCheck } from "./registry-check.ts";
-import { followerOf } from "./resource-follower.ts";
+import { delayedStoreView } from "./resource-follower.ts";
 import { SimBus } from "./sim-bus.ts";
 import { simProber } from "./sim-prober.ts";
 import { SimProcess } from "./sim-process.ts";
@@ -67,10 +67,10 @@ export class SimReplica {
       clock: process.clock,
       log: quietLog,
       store: createSimRegistryStore(this.disk, process, world),
-      resourceStore: followerOf(world.resources, process),
+      resourceStore: delayedStoreView(world.resources, process),
       encoder: { encode: (update) => updateEncoder.encode(update), sizeOf: () => ENDPOINT_BYTES },
       resolver: testResolver,
-      host: quietHost,
+      host: emptyServerHost,
       settleAfterMs: world.plan.settleAfterMs,
       ...this.#cluster(process),
     };
@@ -194,7 +194,7 @@ export class SimReplica {
       entry.sessions.set(this.name, end);
       entry.life.acceptedAtMs = Math.min(entry.life.acceptedAtMs, this.#world.timeline.nowMs);
     },
-    announced: (session: OpenSession): void => {
+    announced: (session: OpenAttachSession): void => {
       for (const hook of this.#world.hooks) hook.announced?.(this.name, session.records());
     },
     out: (registrationId: string): void =>

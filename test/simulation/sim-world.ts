@@ -5,7 +5,7 @@ import type { InstanceRecord } from "../../src/registry/core/record.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import type { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { PlantedFault } from "./breaks.ts";
-import type { Ledger } from "./ledger.ts";
+import type { RegistrationLedger } from "./ledger.ts";
 import type { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
 import type { PortLookup } from "./sim-prober.ts";
@@ -31,7 +31,7 @@ export interface SimWorld {
   readonly network: Network;
   /** The message bus between replicas. */
   readonly bus: FakeBusNetwork;
-  readonly ledger: Ledger;
+  readonly ledger: RegistrationLedger;
   /** The resource store, which survives all process restarts. */
   readonly resources: ResourceStore;
   readonly listeners: PortLookup;

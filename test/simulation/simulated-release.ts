@@ -8,7 +8,7 @@ import {
 } from "../../src/shared/core/request-outcome.ts";
 import { RequestCounter } from "../../src/telemetry/core/request-counter.ts";
 import type { ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
-import { aReport } from "../support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../support/telemetry/traffic-reports.ts";
 
 /** The faults of one version, on top of the service's baseline failures. */
 interface Behaviour {
@@ -169,7 +169,11 @@ export class SimulatedService {
       retries: 0,
       unavailable: 0,
     };
-    return aReport({ ...names, endpoints: [...attempts.values()], requests: this.#counter.take() });
+    return aTrafficReport({
+      ...names,
+      endpoints: [...attempts.values()],
+      requests: this.#counter.take(),
+    });
   }
 }
 

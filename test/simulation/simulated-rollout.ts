@@ -44,14 +44,14 @@ export function simulateRollout(seed: number, kind: ReleaseKind): RolloutSpec {
   }
 }
 
-export interface Verdicts {
+export interface VerdictCounts {
   right: number;
   wrong: number;
   stalled: number;
 }
 
 /** Simulates rollouts with the seeds 1 to `count`, and counts the verdicts. */
-export function simulateRollouts(count: number, kind: ReleaseKind): Verdicts {
+export function simulateRollouts(count: number, kind: ReleaseKind): VerdictCounts {
   const verdicts = { right: 0, wrong: 0, stalled: 0 };
   for (let seed = 1; seed <= count; seed++) {
     const spec = simulateRollout(seed, kind);

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { ALL_FAULTS, wholePlanOf } from "./features/all.ts";
+import { ALL_FAULTS, planWithFeatures } from "./features/all.ts";
 import { REGRESSION_SEEDS } from "./kept-seeds.ts";
-import { planOf } from "./plan.ts";
-import { run } from "./run.ts";
+import { generatePlan } from "./plan.ts";
+import { runPlan } from "./run.ts";
 
 /** Few enough seeds to run in seconds. `npm run simulate` runs more. */
 const SEEDS = Array.from({ length: 10 }, (_, i) => 1_001 + i);
@@ -13,8 +13,8 @@ const WRONG_CLOCK_SEEDS = [183, 368];
 /** Seed 19 includes the security feature, with its keys and signatures. */
 test.each([3, 19])("simulation seed %d produces the same run each time", async (seed) => {
   const [once, again] = [
-    await run(wholePlanOf(seed), { isTracing: true }),
-    await run(wholePlanOf(seed), { isTracing: true }),
+    await runPlan(planWithFeatures(seed), { isTracing: true }),
+    await runPlan(planWithFeatures(seed), { isTracing: true }),
   ];
   expect(again).toEqual(once);
 });
@@ -22,7 +22,7 @@ test.each([3, 19])("simulation seed %d produces the same run each time", async (
 test("no simulation seed violates an invariant, and every kind of fault occurs", async () => {
   const fired = new Set<string>();
   for (const seed of [...SEEDS, ...WRONG_CLOCK_SEEDS]) {
-    const result = await run(wholePlanOf(seed));
+    const result = await runPlan(planWithFeatures(seed));
     expect(result, `npm run simulate -- --seed ${seed}`).toMatchObject({
       violation: undefined,
     });
@@ -34,7 +34,7 @@ test("no simulation seed violates an invariant, and every kind of fault occurs",
 test.each(REGRESSION_SEEDS)(
   "regression seed $seed violates no invariant (original bug: $found)",
   async ({ seed }) => {
-    const plan = planOf(seed, 0, false);
-    expect((await run(plan)).violation).toBeUndefined();
+    const plan = generatePlan(seed, 0, false);
+    expect((await runPlan(plan)).violation).toBeUndefined();
   },
 );

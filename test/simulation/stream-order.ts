@@ -3,7 +3,7 @@ import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
 
 /** An update reassembled from its chunks. */
-export interface WholeUpdate {
+export interface ReassembledUpdate {
   readonly upserts: readonly Endpoint[];
   readonly removals: readonly Removal[];
 }
@@ -16,7 +16,7 @@ interface Collected {
 }
 
 /** Checks a Watch stream's ordering: versions increase, deltas match the held version, chunks arrive in order. */
-export class StreamOrder {
+export class StreamOrderCheck {
   readonly #violate: (what: string) => void;
   readonly #versions = new Map<ServiceKey, number>();
   readonly #collected = new Map<ServiceKey, Collected>();
@@ -30,7 +30,7 @@ export class StreamOrder {
     key: ServiceKey,
     update: EndpointsUpdate,
     heldVersion: number | undefined,
-  ): WholeUpdate | undefined {
+  ): ReassembledUpdate | undefined {
     const { kind, version, fromVersion } = update;
     const last = this.#versions.get(key);
     if (last !== undefined && version < last) {
@@ -50,7 +50,7 @@ export class StreamOrder {
     return this.#chunk(key, update);
   }
 
-  #chunk(key: ServiceKey, update: EndpointsUpdate): WholeUpdate | undefined {
+  #chunk(key: ServiceKey, update: EndpointsUpdate): ReassembledUpdate | undefined {
     const { version, chunk } = update;
     if (chunk === 0) {
       this.#collected.set(key, { version, nextChunk: 0, upserts: [], removals: [] });

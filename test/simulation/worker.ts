@@ -1,7 +1,7 @@
 /** A worker process that runs its share of the seeds, and sends one message per seed to its parent. */
 
-import { ALL_BREAKS, wholePlanOf } from "./features/all.ts";
-import { run } from "./run.ts";
+import { ALL_PLANTED_FAULTS, planWithFeatures } from "./features/all.ts";
+import { runPlan } from "./run.ts";
 
 /** A worker's task: a range of seeds, the number of workers (`every`), and this worker's index (`place`). */
 export interface WorkerTask {
@@ -41,7 +41,9 @@ async function work({ first, count, every, place, planted, replicas }: WorkerTas
   for (let seed = first; seed < first + count; seed++) {
     // Workers take seeds in pairs to balance the load, because every second seed takes twice as long.
     if (Math.floor((seed - first) / 2) % every !== place) continue;
-    const result = await run(wholePlanOf(seed, replicas), { planted: ALL_BREAKS[planted] });
+    const result = await runPlan(planWithFeatures(seed, replicas), {
+      planted: ALL_PLANTED_FAULTS[planted],
+    });
     const { violation, stepCount, fired, convergedMs, wronglyAllowed } = result;
     const outcome: SeedOutcome = {
       seed,

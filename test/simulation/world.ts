@@ -4,7 +4,7 @@ import type { Clock } from "../../src/shared/timing/clock.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { PlantedFault } from "./breaks.ts";
-import { Ledger } from "./ledger.ts";
+import { RegistrationLedger } from "./ledger.ts";
 import { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
 import { SimAgent } from "./sim-agent.ts";
@@ -25,7 +25,7 @@ export class World implements SimWorld {
   readonly random: Random;
   readonly network: Network;
   readonly bus: FakeBusNetwork;
-  readonly ledger = new Ledger();
+  readonly ledger = new RegistrationLedger();
   readonly resources = memoryStore(clockOf(this.timeline));
   readonly hooks: ReplicaHooks[] = [];
   /** Port lookups for the machines that features add, by host address. */

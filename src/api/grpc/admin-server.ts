@@ -1,13 +1,13 @@
-import { AGENT } from "../../discovery/agent-status.ts";
+import { AGENT_CONVERTER } from "../../discovery/agent-status.ts";
 import type { AdminServiceServer } from "../../gen/weir/v1/admin.ts";
-import { CLUSTER, STANDALONE_CLUSTER_SUMMARY } from "../../replication/cluster-status.ts";
+import { CLUSTER_MESSAGE, STANDALONE_CLUSTER_SUMMARY } from "../../replication/cluster-status.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { unary } from "../../shared/grpc/server/handler.ts";
 import { msToDuration } from "../../shared/wire/duration.ts";
 import { ALARMS, type AlarmReport } from "../alarms.ts";
 import { SERVICE_CALLERS } from "../callers.ts";
 import type { AdminService, RegistryService } from "../registry-service.ts";
-import { STATUS } from "../server.ts";
+import { SERVER_STATUS } from "../server.ts";
 import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "../traffic.ts";
 import type { TrafficService } from "../traffic-service.ts";
 import {
@@ -27,16 +27,20 @@ export function adminHandlers(
     listAgents: unary((request, { principal }) => {
       const page = admin.agents(principal, pageFromWire(request));
       const { nextPageToken } = page;
-      return { agents: page.items.map(AGENT.write), nextPageToken, replicaId: admin.replicaId };
+      return {
+        agents: page.items.map(AGENT_CONVERTER.write),
+        nextPageToken,
+        replicaId: admin.replicaId,
+      };
     }),
     evict: unary(async ({ lease }, { principal }) => ({
       registrationId: await registry.evict(principal, leaseKeyFromWire(lease, "lease")),
     })),
     getStatus: unary((_request, { principal }) =>
-      STATUS.write({ ...admin.status(principal), ...admin.resources(principal) }),
+      SERVER_STATUS.write({ ...admin.status(principal), ...admin.resources(principal) }),
     ),
     listMembers: unary((_request, { principal }) =>
-      CLUSTER.write(admin.cluster(principal) ?? STANDALONE_CLUSTER_SUMMARY),
+      CLUSTER_MESSAGE.write(admin.cluster(principal) ?? STANDALONE_CLUSTER_SUMMARY),
     ),
     listAlarms: unary((_request, { principal }) => {
       // Called for its permission check: throws if the caller may not read the server's status.

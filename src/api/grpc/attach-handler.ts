@@ -7,7 +7,7 @@ import {
   NoticeKind as NoticeCode,
   type RegisterResult,
 } from "../../gen/weir/v1/registry.ts";
-import type { AttachSink, NoticeKind } from "../../registry/attach-sink.ts";
+import type { AttachSink, SessionNoticeKind } from "../../registry/attach-sink.ts";
 import { DEFAULT_LEASE_MS, renewIntervalMs } from "../../registry/core/lease.ts";
 import type { InstanceRecord } from "../../registry/core/record.ts";
 import type { LeaseKey } from "../../registry/core/registry.ts";
@@ -16,7 +16,7 @@ import {
   readRegistration,
   registeredToWire,
 } from "../../registry/wire/registration.ts";
-import { limitBatch } from "../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../shared/core/batch-limit.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
@@ -31,7 +31,7 @@ import { msToDuration } from "../../shared/wire/duration.ts";
 import { healthFromWire } from "../../shared/wire/instance.ts";
 import type { AttachSession, RegistryService } from "../registry-service.ts";
 import { leaseKeyFromWire, leaseKeysFromWire } from "./lease-keys.ts";
-import type { ReadAttachRequest } from "./registry-definition.ts";
+import type { LazyAttachRequest } from "./registry-definition.ts";
 
 /** The maximum length of a client id, which names the session in logs. */
 const MAX_CLIENT_ID = 128;
@@ -40,11 +40,11 @@ const MAX_CLIENT_ID = 128;
 export function attachHandler(
   registry: RegistryService,
   peers: () => readonly ReplicaAddress[],
-): handleBidiStreamingCall<ReadAttachRequest, AttachResponse> {
+): handleBidiStreamingCall<LazyAttachRequest, AttachResponse> {
   return duplex((stream, { principal }) => new AttachStream(stream, principal, registry, peers));
 }
 
-class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
+class AttachStream implements AttachSink, StreamListener<LazyAttachRequest> {
   readonly #call: OutgoingStream<AttachResponse>;
   readonly #caller: Principal;
   readonly #registry: RegistryService;
@@ -64,7 +64,7 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
     this.#peers = peers;
   }
 
-  message(request: ReadAttachRequest): void | Promise<void> {
+  message(request: LazyAttachRequest): void | Promise<void> {
     const { message } = request;
     if (message?.$case === "hello") return this.#hello(message.value.clientId);
     const session = this.#session;
@@ -98,7 +98,7 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
     this.#session?.closed();
   }
 
-  notice(lease: LeaseKey, kind: NoticeKind, detail: string): void {
+  notice(lease: LeaseKey, kind: SessionNoticeKind, detail: string): void {
     const { namespace, service } = splitServiceKey(lease.service);
     const { instanceId, registrationId } = lease;
     this.#write({
@@ -162,7 +162,7 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
   }
 
   #health(session: AttachSession, { reports }: HealthBatch): void {
-    limitBatch(reports.length, "health.reports");
+    checkBatchLimit(reports.length, "health.reports");
     session.setHealth(
       reports.map(({ lease, health }, i) => ({
         lease: leaseKeyFromWire(lease, `reports[${i}].lease`),
@@ -189,7 +189,7 @@ const REMOVED = {
   superseded: LeaseResult.LEASE_RESULT_SUPERSEDED,
 } as const;
 
-const NOTICE: Readonly<Record<NoticeKind, NoticeCode>> = {
+const NOTICE: Readonly<Record<SessionNoticeKind, NoticeCode>> = {
   superseded: NoticeCode.NOTICE_KIND_SUPERSEDED,
   reattach: NoticeCode.NOTICE_KIND_REATTACH,
   evicted: NoticeCode.NOTICE_KIND_EVICTED,

@@ -29,7 +29,7 @@ import {
   type LimitShares,
   MAX_DEMANDS,
 } from "../../routing/core/limits/limit-spec.ts";
-import { limitBatch } from "../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../shared/core/batch-limit.ts";
 import { sanitizeCapabilities } from "../../shared/core/capabilities.ts";
 import { hasMetadata } from "../../shared/core/has-metadata.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
@@ -224,7 +224,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
   }
 
   #subscribe(session: WatchSession, { all, subscriptions }: Subscribe): void {
-    limitBatch(subscriptions.length, "subscribe.subscriptions");
+    checkBatchLimit(subscriptions.length, "subscribe.subscriptions");
     if (all) session.subscribeAll();
     if (subscriptions.length === 0) return;
     const refused = session.subscribe(requestsFrom(subscriptions));

@@ -1,7 +1,7 @@
 import type { LeaseKey as LeaseKeyMessage } from "../../gen/weir/v1/registry.ts";
 import type { LeaseKey } from "../../registry/core/registry.ts";
 import type { PageRequest } from "../../registry/page.ts";
-import { limitBatch } from "../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../shared/core/batch-limit.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import {
   DEFAULT_NAMESPACE,
@@ -12,11 +12,11 @@ import {
   type ServiceKey,
   serviceKey,
 } from "../../shared/core/names.ts";
-import { echo } from "../../shared/core/text.ts";
+import { quoteUntrusted } from "../../shared/core/text.ts";
 
 /** @param field the name of the batch's field. @throws MeshError INVALID_ARGUMENT naming the field */
 export function leaseKeysFromWire(messages: readonly LeaseKeyMessage[], field: string): LeaseKey[] {
-  limitBatch(messages.length, field);
+  checkBatchLimit(messages.length, field);
   return messages.map((message, i) => leaseKeyFromWire(message, `leases[${i}]`));
 }
 
@@ -25,12 +25,15 @@ export function leaseKeyFromWire(message: LeaseKeyMessage | undefined, path: str
   if (message === undefined) throw invalid(path, "is missing; name an instance");
   const { namespace, service } = serviceNameFromWire(message, `${path}.`);
   if (!isInstanceId(message.instanceId)) {
-    throw invalid(`${path}.instance_id`, `${echo(message.instanceId)} is not an instance id`);
+    throw invalid(
+      `${path}.instance_id`,
+      `${quoteUntrusted(message.instanceId)} is not an instance id`,
+    );
   }
   if (message.registrationId !== "" && !isInstanceId(message.registrationId)) {
     throw invalid(
       `${path}.registration_id`,
-      `${echo(message.registrationId)} is not a registration id`,
+      `${quoteUntrusted(message.registrationId)} is not a registration id`,
     );
   }
   return {
@@ -70,7 +73,7 @@ export function pageFromWire(message: { pageSize: number; pageToken: string }): 
 
 function nameRule(text: string): string {
   if (text === "") return "is empty";
-  return `${echo(text)} is not a name: 1..63 of a-z, 0-9 and -, not at the ends`;
+  return `${quoteUntrusted(text)} is not a name: 1..63 of a-z, 0-9 and -, not at the ends`;
 }
 
 function invalid(field: string, description: string): MeshError {

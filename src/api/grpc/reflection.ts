@@ -7,10 +7,13 @@ import {
 } from "../../gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionService as V1Alpha } from "../../gen/grpc/reflection/v1alpha/reflection.ts";
 import { peerTimeout } from "../../shared/core/peer-timeout.ts";
-import { echo } from "../../shared/core/text.ts";
+import { quoteUntrusted } from "../../shared/core/text.ts";
 import { duplex, type UnexpectedErrorHandler } from "../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../shared/grpc/server/server.ts";
-import { MAX_SMALL_MS, requestTooSlowError } from "../../shared/grpc/server/small-calls.ts";
+import {
+  requestTooSlowError,
+  SMALL_CALL_TIMEOUT_MS,
+} from "../../shared/grpc/server/small-calls.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { DescriptorIndex } from "./descriptor-index.ts";
 
@@ -34,7 +37,7 @@ export function reflectionServices(
     (stream) => {
       // Idle streams time out. Clients open a new stream for further requests.
       const awaitMessage = () =>
-        peerTimeout(systemClock, MAX_SMALL_MS, () => stream.fail(requestTooSlowError()));
+        peerTimeout(systemClock, SMALL_CALL_TIMEOUT_MS, () => stream.fail(requestTooSlowError()));
       let cancelTimeout = awaitMessage();
       return {
         message(request) {
@@ -71,9 +74,9 @@ function responseTo(
       return { $case: "listServicesResponse", value: { service } };
     }
     case "fileByFilename":
-      return filesOr(index.file(request.value), `no file ${echo(request.value)}`);
+      return filesOr(index.file(request.value), `no file ${quoteUntrusted(request.value)}`);
     case "fileContainingSymbol":
-      return filesOr(index.fileOf(request.value), `no symbol ${echo(request.value)}`);
+      return filesOr(index.fileOf(request.value), `no symbol ${quoteUntrusted(request.value)}`);
     case "fileContainingExtension":
     case "allExtensionNumbersOfType":
       return refusal(Code.NOT_FOUND, "these protos have no extensions");

@@ -7,7 +7,7 @@ import {
 import { type RegistrationBatch, splitBatch } from "../../registry/wire/registration.ts";
 
 /** An AttachRequest, with the registrations of a batch still as bytes. */
-export interface ReadAttachRequest {
+export interface LazyAttachRequest {
   readonly message:
     | Exclude<AttachRequest["message"], { readonly $case: "register" }>
     | { readonly $case: "register"; readonly value: RegistrationBatch };
@@ -16,7 +16,7 @@ export interface ReadAttachRequest {
 /** The protobuf tag of the field `AttachRequest.register`. */
 const REGISTER = 0x12;
 
-function readAttachRequest(bytes: Buffer): ReadAttachRequest {
+function readAttachRequest(bytes: Buffer): LazyAttachRequest {
   const reader = new BinaryReader(bytes);
   if (bytes[0] === REGISTER) {
     reader.uint32();

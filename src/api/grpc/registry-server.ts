@@ -19,7 +19,7 @@ import { durationToMs, msToDuration } from "../../shared/wire/duration.ts";
 import { endpointStateToWire } from "../../shared/wire/endpoint.ts";
 import { defaultsToWire, instanceToWire } from "../../shared/wire/instance.ts";
 import { protocolToWire } from "../../shared/wire/parts.ts";
-import { DRAIN_REPORT, RENEWALS } from "../registry.ts";
+import { DRAIN_REPORT, RENEW_RESPONSE } from "../registry.ts";
 import type { RegistryService } from "../registry-service.ts";
 import { attachHandler } from "./attach-handler.ts";
 import {
@@ -43,7 +43,7 @@ export function registryHandlers(
   peers: () => readonly ReplicaAddress[],
 ): RegistryHandlers {
   const renewedToWire = (results: readonly LeaseResult[]): RenewResponse =>
-    RENEWALS.write({ results, partitioned: registry.isCutOff });
+    RENEW_RESPONSE.write({ results, partitioned: registry.isCutOff });
   return {
     register: unary((request, { principal }) => {
       const record = registry.register(principal, () => registrationFromWire(request, ""));

@@ -4,7 +4,7 @@ import type { ClusterSummary } from "../../replication/cluster-status.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
 import { clusterOf } from "./cluster-of.ts";
-import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { otherLiveReplicas, queryOtherReplicas } from "./other-replicas.ts";
@@ -52,7 +52,7 @@ export function defineAgents(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .option(
       "--all-replicas",
       "also query the other control plane replicas at their advertised addresses, and list their agents",

@@ -1,11 +1,11 @@
 import { type Command, Option } from "commander";
 import type { z } from "zod";
 import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
-import { accessOf, type ConnectionOptions, parseHostPort } from "./connection.ts";
+import { accessSettingsOf, type ConnectionOptions, parseHostPort } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 
 /** The default admin port of `weir agent` and `weir dev`. */
-export const DEFAULT_AGENT = "127.0.0.1:15000";
+export const DEFAULT_AGENT_ADMIN = "127.0.0.1:15000";
 
 const CODES: Readonly<Record<number, MeshErrorCode>> = {
   400: "INVALID_ARGUMENT",
@@ -29,7 +29,7 @@ export async function fetchAgentPage<T>(
   path: string,
   schema: z.ZodType<T>,
 ): Promise<T> {
-  const { status, body } = await context.agentPage(agent, path, accessOf(context, options));
+  const { status, body } = await context.agentPage(agent, path, accessSettingsOf(context, options));
   const page = status === 200 ? schema.safeParse(parseJsonOrUndefined(body)).data : undefined;
   if (page !== undefined) return page;
   const code = CODES[status];

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
-import { withOutput } from "./connection.ts";
+import { addOutputOption } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
 import { loadProgramFlags } from "./programs/program-flags.ts";
@@ -61,7 +61,7 @@ export async function defineConfig() {
       const command = withFlags(
         config.command(name).description(`print the effective settings of \`weir ${name}\``),
       );
-      withOutput(command).action(async ({ output }: Flags) => {
+      addOutputOption(command).action(async ({ output }: Flags) => {
         const configured = await readSettings(context, verdict, () =>
           configure(context, programs, name, command),
         );

@@ -32,11 +32,11 @@ export interface ConnectionOptions extends AccessOptions {
   readonly output: "table" | "json";
 }
 
-export function withConnection(command: Command): Command {
-  return withOutput(withControlPlane(command));
+export function addClientOptions(command: Command): Command {
+  return addOutputOption(addControlPlaneOptions(command));
 }
 
-export function withOutput(command: Command): Command {
+export function addOutputOption(command: Command): Command {
   return command.addOption(
     new Option("-o, --output <format>", "output format")
       .choices(["table", "json"])
@@ -46,7 +46,7 @@ export function withOutput(command: Command): Command {
 }
 
 /** Adds the connection options without `--output`, for long-running programs. */
-export function withControlPlane(command: Command): Command {
+export function addControlPlaneOptions(command: Command): Command {
   return command
     .optionsGroup(CONNECTION_OPTIONS)
     .option(
@@ -95,7 +95,7 @@ export async function connectToAnyReplica(
   options: AccessOptions,
 ): Promise<ControlPlaneApi> {
   const addresses = serversOf(context, options);
-  const access = await context.withIdentity(addresses, accessOf(context, options));
+  const access = await context.withIdentity(addresses, accessSettingsOf(context, options));
   const replicas = await Promise.all(addresses.map((one) => context.connect(one, access)));
   return withElectionRetries(withFailover(replicas), context.clock);
 }
@@ -125,7 +125,8 @@ export function configuredServers(
 ): readonly string[] | undefined {
   if (options.server !== undefined) return options.server;
   const name = context.env["WEIR_SERVER"] ? "WEIR_SERVER" : "WEIR_CONTROL_PLANE";
-  const joined = name === "WEIR_SERVER" ? [] : context.joinedServers(accessOf(context, options));
+  const joined =
+    name === "WEIR_SERVER" ? [] : context.joinedServers(accessSettingsOf(context, options));
   if (joined.length > 0) return joined;
   const fromEnv = context.env[name];
   if (!fromEnv) return undefined;
@@ -137,7 +138,10 @@ export function configuredServers(
 }
 
 /** Credentials from flags and variables. A token is never a flag, because `ps` shows flags to all users. */
-export function accessOf({ env }: CliContext, options: AccessOptions): ControlPlaneAccessSettings {
+export function accessSettingsOf(
+  { env }: CliContext,
+  options: AccessOptions,
+): ControlPlaneAccessSettings {
   const { serverName, insecure } = options;
   const hasOthers = (options.ca ?? options.cert ?? options.tokenFile) !== undefined;
   if (hasOthers && (options.identity ?? NO_IDENTITY) !== NO_IDENTITY)

@@ -1,13 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { DrainReport, PendingDrain } from "../../api/control-plane-api.ts";
+import type { DrainBlocker, DrainReport } from "../../api/control-plane-api.ts";
 import type { LeaseName } from "../../client/attach-source.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
 import { durationText, formatDuration, parseDuration } from "../../shared/core/duration-text.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
@@ -26,7 +26,7 @@ interface DrainOptions extends ConnectionOptions {
   readonly registrationId?: string;
 }
 
-const PENDING_COLUMNS: readonly Column<PendingDrain>[] = [
+const PENDING_COLUMNS: readonly Column<DrainBlocker>[] = [
   { title: "AGENT", text: ({ agentId }) => agentId },
   { title: "REASON", text: ({ reason }) => reason },
   { title: "DETAIL", text: ({ detail }) => detail },
@@ -86,7 +86,7 @@ export function defineEvict(command: Command, context: CliContext): void {
 }
 
 function withInstance(command: Command): Command {
-  return withConnection(command)
+  return addClientOptions(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument("<instance>", "instance ID, as listed by `weir endpoints`")
     .option(

@@ -3,15 +3,15 @@ import type { InstanceListing } from "../../api/control-plane-api.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
 import { formatAddress, type Metadata, NO_METADATA } from "../../shared/core/instance.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { collectPair, formatPairs } from "./filters.ts";
 import { printJson } from "./output.ts";
-import { operatorPolicies } from "./policy/operator-policies.ts";
+import { fetchOperatorPolicies } from "./policy/operator-policies.ts";
 import { type Column, table } from "./table.ts";
 import { waitForHealthyInstances } from "./when-healthy.ts";
 
@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<InstanceListing>[] = [
 ];
 
 export function defineEndpoints(command: Command, context: CliContext): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .option(
       "-l, --label <key=value>",
@@ -56,7 +56,7 @@ export function defineEndpoints(command: Command, context: CliContext): void {
           const request = { namespace, service, metadata: label };
           return (await api.registry.listInstances(request)).instances;
         }),
-        decided: await operatorPolicies(api, namespace),
+        decided: await fetchOperatorPolicies(api, namespace),
       }));
       const operatorPolicy = decided.of({ namespace, service }) ?? null;
       if (options.output === "json") {

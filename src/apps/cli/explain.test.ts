@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
-import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
+import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
 import type { ResponseOf } from "../../api/control-plane-api.ts";
 import type { EndpointExplanation, ServiceExplanation } from "../../api/service-explanation.ts";
 
@@ -44,7 +44,7 @@ function explained({ id, weight, probability, reason }: EndpointExplanation) {
   const address = { kind: "ip", value: "127.0.0.1" } as const;
   const ports = [{ name: "http", port: 8081, protocol: "http1" } as const];
   const why = { reason: reason?.by ?? "", why: reason?.why ?? "", weightSource: "", weightWhy: "" };
-  return { endpoint: { ...endpoint(id), address, ports, weight }, probability, ...why };
+  return { endpoint: { ...anEndpoint(id), address, ports, weight }, probability, ...why };
 }
 
 const RESPONSE: ResponseOf<"discovery", "explain"> = {

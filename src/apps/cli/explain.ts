@@ -7,22 +7,22 @@ import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { fetchAgentPage, withAgentOption } from "./ask-agent.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { explanationNotes, explanationTable } from "./explanation-text.ts";
 import { printJson } from "./output.ts";
 import {
+  addRequestFlags,
   fetchRouteExplanation,
-  hasRequest,
+  hasRequestFlags,
   type RequestOptions,
   routeJson,
   routeText,
-  withRequestFlags,
 } from "./routes/explain-route.ts";
 
 interface ExplainOptions extends ConnectionOptions, RequestOptions {
@@ -78,7 +78,7 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
 
 export function defineExplain(command: Command, context: CliContext): void {
   withAgentOption(
-    withRequestFlags(withConnection(command)),
+    addRequestFlags(addClientOptions(command)),
     "query the agent at this admin address, to include the agent's live statistics",
   )
     .argument("<service>", "service name, or NAMESPACE/NAME")
@@ -90,7 +90,7 @@ export function defineExplain(command: Command, context: CliContext): void {
       if (options.client === "") {
         throw new UsageError("--client is empty: write what source_hash uses, such as an address");
       }
-      if (hasRequest(options) && options.agent !== undefined) {
+      if (hasRequestFlags(options) && options.agent !== undefined) {
         throw new UsageError(
           "--agent shows an agent's endpoints; leave it out to explain a request",
         );
@@ -109,7 +109,7 @@ function print(
 ): void {
   if (route !== undefined) terminal.out(routeText(route, terminal.hasColours));
   // Routing rules decide this request, so the service-wide traffic shares would mislead.
-  if (route?.steps.length && hasRequest(options)) return;
+  if (route?.steps.length && hasRequestFlags(options)) return;
   if (route?.steps.length)
     terminal.out("\nwithout rules, the instances would share requests so:\n");
   if (explanation.endpoints.length > 0) {
@@ -130,7 +130,7 @@ async function ask(
       const response = await api.discovery.explain({ namespace, service, key: client ?? "" });
       const explanation = explanationOf(serviceKey(namespace, service), response);
       const route = await fetchRouteExplanation(api, { namespace, service }, options);
-      return route && (route.steps.length > 0 || hasRequest(options))
+      return route && (route.steps.length > 0 || hasRequestFlags(options))
         ? [explanation, route]
         : [explanation];
     });

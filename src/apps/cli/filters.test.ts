@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 import { expect, test } from "vitest";
-import { collectPair, formatPairs, hasPairs } from "./filters.ts";
+import { collectPair, formatPairs, hasAllLabels } from "./filters.ts";
 
 test("collectPair accumulates repeated pairs, and allows equals signs in a value", () => {
   const pairs = collectPair("query=a=b", collectPair("version=v2"));
@@ -27,13 +27,13 @@ test.each([
   { pairs: ["version=v2", "zone=b"], matches: false, because: "every pair must match" },
   { pairs: ["version=v1"], matches: false, because: "the value differs" },
   { pairs: ["tier="], matches: false, because: "an empty value is not an absent one" },
-])("hasPairs evaluates the filter $pairs: $because", ({ pairs, matches }) => {
+])("hasAllLabels evaluates the filter $pairs: $because", ({ pairs, matches }) => {
   const metadata = new Map(Object.entries({ version: "v2", zone: "a" }));
   const wanted = pairs.reduce(
     (found, pair) => collectPair(pair, found),
     new Map() as ReadonlyMap<string, string>,
   );
-  expect(hasPairs(metadata, wanted)).toBe(matches);
+  expect(hasAllLabels(metadata, wanted)).toBe(matches);
 });
 
 test("formatPairs sorts labels by key", () => {

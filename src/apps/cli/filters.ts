@@ -16,7 +16,7 @@ export function collectPair(text: string, former: Metadata = new Map()): Metadat
   return new Map([...former, [key, value]]);
 }
 
-export function hasPairs(metadata: Metadata, pairs: Metadata): boolean {
+export function hasAllLabels(metadata: Metadata, pairs: Metadata): boolean {
   return [...pairs].every(([key, value]) => metadata.get(key) === value);
 }
 

@@ -3,15 +3,15 @@ import { isName } from "../../shared/core/names.ts";
 import type { HaproxySettings } from "../haproxy/main.ts";
 import {
   type AccessOptions,
-  accessOf,
+  accessSettingsOf,
+  addControlPlaneOptions,
   parseHostPort,
   parseServiceArgument,
   serversOf,
-  withControlPlane,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
-import { withLogFlags } from "./programs/program-flags.ts";
+import { addLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
@@ -31,8 +31,8 @@ export function defineHaproxy(
   verdict: CommandExitStatus,
   programs: Programs,
 ): void {
-  withLogFlags(
-    withControlPlane(
+  addLogFlags(
+    addControlPlaneOptions(
       command
         .argument(
           "<service...>",
@@ -54,7 +54,7 @@ export function defineHaproxy(
   ).action((services: readonly string[], flags: HaproxyFlags) => {
     const settings: HaproxySettings = {
       controlPlane: serversOf(context, flags),
-      access: accessOf(context, flags),
+      access: accessSettingsOf(context, flags),
       sockets: flags.socket,
       backends: services.map((text) => backendOf(context, flags, text)),
       serverOptions: flags.serverOptions,

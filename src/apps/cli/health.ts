@@ -3,7 +3,12 @@ import type { ServerState } from "../../api/control-plane-api.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
 import { withAgentOption } from "./ask-agent.ts";
-import { accessOf, type ConnectionOptions, withApi, withConnection } from "./connection.ts";
+import {
+  accessSettingsOf,
+  addClientOptions,
+  type ConnectionOptions,
+  withApi,
+} from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { printJson } from "./output.ts";
@@ -23,7 +28,7 @@ export function defineHealth(
   verdict: CommandExitStatus,
 ): void {
   withAgentOption(
-    withConnection(command),
+    addClientOptions(command),
     "check the agent at this admin address instead of the control plane",
   ).action(async (options: HealthOptions) => {
     const isWell =
@@ -40,7 +45,7 @@ async function agentHealth(
   agent: string,
 ): Promise<boolean> {
   // /ready needs no authentication, so no token is sent.
-  const access = { ...accessOf(context, options), token: undefined, tokenFile: undefined };
+  const access = { ...accessSettingsOf(context, options), token: undefined, tokenFile: undefined };
   const { status, body } = await context.agentPage(agent, "/ready", access);
   const isReady = status === 200;
   const detail = body.trim();

@@ -1,8 +1,13 @@
 import { z } from "zod";
 import type { CheckProbe } from "../../diagnosis/check-probe.ts";
 import { parseHostPort } from "../../shared/core/host-port.ts";
-import { DEFAULT_AGENT, parseJsonOrUndefined } from "./ask-agent.ts";
-import { type AccessOptions, accessOf, configuredServers, DEFAULT_SERVER } from "./connection.ts";
+import { DEFAULT_AGENT_ADMIN, parseJsonOrUndefined } from "./ask-agent.ts";
+import {
+  type AccessOptions,
+  accessSettingsOf,
+  configuredServers,
+  DEFAULT_SERVER,
+} from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 
@@ -27,17 +32,17 @@ export interface FoundServer {
  */
 export async function localAgents(probe: CheckProbe): Promise<string[]> {
   const announced = await probe.announcedAgents();
-  const others = announced.filter((address) => address !== DEFAULT_AGENT);
+  const others = announced.filter((address) => address !== DEFAULT_AGENT_ADMIN);
   const hasDefault =
-    others.length < announced.length || (await probe.port(DEFAULT_AGENT)).kind !== "closed";
-  return hasDefault ? [DEFAULT_AGENT, ...others] : others;
+    others.length < announced.length || (await probe.port(DEFAULT_AGENT_ADMIN)).kind !== "closed";
+  return hasDefault ? [DEFAULT_AGENT_ADMIN, ...others] : others;
 }
 
 /**
  * Finds the control plane of a local agent. @returns `undefined` if a control plane is configured or runs at the
  * default address, or if no agent knows another address
  */
-export async function serverOfAgents(
+export async function findAgentsServer(
   context: CliContext,
   options: AccessOptions & { readonly agent?: string },
 ): Promise<FoundServer | undefined> {
@@ -49,12 +54,12 @@ export async function serverOfAgents(
   return found?.server === DEFAULT_SERVER ? undefined : found;
 }
 
-/** For read-only commands: finds the control plane with `serverOfAgents`, and prints its address. */
+/** For read-only commands: finds the control plane with `findAgentsServer`, and prints its address. */
 export async function useServerOfAgents(
   context: CliContext,
-  options: Parameters<typeof serverOfAgents>[1],
+  options: Parameters<typeof findAgentsServer>[1],
 ): Promise<FoundServer | undefined> {
-  const found = await serverOfAgents(context, options);
+  const found = await findAgentsServer(context, options);
   if (found !== undefined) sayFound(context, found);
   return found;
 }
@@ -98,7 +103,7 @@ async function probeIfUnnamed(
 ): Promise<CheckProbe | undefined> {
   if (configuredServers(context, options) !== undefined) return undefined;
   // With system CAs, a local user could pose as an agent and name any host with a publicly trusted certificate.
-  if (accessOf(context, options).ca === "system") return undefined;
+  if (accessSettingsOf(context, options).ca === "system") return undefined;
   const probe = await context.checkProbe();
   return (await probe.port(DEFAULT_SERVER)).kind === "closed" ? probe : undefined;
 }

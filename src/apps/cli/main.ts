@@ -11,7 +11,7 @@ import { STOP_SIGNALS } from "../../shared/core/signals.ts";
 import { NO_IDENTITY } from "../../shared/core/trust.ts";
 import { keepNextTickFast } from "../../shared/process/fast-next-tick.ts";
 import { makePerformanceGlobalFast } from "../../shared/process/fast-performance-global.ts";
-import { stopSignal } from "../../shared/process/stop-signals.ts";
+import { waitForStopSignal } from "../../shared/process/stop-signals.ts";
 import { isJournal, journalText } from "../../shared/process/systemd-journal.ts";
 import { hasTerminal, isInForeground, isTerminalGone } from "../../shared/process/terminal.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
@@ -171,7 +171,7 @@ const context: CliContext = {
   systemd: localSystemd(process.env),
   signals: {
     stop: (signals = STOP_SIGNALS) =>
-      stopSignal(signals, process.env["npm_lifecycle_event"] === "npx"),
+      waitForStopSignal(signals, process.env["npm_lifecycle_event"] === "npx"),
     onHangup,
   },
   connect,

@@ -1,5 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
-import { aBus, aCluster, aMember } from "../../../test/support/check/cluster.ts";
+import {
+  aBusSummary,
+  aClusterMember,
+  aClusterSummary,
+} from "../../../test/support/check/cluster.ts";
 import { anAgent } from "../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { FakeControlPlaneApi } from "../../../test/support/cli/fake-control-plane-api.ts";
@@ -25,16 +29,16 @@ test("`weir members` reports that a server without a cluster runs alone", async 
 });
 
 test("`weir members` prints one line per replica, the queried replica first, then the NATS status", async () => {
-  const silent = aMember({
+  const silent = aClusterMember({
     id: "three",
     state: "suspect",
     silentMs: 7_000,
     lag: 3,
     digest: "behind",
   });
-  const [self, other] = aCluster().members;
+  const [self, other] = aClusterSummary().members;
   if (self === undefined || other === undefined) throw new Error("there are two");
-  cli.api.cluster = aCluster({ members: [self, other, silent] });
+  cli.api.cluster = aClusterSummary({ members: [self, other, silent] });
   expect(await cli.run("members")).toBe(0);
   const [, one, two, three, ...rest] = lines();
   expect(one?.slice(0, 2)).toEqual(["one (self)", "ALIVE"]);
@@ -50,14 +54,19 @@ test("`weir members` prints one line per replica, the queried replica first, the
 
 test("`weir members` lists replica and NATS problems", async () => {
   const denied = [{ operation: "publish", subject: "weir.a.b", fix: "allow it" } as const];
-  const bus = aBus({ isConnected: false, rttMs: undefined, lastProblem: "no answer", denied });
-  const sick = aMember({
+  const bus = aBusSummary({
+    isConnected: false,
+    rttMs: undefined,
+    lastProblem: "no answer",
+    denied,
+  });
+  const sick = aClusterMember({
     isSettled: false,
     isIsolated: true,
     isPulling: true,
     quarantinedCount: 2,
   });
-  cli.api.cluster = aCluster({
+  cli.api.cluster = aClusterSummary({
     members: [sick],
     bus,
     isSynced: false,
@@ -77,7 +86,7 @@ test("`weir members` lists replica and NATS problems", async () => {
 });
 
 test("`weir members -o json` prints the same fields as the table", async () => {
-  cli.api.cluster = aCluster();
+  cli.api.cluster = aClusterSummary();
   await cli.run("members -o json");
   expect(JSON.parse(cli.out)).toMatchObject({
     apiVersion: "weir/v1",
@@ -93,7 +102,7 @@ test("`weir members -o json` prints the same fields as the table", async () => {
 });
 
 test("`weir agents` hints that other replicas may have more agents", async () => {
-  cli.api.cluster = aCluster();
+  cli.api.cluster = aClusterSummary();
   cli.api.agents = [anAgent({ state: "stale", versionsBehind: 4, lagMs: 2_000 })];
   expect(await cli.run("agents")).toBe(0);
   expect(cli.out).toMatch(/web-1 .*STALE .* 4 +2s .* one /);
@@ -102,10 +111,12 @@ test("`weir agents` hints that other replicas may have more agents", async () =>
 });
 
 test("`weir agents --all-replicas` merges the replicas' agents, and reports each unreachable replica", async () => {
-  const gone = aMember({ id: "gone", state: "dead" });
-  const mute = aMember({ id: "mute", address: "" });
-  const closed = aMember({ id: "closed", address: "10.0.0.3:7400" });
-  cli.api.cluster = aCluster({ members: [...aCluster().members, gone, mute, closed] });
+  const gone = aClusterMember({ id: "gone", state: "dead" });
+  const mute = aClusterMember({ id: "mute", address: "" });
+  const closed = aClusterMember({ id: "closed", address: "10.0.0.3:7400" });
+  cli.api.cluster = aClusterSummary({
+    members: [...aClusterSummary().members, gone, mute, closed],
+  });
   cli.api.agents = [anAgent()];
   const two = new FakeControlPlaneApi();
   two.agents = [anAgent({ id: "web-2", replicaId: "two" })];
@@ -128,7 +139,10 @@ test("`weir agents --all-replicas` merges the replicas' agents, and reports each
 
 test("`weir members` lists pending features and incompatible replicas", async () => {
   const waiting = [{ capability: "x", replicaIds: ["two"], message: "x waits for two" }];
-  cli.api.cluster = aCluster({ waiting, strays: [{ replicaId: "o\u001bld", protocolVersion: 1 }] });
+  cli.api.cluster = aClusterSummary({
+    waiting,
+    strays: [{ replicaId: "o\u001bld", protocolVersion: 1 }],
+  });
   expect(await cli.run("members")).toBe(0);
   expect(cli.out).toContain("\nx waits for two\n");
   expect(cli.out).toMatch(/\nthe replica "o\\\w+ld" speaks version 1 .* another --cluster\n/);

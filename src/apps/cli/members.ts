@@ -7,7 +7,7 @@ import type {
 import { describeIncompatibleReplica } from "../../replication/core/incompatible-replicas.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
-import { type ConnectionOptions, withApi, withConnection } from "./connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
 import { type Column, printable, table } from "./table.ts";
@@ -40,7 +40,7 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 export function defineMembers(command: Command, context: CliContext): void {
-  withConnection(command).action(async (options: ConnectionOptions) => {
+  addClientOptions(command).action(async (options: ConnectionOptions) => {
     const cluster = await withApi(context, options, (api) => api.admin.listMembers({}));
     const { terminal } = context;
     if (options.output === "json") printJson(context, asJson(cluster));

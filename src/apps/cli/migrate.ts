@@ -1,19 +1,19 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
-import type { FormerRegistry, MigrationConfig } from "../mirror/config.ts";
+import type { MigrationConfig, SourceRegistry } from "../mirror/config.ts";
 import type { ServicePlan } from "../mirror/core/service-move.ts";
 import type { MigrationPlan } from "../mirror/main.ts";
 import {
-  accessOf,
+  accessSettingsOf,
+  addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   serversOf,
-  withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { printJson } from "./output.ts";
-import { withLogFlags } from "./programs/program-flags.ts";
+import { addLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
 import { type Column, table } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
@@ -30,7 +30,7 @@ interface MigrateOptions extends ConnectionOptions {
   readonly logFormat?: MigrationConfig["logFormat"];
 }
 
-type Kind = FormerRegistry["kind"];
+type Kind = SourceRegistry["kind"];
 
 const DEFAULT_URLS = { consul: "http://127.0.0.1:8500", eureka: "http://127.0.0.1:8761/eureka" };
 
@@ -74,7 +74,7 @@ export function defineMigrate(
 
 function withMigrationFlags(command: Command, kind: Kind): Command {
   const url = DEFAULT_URLS[kind];
-  return withLogFlags(withConnection(command))
+  return addLogFlags(addClientOptions(command))
     .argument(
       "[service...]",
       "services to migrate, by their name in either registry (default: all services, including services added later)",
@@ -107,7 +107,7 @@ function configOf(
   const path = kind === "eureka" && from.pathname === "/" ? "/eureka" : from.pathname;
   return {
     servers: serversOf(context, options),
-    access: accessOf(context, options),
+    access: accessSettingsOf(context, options),
     from: {
       kind,
       ca,

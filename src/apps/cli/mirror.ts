@@ -3,16 +3,16 @@ import { isName } from "../../shared/core/names.ts";
 import type { MirrorConfig, MirroredPair, StoreConfig } from "../mirror/config.ts";
 import { ENTRY_FORMATS, type EntryFormatName } from "../mirror/core/entry-formats.ts";
 import {
-  accessOf,
+  accessSettingsOf,
+  addControlPlaneOptions,
   type ConnectionOptions,
   parseHostPort,
   parseServiceArgument,
   serversOf,
-  withControlPlane,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
-import { withLogFlags } from "./programs/program-flags.ts";
+import { addLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
@@ -85,7 +85,7 @@ export function defineMirror(
 }
 
 function withMirrorFlags(command: Command, address: string): Command {
-  return withLogFlags(withControlPlane(command))
+  return addLogFlags(addControlPlaneOptions(command))
     .addOption(
       new Option("--to <urls>", "comma-separated server addresses of the external registry")
         .argParser(parseServers)
@@ -114,7 +114,7 @@ function configOf(
   const { to, only, name, remove, format, logFormat = "auto" } = options;
   return {
     servers: serversOf(context, options),
-    access: accessOf(context, options),
+    access: accessSettingsOf(context, options),
     store: { kind, servers: to.servers, tls: tlsOf(options), user: userOf(options) },
     pairs: pairs.map((text) => pairOf(context, kind, options, text)),
     format: ENTRY_FORMATS[format ?? "grpc-go"],

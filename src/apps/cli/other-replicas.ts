@@ -1,10 +1,10 @@
 import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import type { ClusterMember, ClusterSummary } from "../../replication/cluster-status.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import { accessOf, type ConnectionOptions } from "./connection.ts";
+import { accessSettingsOf, type ConnectionOptions } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 
-export interface OtherResponses<T> {
+export interface ReplicaResponses<T> {
   readonly responses: readonly T[];
   readonly failures: readonly { readonly id: string; readonly reason: string }[];
 }
@@ -20,14 +20,14 @@ export async function queryOtherReplicas<T>(
   options: ConnectionOptions,
   others: readonly ClusterMember[],
   ask: (api: ControlPlaneApi) => Promise<T>,
-): Promise<OtherResponses<T>> {
-  const askOne = async ({ id, address }: ClusterMember): Promise<OtherResponses<T>> => {
+): Promise<ReplicaResponses<T>> {
+  const askOne = async ({ id, address }: ClusterMember): Promise<ReplicaResponses<T>> => {
     const failed = (reason: string) => ({ responses: [], failures: [{ id, reason }] });
     if (address === "")
       return failed("it does not advertise an address; start it with --advertise HOST:PORT");
     let api: ControlPlaneApi | undefined;
     try {
-      api = await context.connect(address, accessOf(context, options));
+      api = await context.connect(address, accessSettingsOf(context, options));
       return { responses: [await ask(api)], failures: [] };
     } catch (error) {
       if (!(error instanceof MeshError)) throw error;

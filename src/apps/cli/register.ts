@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { readBalancing } from "../../balancing/core/balancing.ts";
+import { parseBalancing } from "../../balancing/core/balancing.ts";
 import { POLICY_NAMES } from "../../balancing/core/policy.ts";
 import type { Registration } from "../../client/attach-source.ts";
 import { AUTO, chooseOwnAddress } from "../../client/own-address.ts";
@@ -17,11 +17,11 @@ import { errorMessage } from "../../shared/core/mesh-error.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import { DEFAULT_LEASE_MS } from "../../shared/core/validate-instance.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   serversOf,
   withApi,
-  withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { collectPair } from "./filters.ts";
@@ -48,7 +48,7 @@ export function defineRegister(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument(
       "<address>",
@@ -181,7 +181,7 @@ function parseArgument(where: string): ReturnType<typeof parseTarget> {
 }
 
 function parsePolicy(text: string): string {
-  const balancing = readBalancing(text);
+  const balancing = parseBalancing(text);
   if ("policy" in balancing) return text;
   throw new InvalidArgumentError(`${balancing.parameter} ${balancing.description}`.trim());
 }

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { ControlPlaneApi, ServiceSummary } from "../../api/control-plane-api.ts";
-import { type ConnectionOptions, namespaceOf, withApi, withConnection } from "./connection.ts";
+import { addClientOptions, type ConnectionOptions, namespaceOf, withApi } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { NO_SERVICES, printJson } from "./output.ts";
-import { operatorPolicies } from "./policy/operator-policies.ts";
+import { fetchOperatorPolicies } from "./policy/operator-policies.ts";
 import { type Column, table } from "./table.ts";
 
 type Row = ServiceSummary & { readonly operatorPolicy: string | null };
@@ -33,7 +33,7 @@ const COLUMNS: readonly Column<Row>[] = [
 ];
 
 export function defineServices(command: Command, context: CliContext): void {
-  withConnection(command).action(async (options: ConnectionOptions) => {
+  addClientOptions(command).action(async (options: ConnectionOptions) => {
     const namespace = namespaceOf(context, options) ?? "";
     const services = await withApi(context, options, (api) => ask(api, namespace));
     if (options.output === "json") printJson(context, { services });
@@ -47,7 +47,7 @@ export function defineServices(command: Command, context: CliContext): void {
 
 async function ask(api: ControlPlaneApi, namespace: string): Promise<Row[]> {
   const { services } = await api.registry.listServices({ namespace });
-  const decided = await operatorPolicies(api, namespace);
+  const decided = await fetchOperatorPolicies(api, namespace);
   return services.map((service) => ({
     ...service,
     protocol: service.portProtocols?.[0] ?? service.protocol,

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { InvalidArgumentError } from "commander";
 import type { Address } from "../../shared/core/instance.ts";
 
-export interface Target {
+export interface TargetAddress {
   readonly address: Address;
   /** 0 for a unix socket. */
   readonly port: number;
@@ -11,7 +11,7 @@ export interface Target {
 const HOW = "Write HOST:PORT, [IPV6]:PORT or unix:/path/of.sock.";
 
 /** Parses `127.0.0.1:8081`, `[::1]:8081`, `db.local:5432` or `unix:/run/x.sock`. */
-export function parseTarget(text: string): Target {
+export function parseTarget(text: string): TargetAddress {
   if (text.startsWith("unix:")) {
     return { address: { kind: "unix", value: text.slice("unix:".length) }, port: 0 };
   }

@@ -1,7 +1,7 @@
 import type { EndpointsUpdate } from "../../discovery/core/update.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { formatAddress, type Metadata } from "../../shared/core/instance.ts";
-import { hasPairs } from "./filters.ts";
+import { hasAllLabels } from "./filters.ts";
 
 export interface WatchEvent {
   readonly kind: "added" | "changed" | "removed";
@@ -41,7 +41,7 @@ export class WatchView {
 
   #put(update: EndpointsUpdate, endpoint: Endpoint): WatchEvent[] {
     const { namespace, service } = update;
-    if (!hasPairs(endpoint.metadata, this.#filter)) {
+    if (!hasAllLabels(endpoint.metadata, this.#filter)) {
       return this.#remove(update, endpoint.id, "its labels no longer match");
     }
     const former = this.#seen.get(endpoint.id);

@@ -8,12 +8,12 @@ import {
 import { type Metadata, NO_METADATA } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import {
-  accessOf,
+  accessSettingsOf,
+  addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   parseServiceArgument,
   serversOf,
-  withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT, UsageError } from "./exit-code.ts";
@@ -38,7 +38,7 @@ export function defineWatch(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("[service]", "service name, or NAMESPACE/NAME")
     .option("--all", "watch all services, or all services in the namespace given by --namespace")
     .option(
@@ -77,7 +77,10 @@ async function watch(
     terminal.say(`${again}watching through replica ${printable(news.replicaId)}`);
     again = "connected again, ";
   };
-  const client = await context.client(serversOf(context, options), accessOf(context, options));
+  const client = await context.client(
+    serversOf(context, options),
+    accessSettingsOf(context, options),
+  );
   const stream = client.watch({ agentId: `watch-${context.newId()}` }, { services, onConnection });
   stream.start();
   try {

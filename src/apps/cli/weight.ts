@@ -3,13 +3,13 @@ import type { WeightChange } from "../../api/weight-service.ts";
 import type { SetWeightResponse } from "../../gen/weir/v1/weight.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
-import { echo } from "../../shared/core/text.ts";
+import { quoteUntrusted } from "../../shared/core/text.ts";
 import { MAX_WEIGHT } from "../../shared/core/validate-instance.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
@@ -25,7 +25,7 @@ interface WeightOptions extends ConnectionOptions {
 }
 
 export function defineWeight(command: Command, context: CliContext): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument("[instance]", "instance ID; omit when using --label")
     .argument(
@@ -64,7 +64,9 @@ function selectionOf(words: string[], { label, reset = false }: WeightOptions) {
 
 function weightFrom(text: string): number {
   if (/^\d+$/.test(text) && Number(text) <= MAX_WEIGHT) return Number(text);
-  throw new UsageError(`${echo(text)} is not a weight: write a whole number of 0..${MAX_WEIGHT}`);
+  throw new UsageError(
+    `${quoteUntrusted(text)} is not a weight: write a whole number of 0..${MAX_WEIGHT}`,
+  );
 }
 
 function asJson(

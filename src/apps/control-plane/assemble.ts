@@ -3,14 +3,14 @@ import { runEpoch } from "../../discovery/core/run-epoch.ts";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../discovery/core/settling.ts";
 import type { Update } from "../../discovery/core/update.ts";
 import { Discovery } from "../../discovery/discovery.ts";
-import { partitionVersions } from "../../discovery/partition-versions.ts";
+import { partitionRepublisher } from "../../discovery/partition-versions.ts";
 import type { UpdateEncoder } from "../../discovery/update-encoder.ts";
-import type { WhenCaughtUp } from "../../discovery/watch/deferred-subscriptions.ts";
+import type { WaitForCatchUp } from "../../discovery/watch/deferred-subscriptions.ts";
 import { WatchSessions } from "../../discovery/watch/watch-sessions.ts";
 import { DrainWaits } from "../../drains/drain-waits.ts";
 import { OperatorDrains } from "../../drains/operator-drains.ts";
 import { AttachSessions } from "../../registry/attach-sessions.ts";
-import { type Contact, STANDALONE_CONTACT } from "../../registry/contact.ts";
+import { type PeerContact, STANDALONE_CONTACT } from "../../registry/contact.ts";
 import type { OtherReplicas } from "../../registry/core/registry-options.ts";
 import { JournaledRegistry } from "../../registry/journaled-registry.ts";
 import { Renewals } from "../../registry/renewals.ts";
@@ -41,7 +41,7 @@ import type { ResourceKind } from "./resources/kind.ts";
 import type { ResourceStore } from "./resources/resource-store.ts";
 import { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
-import { hasReached, storePositions } from "./resources/store-position.ts";
+import { hasSeenPosition, storePositions } from "./resources/store-position.ts";
 import { followRights } from "./rights/follow-rights.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 
@@ -77,7 +77,7 @@ export interface ControlPlaneOptions {
    * Briefly delays an agent that saw newer changes at another replica, until this replica catches up. Default: the
    * cluster's implementation, or no delay without a cluster.
    */
-  readonly whenCaughtUp?: WhenCaughtUp;
+  readonly whenCaughtUp?: WaitForCatchUp;
   /** Returns `undefined` if the cluster's trust was never initialised. Callers then have all rights. */
   readonly trust?: () => Trust | undefined;
   /** The names of the `reader` identities that have the role `controller`. */
@@ -112,17 +112,18 @@ export function assembleReplica(
   const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
   const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
   const deps = { members, registry, discovery, softwareVersion, clock, log, epoch, loaded };
-  const hasResources = (seen: OriginPosition): boolean => hasReached(options.resourceStore, seen);
+  const hasResources = (seen: OriginPosition): boolean =>
+    hasSeenPosition(options.resourceStore, seen);
   const cluster: Cluster | undefined =
     options.cluster &&
     new Cluster(options.cluster, { ...deps, store, hasResources, clusterClock: sharedClock });
   // Registered after the cluster's observer, so that the cluster's end-of-batch changes are published with the batch.
   registry.observe(discovery);
-  if (cluster !== undefined) registry.observe(partitionVersions(registry.records, discovery));
+  if (cluster !== undefined) registry.observe(partitionRepublisher(registry.records, discovery));
   const events = new MeshEvents(clock);
   registry.observe(events);
   const others = othersOf(options, cluster);
-  const contact: Contact = cluster?.contact ?? STANDALONE_CONTACT;
+  const contact: PeerContact = cluster?.contact ?? STANDALONE_CONTACT;
   const turnover = newTurnover(options, epoch, others.peers);
   const sessions = new AttachSessions(registry, turnover, clock, contact);
   const encoder = encoderOf(options.encoder, others.positions);

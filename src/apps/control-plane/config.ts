@@ -5,7 +5,12 @@ import { DEFAULT_SETTLE_AFTER_MS } from "../../discovery/core/settling.ts";
 import { parseJoinToken } from "../../identity/core/token-text.ts";
 import { joinToken } from "../../identity/identity-fields.ts";
 import { DEFAULT_RETENTION_MS } from "../../registry/core/retention.ts";
-import { address, duration, flag, words } from "../../shared/config/fields.ts";
+import {
+  addressField,
+  boundedDuration,
+  flagField,
+  wordsField,
+} from "../../shared/config/fields.ts";
 import { logShape } from "../../shared/config/log-fields.ts";
 import {
   type ParsedSettings,
@@ -20,13 +25,13 @@ import {
   securityShape,
   securityViolations,
 } from "../../shared/config/security-fields.ts";
-import { LIVE, setting } from "../../shared/config/setting.ts";
+import { RELOADABLE, setting } from "../../shared/config/setting.ts";
 import { idField } from "../../shared/config/word-fields.ts";
 import { hostOf, joinHostPort, splitHostPort } from "../../shared/core/host-port.ts";
 import { isLoopback } from "../../shared/core/loopback.ts";
 import { hostPartOfId } from "../../shared/core/names.ts";
-import { DEFAULT_CLUSTER_STATE } from "../../shared/core/trust.ts";
-import { whyNoNatsMemberAddress, whyNotAdvertised } from "./identity/core/nats-members.ts";
+import { DEFAULT_STATE_DIR } from "../../shared/core/trust.ts";
+import { advertiseProblem, natsAddressProblem } from "./identity/core/nats-members.ts";
 import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 import { natsShape, natsViolations } from "./nats-fields.ts";
 
@@ -37,9 +42,9 @@ const STATE_DIR =
   "<dir> directory in which registrations and other state persist across restarts; a replica that runs its own NATS server uses .weir/server by default";
 
 export const schema = z.object({
-  listen: setting(address.default(`127.0.0.1:${DEFAULT_PORT}`), LISTEN),
+  listen: setting(addressField.default(`127.0.0.1:${DEFAULT_PORT}`), LISTEN),
   admin: setting(
-    address.default("127.0.0.1:7401"),
+    addressField.default("127.0.0.1:7401"),
     "<host:port> listen address for the admin port, which serves the dashboard, health checks, metrics and JSON status pages",
   ),
   stateDir: setting(z.string().min(1).optional(), STATE_DIR),
@@ -48,15 +53,15 @@ export const schema = z.object({
     "<token> join an existing cluster with this replica token and obtain the cluster's CA; needed only at the first start (env: WEIR_JOIN)",
   ),
   requireCa: setting(
-    flag.default(false),
+    flagField.default(false),
     "refuse to start if --state-dir contains no CA, for example after a disk was lost",
   ),
   dns: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> listen address for DNS service discovery (UDP and TCP)",
   ),
   consul: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> listen address for the Consul-compatible HTTP API (usually port 8500)",
   ),
   replicaId: setting(
@@ -65,37 +70,37 @@ export const schema = z.object({
     { default: "the ID stored in a self-managed cluster, or the host name" },
   ),
   advertise: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> address at which agents and clients reach this replica. Other replicas refer clients only to replicas with an advertised address",
   ),
   settleAfter: setting(
-    duration({ minMs: 0, maxMs: 3_600_000 }).default(DEFAULT_SETTLE_AFTER_MS),
+    boundedDuration({ minMs: 0, maxMs: 3_600_000 }).default(DEFAULT_SETTLE_AFTER_MS),
     "<duration> grace period after startup for instances to register again. Missing instances are not treated as removed during the grace period",
   ),
   retention: setting(
-    duration({ minMs: 5_000, maxMs: 86_400_000 }).default(DEFAULT_RETENTION_MS),
+    boundedDuration({ minMs: 5_000, maxMs: 86_400_000 }).default(DEFAULT_RETENTION_MS),
     "<duration> how long to remember removed instances and empty services. Use the same value on all replicas",
   ),
   eureka: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> listen address for the Eureka-compatible API (usually port 8761)",
   ),
   nacos: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> listen address for the Nacos-compatible gRPC API (usually port 9848). Nacos clients connect to their configured port plus 1000",
   ),
   nacosHttp: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> listen address for the Nacos-compatible HTTP API (usually port 8848)",
   ),
   registryHosts: setting(
-    words.pipe(z.array(z.string().toLowerCase())).default([]),
+    wordsField.pipe(z.array(z.string().toLowerCase())).default([]),
     "<names> public DNS names that the Consul, Eureka and Nacos HTTP listeners accept in the Host header",
   ),
   alarms: setting(
     filePath.optional(),
     "<file> YAML file that configures alarm notifications about faults in the mesh",
-    LIVE,
+    RELOADABLE,
   ),
   natsProgram: setting(
     filePath.optional(),
@@ -125,7 +130,7 @@ function withOwnNats(
   natsMemberIn: NatsMemberReader,
 ): ParsedSettings<ServerConfig> & { readonly violations: SettingViolation[] } {
   const plain = parseSettings(schema, raw);
-  const { stateDir = DEFAULT_CLUSTER_STATE, nats, join, advertise, natsProgram } = plain.settings;
+  const { stateDir = DEFAULT_STATE_DIR, nats, join, advertise, natsProgram } = plain.settings;
   const natsMember =
     nats && plain.settings.stateDir === undefined ? undefined : natsMemberIn(stateDir);
   const isJoining = join !== undefined && nats === undefined && !isInitialised(stateDir);
@@ -134,7 +139,10 @@ function withOwnNats(
     return { ...plain, violations: natsProgram ? [{ path: ["natsProgram"], description }] : [] };
   }
   const own = schema.extend({
-    listen: setting(address.default(defaultListen(advertise ?? natsMember?.address, join)), LISTEN),
+    listen: setting(
+      addressField.default(defaultListen(advertise ?? natsMember?.address, join)),
+      LISTEN,
+    ),
     stateDir: setting(z.string().min(1).default(stateDir), STATE_DIR),
     replicaId: setting(
       idField.default(natsMember?.replicaId || plain.settings.replicaId),
@@ -161,8 +169,8 @@ function ownNatsViolations(
   const { listen, advertise, nats, stateDir, cluster } = settings;
   const isRenamed = placeOf(["cluster"]) !== "default" && cluster !== name;
   const problems = {
-    listen: whyNoNatsMemberAddress(listen),
-    advertise: advertise === undefined ? "" : whyNotAdvertised(advertise),
+    listen: natsAddressProblem(listen),
+    advertise: advertise === undefined ? "" : advertiseProblem(advertise),
     nats: nats ? `the replica in ${stateDir} runs a NATS server itself; leave it out` : "",
     cluster: isRenamed ? `\`weir init --cluster\` has named it ${name}; leave it out` : "",
   };

@@ -112,7 +112,7 @@ type Opener = {
     : never;
 };
 
-export interface Features {
+export interface OpenedFeatures {
   readonly open: { readonly [Name in keyof Opener]: ReturnType<Opener[Name]> };
   readonly apis: { readonly [Name in keyof Opener]: ReturnType<Opener[Name]>["api"] };
   readonly pages: AdminRoutes;
@@ -141,14 +141,16 @@ export function assembleFeatures(parts: StepInput<"assemble">): StepResults<"ass
   return Object.assign({}, ...results);
 }
 
-export function openFeatures(parts: StepInput<"open">): Features {
+export function openFeatures(parts: StepInput<"open">): OpenedFeatures {
   const opened = Object.entries<Feature>(FEATURES).flatMap(([name, { open }]) =>
     open === undefined ? [] : [[name, open(parts as never)] as const],
   );
   const all = opened.map(([, feature]) => feature);
   return {
-    open: Object.fromEntries(opened) as Features["open"],
-    apis: Object.fromEntries(opened.map(([name, { api }]) => [name, api])) as Features["apis"],
+    open: Object.fromEntries(opened) as OpenedFeatures["open"],
+    apis: Object.fromEntries(
+      opened.map(([name, { api }]) => [name, api]),
+    ) as OpenedFeatures["apis"],
     pages: Object.assign({}, ...all.map(({ pages }) => pages)),
     grpc: () => all.flatMap((feature) => feature.grpc?.() ?? []),
     stop() {

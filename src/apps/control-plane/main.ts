@@ -14,7 +14,7 @@ import { FinishedCalls } from "../../shared/grpc/server/finished-calls.ts";
 import { HealthRegistry } from "../../shared/grpc/server/health.ts";
 import { startGrpcServer } from "../../shared/grpc/server/server.ts";
 import { startAdmin } from "../../shared/http/admin-listener.ts";
-import { Admission } from "../../shared/listener/admission.ts";
+import { ProgramAdmission } from "../../shared/listener/admission.ts";
 import {
   type OpenListenerSecurity,
   openListenerSecurity,
@@ -28,7 +28,7 @@ import { reserveOpenFiles } from "../../shared/process/open-files.ts";
 import { repeat } from "../../shared/timing/repeat.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { trafficCodec } from "../../telemetry/wire/traffic.ts";
-import { adminChanges } from "./admin/admin-changes.ts";
+import { adminPostRoutes } from "./admin/admin-changes.ts";
 import { adminPages, serverProbes } from "./admin/admin-pages.ts";
 import { NodeServerHost } from "./admin/node-server-host.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
@@ -157,7 +157,7 @@ function startPlane(
   const calls = new FinishedCalls();
   const dnsAnswers = new Tally<DnsCode>([]);
   const finishedCalls = () => calls.list();
-  const admission = new Admission();
+  const admission = new ProgramAdmission();
   const facts = { admission, finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
   const host = new NodeServerHost(stateDir, { ...facts, redundancy: ownNats?.redundancy });
   cleanup.defer(() => host.stop());
@@ -243,7 +243,7 @@ async function startServer(
   background.defer(publishHealth(probes.whyNotReady, health));
   const others = [...plane.features.grpc(), resourceService(plane.access.resources)];
   const services = weirServices({ ...plane.access, health, others, alarms: alarms.report });
-  const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
+  const [changes, files] = [adminPostRoutes(plane.access), dashboardFiles()];
   const admin = await cleanup.open(
     () => startAdmin(config.admin, pages, { security, changes, files }),
     (port) => port.stop(),

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { words } from "../../shared/config/fields.ts";
+import { wordsField } from "../../shared/config/fields.ts";
 import type { SettingViolation } from "../../shared/config/parse-settings.ts";
 import { filePath } from "../../shared/config/security-fields.ts";
 import { setting } from "../../shared/config/setting.ts";
@@ -18,7 +18,7 @@ const natsUrl = z
 
 export const natsShape = {
   nats: setting(
-    words.pipe(z.array(natsUrl)).optional(),
+    wordsField.pipe(z.array(natsUrl)).optional(),
     "<urls> NATS servers through which the replicas share their state, as nats://HOST:PORT,...",
   ),
   cluster: setting(

@@ -2,9 +2,9 @@ import type { ServiceView } from "../../discovery/core/service-view.ts";
 import type { Discovery } from "../../discovery/discovery.ts";
 import type { DrainResult, DrainWaits } from "../../drains/drain-waits.ts";
 import type { OperatorDrains } from "../../drains/operator-drains.ts";
-import type { AttachSessions, OpenSession } from "../../registry/attach-sessions.ts";
+import type { AttachSessions, OpenAttachSession } from "../../registry/attach-sessions.ts";
 import type { AttachSink } from "../../registry/attach-sink.ts";
-import type { Contact } from "../../registry/contact.ts";
+import type { PeerContact } from "../../registry/contact.ts";
 import type { RegisterInput } from "../../registry/core/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../../registry/core/record.ts";
 import type { LeaseKey, LeaseResult, Registry } from "../../registry/core/registry.ts";
@@ -29,7 +29,7 @@ export interface RegistryReplicaOptions {
   readonly operatorDrains: OperatorDrains;
   readonly drains: DrainWaits;
   readonly peers: Peers;
-  readonly contact: Contact;
+  readonly contact: PeerContact;
 }
 
 /** The entry point for all registry operations on any replica. Authorisation happens earlier, in `access`. */
@@ -88,7 +88,7 @@ export class RegistryReplica {
   }
 
   /** @throws MeshError LIMIT_REACHED or DRAINING */
-  attach(clientId: string, sink: AttachSink): OpenSession {
+  attach(clientId: string, sink: AttachSink): OpenAttachSession {
     return this.sessions.open(clientId, sink);
   }
 

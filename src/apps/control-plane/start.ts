@@ -4,12 +4,12 @@ import {
 } from "../../discovery/core/settling.ts";
 import type { Discovery } from "../../discovery/discovery.ts";
 import type { WatchSessions } from "../../discovery/watch/watch-sessions.ts";
-import type { Contact } from "../../registry/contact.ts";
+import type { PeerContact } from "../../registry/contact.ts";
 import { SelfPreservation } from "../../registry/core/self-preservation.ts";
 import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
 import { LeaseReaper } from "../../registry/lease-reaper.ts";
 import { newRefusalTally } from "../../registry/registry-errors.ts";
-import { longestLeaseMs, nextEpoch, restore } from "../../registry/restore.ts";
+import { longestLeaseMs, nextEpoch, restoreRegistry } from "../../registry/restore.ts";
 import { SnapshotScheduler } from "../../registry/snapshot-scheduler.ts";
 import type { LoadedState } from "../../registry/store/registry-store.ts";
 import { Rebalancer } from "../../replication/rebalancer.ts";
@@ -17,10 +17,10 @@ import type { Log } from "../../shared/log/log.ts";
 import type { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { pause } from "../../shared/timing/pause.ts";
-import { type GuardedPorts, openAccess } from "./access/access.ts";
+import { type GuardedServices, openAccess } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
 import { assembleReplica, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
-import { type Features, openFeatures, type StepResults } from "./features.ts";
+import { type OpenedFeatures, openFeatures, type StepResults } from "./features.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
 import { startLeaderWork } from "./resources/leader-work.ts";
 import type { Resources } from "./resources/resources.ts";
@@ -40,17 +40,17 @@ const SYNC_CHECK_MS = 250;
 /** One running replica without its listeners; simulations run the same code. */
 export interface ControlPlane extends StepResults<"assemble"> {
   /** The APIs that protocol servers call. Each call first checks its caller's rights. */
-  readonly access: GuardedPorts & Features["apis"];
+  readonly access: GuardedServices & OpenedFeatures["apis"];
   readonly replica: RegistryReplica;
   readonly registry: JournaledRegistry;
   readonly discovery: Discovery;
-  readonly contact: Contact;
+  readonly contact: PeerContact;
   readonly watches: WatchSessions;
   readonly admin: AdminViews;
   readonly resources: Resources;
   readonly traffic: Traffic;
   readonly rights: Rights;
-  readonly features: Features;
+  readonly features: OpenedFeatures;
   /** Moves streams to a replica that joins. */
   readonly turnover: StreamTurnover;
   /** Drains all clients, ends their streams, and writes the final snapshot. */
@@ -136,7 +136,7 @@ function restoreLastRun(
   { epoch, settlesAtMs }: { readonly epoch: number; readonly settlesAtMs: number },
 ): void {
   const time = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
-  const restoredCount = restore(registry.records, loaded, time, settlesAtMs);
+  const restoredCount = restoreRegistry(registry.records, loaded, time, settlesAtMs);
   if (restoredCount > 0) log.info({ restoredCount, epoch }, "restored instances of the last run");
   registry.publish();
   const wasAlone = cluster === undefined || loaded.header?.peers?.length === 0;
@@ -188,7 +188,7 @@ function joinCluster(
 async function drainAllClients(
   clock: Clock,
   { replica, watches, cluster }: ReplicaParts,
-  features: Features,
+  features: OpenedFeatures,
 ): Promise<void> {
   replica.startDraining(RETRY_AFTER_MS);
   watches.drain(RETRY_AFTER_MS);

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { SET_ASIDE } from "../../shared/core/problem-phrases.ts";
+import { SET_ASIDE_PHRASE } from "../../shared/core/problem-phrases.ts";
 import {
   readChecksummed,
   setAsideCorruptFile,
@@ -54,7 +54,7 @@ export class StateFiles {
         const file = readChecksummed(path, format);
         if (file.kind === "corrupt") {
           this.reportDamage(
-            `${path} cannot be used: ${file.reason}; ${SET_ASIDE} ${setAsideCorruptFile(path)}`,
+            `${path} cannot be used: ${file.reason}; ${SET_ASIDE_PHRASE} ${setAsideCorruptFile(path)}`,
           );
         }
         return file.kind === "ok" ? file.body : undefined;

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import {
   type ControlPlaneOrigin,
-  controlPlaneAccessShape,
-  identityShape,
+  controlPlaneAccessFields,
+  identityFields,
   withTokenAddresses,
 } from "../../identity/identity-fields.ts";
-import { address, addresses } from "../../shared/config/fields.ts";
+import { addressesField, addressField } from "../../shared/config/fields.ts";
 import { logShape } from "../../shared/config/log-fields.ts";
 import {
   parseSettings,
@@ -19,13 +19,13 @@ import {
   securityViolations,
 } from "../../shared/config/security-fields.ts";
 import { setting } from "../../shared/config/setting.ts";
-import { gatewayApiShape, gatewayApiViolations } from "./gateways/settings.ts";
-import { agentShape, injectionShape, injectionViolations } from "./injection/settings.ts";
-import { servicesShape } from "./services/settings.ts";
+import { gatewayApiFields, gatewayApiViolations } from "./gateways/settings.ts";
+import { agentFields, injectionFields, injectionViolations } from "./injection/settings.ts";
+import { serviceSyncFields } from "./services/settings.ts";
 
 export const controllerSchema = z.strictObject({
   controlPlane: setting(
-    addresses.default(["127.0.0.1:7400"]),
+    addressesField.default(["127.0.0.1:7400"]),
     "<host:port,...> addresses of the control plane replicas, which are tried in turn (alias: --server)",
   ),
   kubeconfig: setting(
@@ -39,24 +39,24 @@ export const controllerSchema = z.strictObject({
     default: "the current context",
   }),
   admin: setting(
-    address.default("127.0.0.1:15003"),
+    addressField.default("127.0.0.1:15003"),
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/kubernetes"),
     "<dir> directory in which the controller stores its credentials",
   ),
-  ...servicesShape,
-  ...injectionShape,
-  ...gatewayApiShape,
+  ...serviceSyncFields,
+  ...injectionFields,
+  ...gatewayApiFields,
   ...logShape,
   ...securityShape,
-  ...identityShape,
-  ...controlPlaneAccessShape,
+  ...identityFields,
+  ...controlPlaneAccessFields,
 });
 
 /** The flags that `weir inject` shares with the controller. */
-export const agentFlagsSchema = z.object(agentShape);
+export const agentFlagsSchema = z.object(agentFields);
 
 export interface ControllerConfig extends z.infer<typeof controllerSchema>, ControlPlaneOrigin {
   /** Every effective setting with its source, for `weir config`. */

@@ -2,12 +2,12 @@ import type { ClientDependencies } from "../../client/client-dependencies.ts";
 import type { MetricsText } from "../../shared/core/metrics-text.ts";
 import type { KubernetesApi } from "../../shared/kubernetes/kubernetes-api-types.ts";
 import type { CertificateCheck } from "./gateways/core/listeners.ts";
-import type { ControlPlaneOfPods } from "./injection/core/pod-access.ts";
+import type { PodControlPlaneConfig } from "./injection/core/pod-access.ts";
 
 export interface ControllerDependencies extends ClientDependencies {
   readonly kubernetes: KubernetesApi;
   /** Returns the pods' control plane settings. Root rotation changes the CA pin, but older pins stay valid. */
-  readonly ofPods: () => ControlPlaneOfPods;
+  readonly ofPods: () => PodControlPlaneConfig;
   readonly checkCertificate: CertificateCheck;
 }
 

@@ -2,8 +2,8 @@ import { METRICS_CONTENT_TYPE, MetricsText } from "../../shared/core/metrics-tex
 import type { PlainRoutes } from "../../shared/http/admin-http.ts";
 import type { ControllerConfig } from "./config.ts";
 import type { ControllerDependencies, ControllerPart } from "./controller-part.ts";
-import { startGateways } from "./gateways/start.ts";
-import { startServices } from "./services/start.ts";
+import { startGatewayController } from "./gateways/start.ts";
+import { startServiceSync } from "./services/start.ts";
 
 export interface Controller {
   readonly pages: PlainRoutes;
@@ -15,10 +15,12 @@ export function startController(
   config: ControllerConfig,
   deps: ControllerDependencies,
 ): Controller {
-  const services = startServices(config, deps, { awaitsRequired: config.gatewayApi });
+  const services = startServiceSync(config, deps, { awaitsRequired: config.gatewayApi });
   const parts: ControllerPart[] = [
     services,
-    ...(config.gatewayApi ? [startGateways(config, deps, (keys) => services.require(keys))] : []),
+    ...(config.gatewayApi
+      ? [startGatewayController(config, deps, (keys) => services.require(keys))]
+      : []),
   ];
   const ready = () => {
     const missing = parts.flatMap((part) => part.whyNotReady());

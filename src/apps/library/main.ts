@@ -13,14 +13,14 @@ import { TlsDialer } from "../../identity/tls/endpoint-tls.ts";
 import { ChannelBalancer } from "../../proxy/upstream/channel-balancer.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { hostPartOfId } from "../../shared/core/names.ts";
-import { Admission } from "../../shared/listener/admission.ts";
+import { ProgramAdmission } from "../../shared/listener/admission.ts";
 import type { Log } from "../../shared/log/log.ts";
 import { pinoLog } from "../../shared/log/pino-log.ts";
 import { systemNetwork } from "../../shared/network/local-network.ts";
 import { grpcProber } from "../../shared/probe/grpc-prober.ts";
 import { httpProber } from "../../shared/probe/http-prober.ts";
 import { tcpProber } from "../../shared/probe/tcp-prober.ts";
-import { stopSignal } from "../../shared/process/stop-signals.ts";
+import { waitForStopSignal } from "../../shared/process/stop-signals.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { sessionSigner } from "../../shared/tls/session-signer.ts";
 import { registerGrpcMesh } from "./io/grpc/mesh-scheme.ts";
@@ -110,7 +110,7 @@ function meshDependencies(
   const { random } = client;
   const dialer = new TlsDialer(member);
   const pools = new UpstreamPools(dialer);
-  const admission = new Admission();
+  const admission = new ProgramAdmission();
   return {
     ...client,
     hostName,
@@ -120,7 +120,7 @@ function meshDependencies(
       (await import("./io/inbound.ts")).openListeners(all, member, admission),
     release: joined?.stop,
     servedPorts,
-    stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),
+    stopSignal: () => waitForStopSignal(["SIGINT", "SIGTERM"]),
     network: systemNetwork,
     prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
     lastKnownGood:

@@ -1,21 +1,21 @@
 import { z } from "zod";
 import {
   type ControlPlaneOrigin,
-  controlPlaneAccessShape,
-  identityShape,
+  controlPlaneAccessFields,
+  identityFields,
   withTokenAddresses,
 } from "../../identity/identity-fields.ts";
 import type { InboundInstance } from "../../proxy/inbound-address.ts";
 import {
-  behindInbound,
+  applyInboundSettings,
   inboundInstanceSchema,
   inboundViolations,
   withAdvertisedAddress,
 } from "../../proxy/inbound-settings.ts";
-import { localInstances } from "../../proxy/local-instances.ts";
+import { parseLocalInstances } from "../../proxy/local-instances.ts";
 import { type DataPlaneConfig, watchPlan } from "../../proxy/settings.ts";
 import { dataPlaneShape } from "../../proxy/settings-schema.ts";
-import { flag } from "../../shared/config/fields.ts";
+import { flagField } from "../../shared/config/fields.ts";
 import { parseSettings, settingsError } from "../../shared/config/parse-settings.ts";
 import { filePath } from "../../shared/config/security-fields.ts";
 import { idField, nameField } from "../../shared/config/word-fields.ts";
@@ -31,16 +31,16 @@ const meshSchema = z.strictObject({
   // When empty, nothing is saved, and the program cannot start without a control plane.
   stateDir: z.string().default(""),
   // Files for connections to the control plane; they are read again for each connection.
-  tls: controlPlaneAccessShape.controlPlaneTls,
-  ...identityShape,
+  tls: controlPlaneAccessFields.controlPlaneTls,
+  ...identityFields,
   token: z.string().min(1).optional(),
   tokenFile: filePath.optional(),
   // The session key that the agents use, so that they and this program accept the same sessions.
   sessionKeyFile: filePath.optional(),
   // Allows sending the token over a network in plaintext.
-  insecure: flag.default(false),
+  insecure: flagField.default(false),
   // Off by default, because an instance that was killed may already have executed the call.
-  grpc: z.strictObject({ retryUnavailable: flag.default(false) }).prefault({}),
+  grpc: z.strictObject({ retryUnavailable: flagField.default(false) }).prefault({}),
 });
 
 /** The options of a mesh, with the names, units and defaults of an agent's settings file. */
@@ -115,7 +115,11 @@ export function localInstanceFrom(
   const probe = settings.probe ?? NO_PROBE;
   const entry = { ...settings, id, probe };
   const { namespace, locality } = surroundings;
-  const { instances, ...of } = localInstances([withAdvertisedAddress(entry)], namespace, locality);
+  const { instances, ...of } = parseLocalInstances(
+    [withAdvertisedAddress(entry)],
+    namespace,
+    locality,
+  );
   const violations = [...inboundViolations([entry]), ...of.violations];
   if (violations.length > 0) {
     const own = violations.map(({ path, description }) => ({ path: path.slice(2), description }));
@@ -124,7 +128,7 @@ export function localInstanceFrom(
   const [local] = instances;
   if (local === undefined) throw new MeshError("INTERNAL", "no instance came of the options");
   return {
-    ...behindInbound(local, entry),
+    ...applyInboundSettings(local, entry),
     isLookedFor: settings.probe === undefined && local.addressChoice !== undefined,
   };
 }

@@ -1,6 +1,6 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { RequestRouting } from "../../proxy/request/request-routing.ts";
-import type { OwnRequest } from "../../proxy/request/router.ts";
+import type { InProcessRequest } from "../../proxy/request/router.ts";
 import type { UpstreamService } from "../../proxy/upstream/upstream-service.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
@@ -27,7 +27,7 @@ export class Pick {
   readonly #service: UpstreamService;
   readonly #clock: Clock;
   readonly #startedAtMs: number;
-  readonly #routing: RequestRouting<OwnRequest> | undefined;
+  readonly #routing: RequestRouting<InProcessRequest> | undefined;
   #isEnded = false;
 
   constructor(
@@ -35,7 +35,7 @@ export class Pick {
     load: EndpointLoad,
     target: AttemptTarget,
     clock: Clock,
-    routing?: RequestRouting<OwnRequest>,
+    routing?: RequestRouting<InProcessRequest>,
   ) {
     this.#routing = routing;
     this.id = load.endpoint.id;

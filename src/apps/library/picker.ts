@@ -1,5 +1,9 @@
 import { RequestRouting } from "../../proxy/request/request-routing.ts";
-import { createInProcessRouter, type OwnRequest, type Router } from "../../proxy/request/router.ts";
+import {
+  createInProcessRouter,
+  type InProcessRequest,
+  type Router,
+} from "../../proxy/request/router.ts";
 import { RoutedEntries } from "../../proxy/upstream/routed-entries.ts";
 import type { ServiceTable } from "../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../proxy/upstream/upstream-service.ts";
@@ -42,7 +46,7 @@ export class Picker {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #identity: string;
-  readonly #router: Router<OwnRequest>;
+  readonly #router: Router<InProcessRequest>;
 
   constructor(
     table: ServiceTable,
@@ -86,7 +90,7 @@ export class Picker {
     const { method = "GET", path = "/", headers = {} } = request;
     const header = (name: string): string =>
       Object.entries(headers).find(([own]) => own.toLowerCase() === name)?.[1] ?? "";
-    const own: OwnRequest = { method, host: header("host"), path, header, key };
+    const own: InProcessRequest = { method, host: header("host"), path, header, key };
     const target = { path, strippedPrefix: "" };
     return new RequestRouting(this.#router, called, called.rules, own, target, nowMs);
   }

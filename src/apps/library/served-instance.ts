@@ -1,13 +1,18 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { DataPlane, DataPlaneDependencies } from "../../proxy/data-plane.ts";
 import { type InboundInstance, withInboundAddress } from "../../proxy/inbound-address.ts";
-import type { InboundListenerSpec, OpenListeners } from "../../proxy/inbound-listener-spec.ts";
+import type {
+  InboundListenerSpec,
+  OpenInboundListeners,
+} from "../../proxy/inbound-listener-spec.ts";
 import { InboundPorts } from "../../proxy/inbound-ports.ts";
 import type { DataPlaneConfig } from "../../proxy/settings.ts";
 import { AccessLog } from "../../proxy/telemetry/access-log.ts";
 
 export interface ServingDependencies extends DataPlaneDependencies {
-  readonly openListeners: (listeners: readonly InboundListenerSpec[]) => Promise<OpenListeners>;
+  readonly openListeners: (
+    listeners: readonly InboundListenerSpec[],
+  ) => Promise<OpenInboundListeners>;
 }
 
 /** An instance of this program that receives requests through the mesh's inbound ports. */

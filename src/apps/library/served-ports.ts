@@ -1,15 +1,15 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import { servedTraffic } from "../../proxy/telemetry/traffic-reporter.ts";
-import { ServedCounter } from "../../telemetry/core/served-counter.ts";
+import { InboundCounter } from "../../telemetry/core/served-counter.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 
 /** Request counters by server port. The port is the only link between `reportLoad` and a registration. */
 export class ServedPorts {
-  readonly #counters = new Map<number, ServedCounter>();
+  readonly #counters = new Map<number, InboundCounter>();
 
   /** @param port `undefined` for a unix socket */
-  readonly counterAt = (port: number | undefined = 0): ServedCounter => {
-    const counter = this.#counters.get(port) ?? new ServedCounter();
+  readonly counterAt = (port: number | undefined = 0): InboundCounter => {
+    const counter = this.#counters.get(port) ?? new InboundCounter();
     this.#counters.set(port, counter);
     return counter;
   };

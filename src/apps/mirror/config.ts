@@ -43,7 +43,7 @@ export interface MirrorConfig extends MirrorTask {
 type LogFormat = "auto" | "text" | "json" | "ecs";
 
 /** The registry that services are migrating from. */
-export interface FormerRegistry {
+export interface SourceRegistry {
   readonly kind: "consul" | "eureka";
   /** The base URL, without credentials or a trailing slash. */
   readonly url: string;
@@ -63,7 +63,7 @@ export interface MigrationConfig {
   /** `host:port` of each control plane replica. */
   readonly servers: readonly string[];
   readonly access: ControlPlaneAccessSettings;
-  readonly from: FormerRegistry;
+  readonly from: SourceRegistry;
   /** The Weir namespace to migrate into. The source registry has no namespaces. */
   readonly namespace: string;
   /** The services to migrate, by their name in either registry; empty for all services. */

@@ -6,7 +6,7 @@ import type { Log } from "../../shared/log/log.ts";
 import { programLog } from "../../shared/log/program-log.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { ClientCertificateFiles } from "../../shared/tls/client-certificates.ts";
-import type { FormerRegistry, MigrationConfig, MirrorConfig, StoreConfig } from "./config.ts";
+import type { MigrationConfig, MirrorConfig, SourceRegistry, StoreConfig } from "./config.ts";
 import type { EntryStore, ServiceRegistry } from "./entry-store.ts";
 import { etcdStore } from "./io/etcd/etcd-store.ts";
 import { Migration, type MigrationPlan, planMigration, REGISTRY_NAMES } from "./migration.ts";
@@ -42,7 +42,7 @@ export async function runMigration(
 }
 
 /** Changes nothing. @throws MeshError */
-export async function planOfMigration(config: MigrationConfig): Promise<MigrationPlan> {
+export async function runMigrationPlan(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
   const { openApi } = clientDependencies(config.access, "", log);
   return planMigration(config, { openApi, store: await openFormer(config.from, log) });
@@ -52,7 +52,7 @@ function logOf({ logFormat }: Pick<MirrorConfig, "logFormat">): Log {
   return programLog({ env: process.env, name: "mirror", format: logFormat });
 }
 
-async function openFormer(from: FormerRegistry, log: Log): Promise<ServiceRegistry> {
+async function openFormer(from: SourceRegistry, log: Log): Promise<ServiceRegistry> {
   const { kind, url, ca, cert, key, user, secretFile, secret } = from;
   const secretNow = () => (secretFile === undefined ? secret : secretIn(secretFile)) ?? "";
   secretNow();

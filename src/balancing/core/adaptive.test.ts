@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
-import { equalLoads, loadsWeighing, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
+import { equalLoads, loadsWithWeights, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
 import { Adaptive } from "./adaptive.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
@@ -58,7 +58,7 @@ test("adaptive ignores speed differences that may be noise", () => {
 
 test("adaptive follows the weights while all endpoints are idle", () => {
   const idle = { ...NORMAL, inFlight: 0 };
-  const [share = 0] = sharesOf({ loads: loadsWeighing(100, 300), reports: [idle, idle] });
+  const [share = 0] = sharesOf({ loads: loadsWithWeights(100, 300), reports: [idle, idle] });
   expect(Math.abs(share - 0.25)).toBeLessThan(0.05);
 });
 

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import {
   isValidBalancing,
   MAX_BALANCING_CHARACTERS,
-  policyOf,
-  readBalancing,
+  parseBalancing,
+  policyNameIn,
 } from "./balancing.ts";
 
 test.each([
@@ -23,9 +23,9 @@ test.each([
     "random?sessionDrain=30s&session=header:x-home",
     { policy: "random", session: "header:x-home", sessionDrainMs: 30_000 },
   ],
-])("readBalancing parses %s", (text, balancing) => {
-  expect(readBalancing(text)).toEqual(balancing);
-  expect(policyOf(text)).toBe(balancing.policy);
+])("parseBalancing parses %s", (text, balancing) => {
+  expect(parseBalancing(text)).toEqual(balancing);
+  expect(policyNameIn(text)).toBe(balancing.policy);
 });
 
 test.each([
@@ -47,9 +47,9 @@ test.each([
   ["source_hash?maxLoad=1", "maxLoad", '"1" is not a number above 1, such as 1.25'],
   ["source_hash?maxLoad=NaN", "maxLoad", "is not a number above 1"],
   ["source_hash?hashOn=user", "hashOn", "is not ip, path, header:NAME or cookie:NAME"],
-])("readBalancing rejects %j", (text, parameter, description) => {
+])("parseBalancing rejects %j", (text, parameter, description) => {
   const fault = { parameter, description: expect.stringContaining(description) };
-  expect(readBalancing(text)).toEqual(fault);
+  expect(parseBalancing(text)).toEqual(fault);
   expect(isValidBalancing(text)).toBe(false);
 });
 

@@ -1,5 +1,5 @@
 import { parseDuration } from "../../shared/core/duration-text.ts";
-import { echo } from "../../shared/core/text.ts";
+import { quoteUntrusted } from "../../shared/core/text.ts";
 import { isPolicyName, POLICY_NAMES, type PolicyName } from "./policy.ts";
 
 /** What a hashing policy identifies clients by: `ip`, `path`, `header:NAME` or `cookie:NAME`. */
@@ -64,10 +64,10 @@ export function isHashOn(text: string): boolean {
  * Parses `POLICY` or `POLICY?PARAMETER=VALUE&...`, for example `adaptive?session=cookie:cart&sessionDrain=10m`. Using a
  * single string lets an older program detect parameters that it does not support.
  */
-export function readBalancing(text: string): Balancing | BalancingFault {
+export function parseBalancing(text: string): Balancing | BalancingFault {
   const [policy = "", query] = text.split("?", 2);
   if (!isPolicyName(policy)) {
-    const what = policy === "" ? "is missing its policy" : `${echo(policy)} is unknown`;
+    const what = policy === "" ? "is missing its policy" : `${quoteUntrusted(policy)} is unknown`;
     return { parameter: "", description: `${what}; use one of ${POLICY_NAMES.join(", ")}` };
   }
   let balancing: Balancing = { policy };
@@ -77,7 +77,8 @@ export function readBalancing(text: string): Balancing | BalancingFault {
     const value = pair.slice(equals + 1);
     const read = Object.hasOwn(PARAMETERS, parameter) ? PARAMETERS[parameter]?.(value) : undefined;
     if (read === undefined) return unknownParameter(pair);
-    if (typeof read === "string") return { parameter, description: `${echo(value)} ${read}` };
+    if (typeof read === "string")
+      return { parameter, description: `${quoteUntrusted(value)} ${read}` };
     balancing = { ...balancing, ...read };
   }
   return uselessParameter(balancing) ?? balancing;
@@ -94,14 +95,14 @@ function uselessParameter(balancing: Balancing): BalancingFault | undefined {
 }
 
 export function isValidBalancing(text: string): boolean {
-  return "policy" in readBalancing(text);
+  return "policy" in parseBalancing(text);
 }
 
-export function policyOf(text: string): string {
+export function policyNameIn(text: string): string {
   return text.split("?", 1)[0] ?? "";
 }
 
 function unknownParameter(pair: string): BalancingFault {
   const known = BALANCING_PARAMETERS.join(", ");
-  return { parameter: "", description: `${echo(pair)} is no parameter; use ${known}` };
+  return { parameter: "", description: `${quoteUntrusted(pair)} is no parameter; use ${known}` };
 }

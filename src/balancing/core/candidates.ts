@@ -1,4 +1,9 @@
-import { EJECTED, endpointClass, ORDINARY, UNUSABLE } from "./endpoint-class.ts";
+import {
+  EJECTED_PENALTY,
+  endpointClass,
+  ORDINARY_CLASS,
+  UNUSABLE_CLASS,
+} from "./endpoint-class.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 
 /** Endpoints of one priority that get requests. */
@@ -31,7 +36,7 @@ export function selectLevels(loads: Iterable<EndpointLoad>): readonly Level[] {
 
 /** True for an endpoint that normally receives requests, whatever its priority. */
 export function isUsable(load: EndpointLoad): boolean {
-  return classOf(load) === ORDINARY;
+  return classOf(load) === ORDINARY_CLASS;
 }
 
 interface Capacity {
@@ -80,11 +85,11 @@ function capacitiesOf(loads: readonly EndpointLoad[]): Capacity[] {
 
 function lastResort(loads: readonly EndpointLoad[]): Level {
   let candidates: EndpointLoad[] = [];
-  let bestClass = UNUSABLE;
+  let bestClass = UNUSABLE_CLASS;
   let bestPriority = Number.POSITIVE_INFINITY;
   for (const load of loads) {
     const candidateClass = classOf(load);
-    if (candidateClass === UNUSABLE || candidateClass > bestClass) continue;
+    if (candidateClass === UNUSABLE_CLASS || candidateClass > bestClass) continue;
     const { priority } = load.endpoint;
     if (candidateClass < bestClass || priority < bestPriority) {
       bestClass = candidateClass;
@@ -98,5 +103,5 @@ function lastResort(loads: readonly EndpointLoad[]): Level {
 
 function classOf({ endpoint, ejection }: EndpointLoad): number {
   const known = endpointClass(endpoint);
-  return known === UNUSABLE || ejection === undefined ? known : known + EJECTED;
+  return known === UNUSABLE_CLASS || ejection === undefined ? known : known + EJECTED_PENALTY;
 }

@@ -1,9 +1,9 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
-import { type Balancing, readBalancing } from "./balancing.ts";
+import { type Balancing, parseBalancing } from "./balancing.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import { type Explanation, explain } from "./explain.ts";
 import { DEFAULT_POLICY } from "./policy.ts";
-import type { Reason } from "./reason.ts";
+import type { AvoidanceReason } from "./reason.ts";
 
 /**
  * Explains how a new agent with default settings and no request history would balance across the endpoints.
@@ -16,14 +16,14 @@ export function explainNewAgent(
   wanted: string,
   key: string | undefined,
 ): Explanation & { readonly balancing: Balancing } {
-  const read = readBalancing(wanted);
+  const read = parseBalancing(wanted);
   const balancing = "policy" in read ? read : { policy: DEFAULT_POLICY };
   const { policy } = balancing;
   const loads = endpoints.map((endpoint) => new EndpointLoad(endpoint));
   return { balancing, ...explain({ policy, loads, objection: objectionOf, nowMs: 0 }, key) };
 }
 
-function objectionOf({ address }: Endpoint): Reason | undefined {
+function objectionOf({ address }: Endpoint): AvoidanceReason | undefined {
   if (address.kind !== "unix") return undefined;
   const why = `it is at the unix socket ${address.value}, which only an agent uses that registered it, or whose settings list it in unixSockets`;
   return { by: "unix-socket", why };

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { endpointNamed, equalLoads, loadsWeighing } from "../../../test/support/proxy/loads.ts";
+import { endpointNamed, equalLoads, loadsWithWeights } from "../../../test/support/proxy/loads.ts";
 import { hash32 } from "../../shared/core/hash.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import {
@@ -10,7 +10,7 @@ import {
 } from "./explain.ts";
 import { explainNewAgent } from "./explain-new-agent.ts";
 import { POLICY_NAMES, type PolicyName } from "./policy.ts";
-import type { Reason } from "./reason.ts";
+import type { AvoidanceReason } from "./reason.ts";
 import { Rendezvous } from "./rendezvous.ts";
 
 const NOW = 100_000;
@@ -73,13 +73,13 @@ describe("explain names the reason why an endpoint gets no requests", () => {
   });
 
   test("an endpoint that the agent's settings forbid is excluded even if it is the only endpoint", () => {
-    const refused: Reason = { by: "unix-socket", why: "not allowed" };
+    const refused: AvoidanceReason = { by: "unix-socket", why: "not allowed" };
     const objection = () => refused;
     expect(linesOf(explained([good()], { objection }))).toEqual(["good 0.0 unix-socket"]);
   });
 
   test("an endpoint with a missing port is still picked, and has the reason port", () => {
-    const missing: Reason = { by: "port", why: "no such port" };
+    const missing: AvoidanceReason = { by: "port", why: "no such port" };
     const objection = ({ id }: { id: string }) => (id === "e0" ? missing : undefined);
     expect(linesOf(explained(equalLoads(2), { objection }))).toEqual(["e0 0.5 port", "e1 0.5 -"]);
   });
@@ -103,7 +103,7 @@ test("explain ignores an expired ejection without modifying the original endpoin
 
 describe.each(POLICY_NAMES)("explain with the policy %s", (policy) => {
   test("idle endpoints get shares by weight, or equal shares with round_robin", () => {
-    const { endpoints, picks } = explained(loadsWeighing(100, 300, 0), { policy });
+    const { endpoints, picks } = explained(loadsWithWeights(100, 300, 0), { policy });
     const [light = 0, heavy = 0, none] = endpoints.map(({ probability }) => probability);
     expect(picks).toBeGreaterThanOrEqual(1_000);
     expect(light).toBeCloseTo(policy === "round_robin" ? 0.5 : 0.25, 1);
@@ -175,7 +175,7 @@ test("adaptive uses the reports for each pick while they are fresh", () => {
 });
 
 test("explain returns the same endpoint for a key as the hashing policy does", () => {
-  const loads = loadsWeighing(100, 300, 200);
+  const loads = loadsWithWeights(100, 300, 200);
   const policy = new Rendezvous();
   policy.update(loads);
   const keys = Array.from({ length: 200 }, (_, i) => `10.0.0.${i}`);

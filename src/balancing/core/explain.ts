@@ -6,7 +6,7 @@ import { EndpointLoad } from "./endpoint-load.ts";
 import { type PickShares, type PickSimulationInput, pickShares } from "./pick-shares.ts";
 import type { PolicyName } from "./policy.ts";
 import { PolicyByLevel } from "./policy-by-level.ts";
-import { type Reason, whyAvoided, whyLastResort, whyNoCandidate } from "./reason.ts";
+import { type AvoidanceReason, whyAvoided, whyLastResort, whyNotCandidate } from "./reason.ts";
 import { type Subset, withSubsets } from "./subset.ts";
 
 export interface BalancingSituation extends PickSimulationInput {
@@ -14,7 +14,7 @@ export interface BalancingSituation extends PickSimulationInput {
   readonly subset?: Subset | undefined;
   readonly loads: Iterable<EndpointLoad>;
   /** Returns why the agent's settings rule out an endpoint in any state: `unix-socket`, `loopback` or `port`. */
-  readonly objection: (endpoint: Endpoint) => Reason | undefined;
+  readonly objection: (endpoint: Endpoint) => AvoidanceReason | undefined;
 }
 
 export interface ExplainedEndpoint {
@@ -23,7 +23,7 @@ export interface ExplainedEndpoint {
   /** The probability that the next request goes to this endpoint, 0 to 1. */
   readonly probability: number;
   /** Why the endpoint is excluded or avoided; `undefined` for an ordinary candidate. */
-  readonly reason: Reason | undefined;
+  readonly reason: AvoidanceReason | undefined;
 }
 
 export interface Explanation {
@@ -33,7 +33,7 @@ export interface Explanation {
   readonly picks: number;
 }
 
-function isForbidding(objection: Reason | undefined): boolean {
+function isForbidding(objection: AvoidanceReason | undefined): boolean {
   return ["unix-socket", "loopback", "strict-mode"].includes(objection?.by ?? "");
 }
 
@@ -55,12 +55,12 @@ export function explain(situation: BalancingSituation, key: string | undefined):
     key === undefined ? pickShares(situation, levels) : pickOf(key, levels, nowMs);
   const isCandidate = new Set(candidates);
   const isUnused = new Set(loadsOf(all).filter((load) => !isCandidate.has(load)));
-  const reasonOf = (load: EndpointLoad): Reason | undefined => {
+  const reasonOf = (load: EndpointLoad): AvoidanceReason | undefined => {
     const found = objections.get(load);
     if (isCandidate.has(load))
       return found ?? whyLastResort(load, nowMs) ?? whyAvoided(load, policy);
     if (isUnused.has(load)) return UNUSED;
-    return isForbidding(found) ? found : whyNoCandidate(load, candidates[0], nowMs);
+    return isForbidding(found) ? found : whyNotCandidate(load, candidates[0], nowMs);
   };
   const endpoints = loads.map((load) => ({
     load,
@@ -70,7 +70,7 @@ export function explain(situation: BalancingSituation, key: string | undefined):
   return { endpoints, picks };
 }
 
-const UNUSED: Reason = {
+const UNUSED: AvoidanceReason = {
   by: "subset",
   why: "this agent uses other endpoints of the service: pool.maxEndpoints in its settings",
 };

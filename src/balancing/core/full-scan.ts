@@ -1,6 +1,6 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { claimsOwedTurns, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
+import { getsLostTurnsBack, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
 import type { Policy } from "./policy.ts";
 import { TwoChoices } from "./two-choices.ts";
 import { isOfSimilarWeight, withoutZeroWeights } from "./weights.ts";
@@ -23,7 +23,7 @@ export class FullScan implements Policy {
     const holder = this.#twoChoices.pick(nowMs, random);
     if (holder === undefined) return undefined;
     const least = this.#leastLike(holder, random);
-    const owed = claimsOwedTurns(holder) ? holder.owedTurns - least.owedTurns : 0;
+    const owed = getsLostTurnsBack(holder) ? holder.owedTurns - least.owedTurns : 0;
     const lead = holder.inFlight - least.inFlight - owed / TURNS_PER_REQUEST;
     return lead < 0.5 ? holder : passTurn(holder, least);
   }

@@ -9,7 +9,7 @@ export interface LoadReport {
 }
 
 /** A load report plus the metrics that weight-based balancers need, averaged over the last few seconds. */
-export interface ServedReport extends LoadReport {
+export interface ServerLoadReport extends LoadReport {
   readonly meanInFlight: number;
   readonly requestsPerSecond: number;
   readonly failuresPerSecond: number;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { orcaReport, readOrcaReport } from "./orca-report.ts";
+import { formatOrcaReport, readOrcaReport } from "./orca-report.ts";
 
 const SERVED = {
   inFlight: 3.256,
@@ -11,7 +11,7 @@ const SERVED = {
 };
 
 test("an ORCA report survives encoding and parsing, rounded to two decimals", () => {
-  const text = orcaReport(SERVED);
+  const text = formatOrcaReport(SERVED);
   expect(text).toBe(
     "TEXT application_utilization:0.8,rps_fractional:100,eps:50," +
       "named_metrics.in_flight:3.26,named_metrics.idle_ms:20.1,named_metrics.error_rate:0.5",
@@ -20,7 +20,7 @@ test("an ORCA report survives encoding and parsing, rounded to two decimals", ()
 });
 
 test("a nearly idle instance reports a non-zero utilisation, because other balancers ignore zero", () => {
-  const text = orcaReport({ ...SERVED, meanInFlight: 0.00005 });
+  const text = formatOrcaReport({ ...SERVED, meanInFlight: 0.00005 });
   expect(text).toContain("application_utilization:0.00005,");
 });
 

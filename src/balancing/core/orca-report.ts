@@ -1,4 +1,4 @@
-import type { LoadReport, ServedReport } from "./load-report.ts";
+import type { LoadReport, ServerLoadReport } from "./load-report.ts";
 
 /**
  * The header that carries a load report; `REPORT_FORMAT_HEADER` requests a report. Source: Open Request Cost
@@ -20,16 +20,16 @@ const JSON_TEXT = "JSON ";
 const MAX_UTILIZATION = 0.99;
 
 /** For example `TEXT application_utilization:0.8,rps_fractional:200,eps:0,...`. */
-export function orcaReport(report: ServedReport): string {
+export function formatOrcaReport(report: ServerLoadReport): string {
   if (report !== written.report) written = { report, text: textOf(report) };
   return written.text;
 }
 
 /** Caches the last encoded and the last parsed report, because a busy instance repeats its report. */
-let written: { readonly report?: ServedReport; readonly text: string } = { text: "" };
+let written: { readonly report?: ServerLoadReport; readonly text: string } = { text: "" };
 let read: { readonly text: string; readonly report?: LoadReport | undefined } = { text: "" };
 
-function textOf(report: ServedReport): string {
+function textOf(report: ServerLoadReport): string {
   const { inFlight, idleMs, errorRate, requestsPerSecond, failuresPerSecond } = report;
   // Keep more decimals here, because an instance with a utilisation of 0 gets no weight.
   const utilization = Math.round(utilizationAt(report.meanInFlight) * 1e6) / 1e6;

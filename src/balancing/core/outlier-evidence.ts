@@ -34,7 +34,7 @@ export interface AlternativeFailureRates {
  * @param usable the usable endpoints, with those that currently receive requests first
  * @returns `undefined` if all of them are failing
  */
-export function alternativesAmong(
+export function meanFailureRates(
   usable: Iterable<EndpointLoad>,
   nowMs: number,
   except?: EndpointLoad,

@@ -9,7 +9,7 @@ const MIN_SPEED = 0.8;
  * Whether an endpoint is compensated for the turns that it lost, so that a few long requests do not deprive it of its
  * share. False if the endpoint is slow or may be hung.
  */
-export function claimsOwedTurns({ unanswered, likelySpeed }: EndpointLoad): boolean {
+export function getsLostTurnsBack({ unanswered, likelySpeed }: EndpointLoad): boolean {
   return unanswered < MAX_UNANSWERED && likelySpeed >= MIN_SPEED;
 }
 

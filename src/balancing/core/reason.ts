@@ -2,7 +2,7 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 import type { PolicyName } from "./policy.ts";
 
 /** Why an endpoint gets no requests or fewer requests, or is used only as a last resort. */
-export interface Reason {
+export interface AvoidanceReason {
   /**
    * `unix-socket`: the agent's settings forbid the socket. `port`: the configured port is missing, so requests fail.
    * `weight`: the weight is 0. `subset`: outside the agent's subset. `loopback`: a loopback address on another machine.
@@ -47,11 +47,11 @@ const FLAWS = [
 ] as const;
 
 /** @param candidate any current candidate, if there is one */
-export function whyNoCandidate(
+export function whyNotCandidate(
   load: EndpointLoad,
   candidate: EndpointLoad | undefined,
   nowMs: number,
-): Reason {
+): AvoidanceReason {
   const { state, priority } = load.endpoint;
   if (state === "unhealthy") {
     return { by: "unhealthy", why: "its health probe fails, or it reported itself unhealthy" };
@@ -63,7 +63,7 @@ export function whyNoCandidate(
 }
 
 /** Explains why a candidate is used only as a last resort; `undefined` for an ordinary candidate. */
-export function whyLastResort(load: EndpointLoad, nowMs: number): Reason | undefined {
+export function whyLastResort(load: EndpointLoad, nowMs: number): AvoidanceReason | undefined {
   const flaw = FLAWS.find(({ has }) => has(load));
   return flaw && { by: flaw.by, why: `${flaw.what(load, nowMs)}; no other endpoint is better` };
 }
@@ -80,7 +80,7 @@ const SCORED: { readonly [Name in PolicyName]?: "errors" | "speed" } = {
 const NOTABLE_FACTOR = 0.7;
 
 /** Explains why a policy gives an ordinary candidate less than its share, regardless of its load. */
-export function whyAvoided(load: EndpointLoad, policy: PolicyName): Reason | undefined {
+export function whyAvoided(load: EndpointLoad, policy: PolicyName): AvoidanceReason | undefined {
   const scored = SCORED[policy];
   if (scored !== undefined && load.reliability < NOTABLE_FACTOR) {
     const percent = Math.round(100 * load.errors.value);

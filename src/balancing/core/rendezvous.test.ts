@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
-import { endpointNamed, equalLoads, loadsWeighing } from "../../../test/support/proxy/loads.ts";
+import { endpointNamed, equalLoads, loadsWithWeights } from "../../../test/support/proxy/loads.ts";
 import { hash32, mix32 } from "../../shared/core/hash.ts";
 import type { BoundedLoadOptions } from "./bounded-load.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
@@ -20,7 +20,7 @@ const weightLists = fc.array(fc.integer({ min: 1, max: 10_000 }), { minLength: 2
 test("rendezvous hashing picks the same endpoint for a key regardless of the endpoints' order", () => {
   fc.assert(
     fc.property(weightLists, (weights) => {
-      const loads = loadsWeighing(...weights);
+      const loads = loadsWithWeights(...weights);
       expect(owners(loads.toReversed())).toEqual(owners(loads));
     }),
   );
@@ -29,7 +29,7 @@ test("rendezvous hashing picks the same endpoint for a key regardless of the end
 test("removing an endpoint moves its keys and no others", () => {
   fc.assert(
     fc.property(weightLists, fc.nat(), (weights, pick) => {
-      const loads = loadsWeighing(...weights);
+      const loads = loadsWithWeights(...weights);
       const gone = loads[pick % loads.length];
       const before = owners(loads);
       const after = owners(loads.filter((load) => load !== gone));
@@ -41,8 +41,8 @@ test("removing an endpoint moves its keys and no others", () => {
 });
 
 test("raising an endpoint's weight moves keys only to that endpoint", () => {
-  const before = owners(loadsWeighing(100, 100, 100));
-  const after = owners(loadsWeighing(200, 100, 100));
+  const before = owners(loadsWithWeights(100, 100, 100));
+  const after = owners(loadsWithWeights(200, 100, 100));
   for (const [i, owner] of before.entries()) {
     if (after[i] !== owner) expect(after[i]).toBe("e0");
   }
@@ -59,7 +59,7 @@ test("agents pick the same endpoint even when two ids have the same hash", () =>
 });
 
 test("a rendezvous pick does not depend on earlier updates", () => {
-  const all = loadsWeighing(...Array.from({ length: 20 }, (_, i) => 10 * (1 + (i % 7))));
+  const all = loadsWithWeights(...Array.from({ length: 20 }, (_, i) => 10 * (1 + (i % 7))));
   fc.assert(
     fc.property(
       fc.array(fc.uniqueArray(fc.nat(19), { minLength: 1 }), { minLength: 2 }),
@@ -111,11 +111,11 @@ describe("bounded load", () => {
   }
 
   test("the load limit is disabled by default", () => {
-    expect(new Set(placed(loadsWeighing(...weights), undefined)).size).toBe(1);
+    expect(new Set(placed(loadsWithWeights(...weights), undefined)).size).toBe(1);
   });
 
   test("with maxLoad 1.25, no endpoint gets more than 1.25 times its share", () => {
-    const loads = loadsWeighing(...weights);
+    const loads = loadsWithWeights(...weights);
     placed(loads, 1.25);
     for (const { endpoint, inFlight } of loads) {
       expect(inFlight).toBeLessThanOrEqual(Math.ceil((1.25 * 400 * endpoint.weight) / 1_000));
@@ -123,12 +123,12 @@ describe("bounded load", () => {
   });
 
   test("agents pick the same endpoints for requests that exceed the load limit", () => {
-    const loads = loadsWeighing(...weights);
-    expect(placed(loadsWeighing(...weights).toReversed(), 1.25)).toEqual(placed(loads, 1.25));
+    const loads = loadsWithWeights(...weights);
+    expect(placed(loadsWithWeights(...weights).toReversed(), 1.25)).toEqual(placed(loads, 1.25));
   });
 
   test("a full endpoint does not move the keys of other endpoints", () => {
-    const loads = loadsWeighing(...weights);
+    const loads = loadsWithWeights(...weights);
     const before = owners(loads);
     const [busy] = loads;
     if (busy !== undefined) busy.inFlight = 1_000;

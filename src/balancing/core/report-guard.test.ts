@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lognormal } from "../../../test/support/determinism/random-times.ts";
+import { drawLogNormal } from "../../../test/support/determinism/random-times.ts";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import type { Random } from "../../shared/core/random.ts";
 import { ReportGuard } from "./report-guard.ts";
@@ -42,12 +42,14 @@ test("ReportGuard routes a small share of requests without load reports", () => 
 });
 
 test("load reports that slow down requests are paused for a minute, and each further pause doubles", () => {
-  const { pausesS } = run(500, (random, usesReports) => lognormal(random, usesReports ? 60 : 30));
+  const { pausesS } = run(500, (random, usesReports) =>
+    drawLogNormal(random, usesReports ? 60 : 30),
+  );
   expect(pausesS).toEqual([60, 120, 240]);
 });
 
 test.each([
-  ["requests of any size", (random: Random) => lognormal(random, 30)],
+  ["requests of any size", (random: Random) => drawLogNormal(random, 30)],
   ["quick and slow requests", (random: Random) => (random() < 0.9 ? 1 : 500) + random()],
   ["a cache that answers some", (random: Random) => (random() < 0.02 ? 0.1 : 200 + 20 * random())],
 ])("load reports that do not affect response times stay in use: %s", (_name, responseMs) => {

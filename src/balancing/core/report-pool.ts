@@ -2,7 +2,7 @@ import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
 import { excessOverTolerance, Mean } from "./mean.ts";
-import { claimsOwedTurns, passTurn } from "./owed-turns.ts";
+import { getsLostTurnsBack, passTurn } from "./owed-turns.ts";
 import { isOfSimilarWeight, weightOf, withoutZeroWeights } from "./weights.ts";
 
 export const MAX_REPORTS = 16;
@@ -115,7 +115,7 @@ export class ReportPool {
 
   /** @returns the least loaded endpoint of similar weight, or `holder` (whose turn it is) if probably as good */
   take(holder: EndpointLoad, random: Random): EndpointLoad {
-    const countsOwed = claimsOwedTurns(holder);
+    const countsOwed = getsLostTurnsBack(holder);
     const own = this.#loads.indexOf(holder);
     let best = own;
     let least = this.#costOf(holder, own >= 0, countsOwed);

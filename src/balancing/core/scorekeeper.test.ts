@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lognormal } from "../../../test/support/determinism/random-times.ts";
+import { drawLogNormal } from "../../../test/support/determinism/random-times.ts";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { equalLoads, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
@@ -75,7 +75,7 @@ test("random variation in times and errors rarely changes the scores", () => {
   const random = seededRandom(3);
   const anyResult = (): Result => [
     random() < 0.3 ? "client_error" : "success",
-    lognormal(random, 20),
+    drawLogNormal(random, 20),
   ];
   const { first, rounds } = aPair();
   let changed = 0;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { FEW_SAMPLES } from "./mean.ts";
-import { ServedLoad } from "./served-load.ts";
+import { ServerLoadMeter } from "./served-load.ts";
 
 test("idleMs estimates the request duration without concurrency, even on a busy instance", () => {
-  const served = new ServedLoad(0);
+  const served = new ServerLoadMeter(0);
   // Four concurrent requests share one core, so each takes 40 ms instead of 10.
   for (let round = 0; round < 50; round++) {
     const requests = Array.from({ length: 4 }, () => served.begin(round * 40));
@@ -13,7 +13,7 @@ test("idleMs estimates the request duration without concurrency, even on a busy 
 });
 
 test("the reported inFlight blends the current count with its recent average", () => {
-  const served = new ServedLoad(0);
+  const served = new ServerLoadMeter(0);
   const requests = [served.begin(0), served.begin(0), served.begin(0), served.begin(0)];
   expect(served.report(10_000).inFlight).toBeCloseTo(4, 5);
   for (const request of requests) served.end(request, "success", 10_000);
@@ -22,7 +22,7 @@ test("the reported inFlight blends the current count with its recent average", (
 });
 
 test("failures raise the error rate but do not affect idleMs, and cancelled requests affect neither", () => {
-  const served = new ServedLoad(0);
+  const served = new ServerLoadMeter(0);
   for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "failure", i + 1);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "cancelled", i + 1);
@@ -33,7 +33,7 @@ test("failures raise the error rate but do not affect idleMs, and cancelled requ
 });
 
 test("reported rates cover only the last few seconds", () => {
-  const served = new ServedLoad(0);
+  const served = new ServerLoadMeter(0);
   let nowMs = 0;
   /** Serves sequential requests, each of which lasts half of the interval. */
   const serve = (count: number, everyMs: number, outcome: "success" | "failure") => {
@@ -50,7 +50,7 @@ test("reported rates cover only the last few seconds", () => {
 });
 
 test("a stream that lasts for minutes does not affect idleMs", () => {
-  const served = new ServedLoad(0);
+  const served = new ServerLoadMeter(0);
   for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
   served.end(served.begin(200), "success", 600_020);
   expect(served.report(600_020).idleMs).toBeCloseTo(20, 6);
@@ -63,7 +63,7 @@ test.each([
 ] as const)(
   "the rates in a report include the response that carries it: $outcome",
   ({ outcome, ...rates }) => {
-    const served = new ServedLoad(0);
+    const served = new ServerLoadMeter(0);
     const request = served.begin(0);
     expect(served.report(20, outcome)).toMatchObject(rates);
     served.end(request, outcome, 20);
@@ -72,7 +72,7 @@ test.each([
 );
 
 test.each([0, 30])("one long download, as response %i, barely changes idleMs", (at) => {
-  const served = new ServedLoad(0);
+  const served = new ServerLoadMeter(0);
   let nowMs = 0;
   for (let i = 0; i < at + FEW_SAMPLES; i++) {
     const request = served.begin(nowMs);
@@ -84,7 +84,7 @@ test.each([0, 30])("one long download, as response %i, barely changes idleMs", (
 });
 
 test("client errors raise the error rate but do not affect idleMs", () => {
-  const served = new ServedLoad(0);
+  const served = new ServerLoadMeter(0);
   for (let i = 0; i < 200; i++) served.end(served.begin(i), "client_error", i + 0.5);
   expect(served.report(200)).toMatchObject({ idleMs: 0, errorRate: expect.closeTo(1, 2) });
 });

@@ -1,6 +1,6 @@
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
-import type { ServedReport } from "./load-report.ts";
+import type { ServerLoadReport } from "./load-report.ts";
 import { LogTimeMean } from "./mean.ts";
 
 /** The window of the moving averages, in responses. */
@@ -35,7 +35,7 @@ interface Totals {
 }
 
 /** Measures the load on one instance from all clients, on the server side, and produces its load reports. */
-export class ServedLoad {
+export class ServerLoadMeter {
   #inFlight = 0;
   #recentInFlight = 0;
   /** The time integral of the requests in flight. Its growth during a request gives the mean concurrency. */
@@ -82,7 +82,7 @@ export class ServedLoad {
    * request. Otherwise gRPC libraries would give no weight to an instance with a rate of 0, and far too much weight to
    * an instance that fails fast.
    */
-  report(nowMs: number, answering?: AttemptOutcome): ServedReport {
+  report(nowMs: number, answering?: AttemptOutcome): ServerLoadReport {
     this.#advance(nowMs);
     const now = this.#inFlight - (answering === undefined ? 0 : 1);
     const failing = answering === "failure" || answering === "client_error" ? 1 : 0;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
-import { loadsWeighing, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
+import { loadsWithWeights, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { TwoChoices } from "./two-choices.ts";
 
@@ -13,7 +13,7 @@ function shareOf(
   weights = [100, 100],
   by: "time" | "requests" = "time",
 ) {
-  const loads = loadsWeighing(...weights);
+  const loads = loadsWithWeights(...weights);
   for (const [i, load] of loads.entries()) Object.assign(load, i === 0 ? first : second);
   const policy = new TwoChoices(by);
   policy.update(loads);
@@ -59,7 +59,7 @@ test("a low-weight endpoint takes over from a high-weight endpoint that fails or
 });
 
 test("when an idle endpoint takes a busy endpoint's turn, the start of the request updates both owedTurns", () => {
-  const loads = loadsWeighing(100, 100);
+  const loads = loadsWithWeights(100, 100);
   const [busy, idle] = loads as [EndpointLoad, EndpointLoad];
   busy.inFlight = 5;
   const policy = new TwoChoices("time");

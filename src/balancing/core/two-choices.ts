@@ -1,6 +1,6 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { claimsOwedTurns, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
+import { getsLostTurnsBack, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
 import type { Policy } from "./policy.ts";
 import { WeightedLottery } from "./weighted-lottery.ts";
 import { WeightedRoundRobin } from "./weighted-round-robin.ts";
@@ -84,7 +84,7 @@ export class TwoChoices implements Policy {
     if (quality < 1 && draw * (quality + weightLost) < weightLost) return challenger;
 
     const owed = holder.owedTurns * holderPart - challenger.owedTurns * challengerPart;
-    const lead = held - offered - (claimsOwedTurns(holder) ? owed / TURNS_PER_REQUEST : 0);
+    const lead = held - offered - (getsLostTurnsBack(holder) ? owed / TURNS_PER_REQUEST : 0);
     const isFarBehind = held > 2 * (offered + 1);
     if (lead < 0.5 || (!isFarBehind && 1 - draw > chance)) return holder;
     return passTurn(holder, challenger);

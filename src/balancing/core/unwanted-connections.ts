@@ -10,7 +10,7 @@ export const CLOSE_OCCASIONS = ["unhealthy", "failback"] as const;
 
 export type CloseOccasion = (typeof CLOSE_OCCASIONS)[number];
 
-export const FAILBACK = "the instance is a backup, and its master is back";
+export const FAILBACK_REASON = "the instance is a backup, and its master is back";
 
 export interface ServiceCandidatesView {
   /** The endpoints that new requests may go to, the lowest priority number first. */
@@ -38,7 +38,7 @@ export function reasonToCloseConnections(
     isUsable(last) &&
     (now ?? load).endpoint.priority > last.endpoint.priority;
   if (!isSpare || !occasions.includes("failback")) return "";
-  return service.candidates.some(({ isUnproven }) => isUnproven) ? "" : FAILBACK;
+  return service.candidates.some(({ isUnproven }) => isUnproven) ? "" : FAILBACK_REASON;
 }
 
 function isSameServer(a: Endpoint, b: Endpoint): boolean {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
-import { loadsWeighing } from "../../../test/support/proxy/loads.ts";
+import { loadsWithWeights } from "../../../test/support/proxy/loads.ts";
 import { WeightedRoundRobin } from "./weighted-round-robin.ts";
 
 function pickIds(policy: WeightedRoundRobin, count: number, seed: number): string[] {
@@ -17,7 +17,7 @@ test("in any run of picks as long as the total weight, each endpoint is picked a
       fc.integer(),
       (weights, offset, seed) => {
         const policy = new WeightedRoundRobin();
-        policy.update(loadsWeighing(...weights));
+        policy.update(loadsWithWeights(...weights));
         const total = weights.reduce((sum, weight) => sum + weight, 0);
         const window = pickIds(policy, offset + total, seed).slice(offset);
         for (const [i, weight] of weights.entries()) {
@@ -32,13 +32,13 @@ test.each([1, 2, 3, 4, 5])(
   "with weights 5, 1, 1, the heavy endpoint is never picked five times in a row (seed %i)",
   (seed) => {
     const policy = new WeightedRoundRobin();
-    policy.update(loadsWeighing(5, 1, 1));
+    policy.update(loadsWithWeights(5, 1, 1));
     expect(pickIds(policy, 70, seed).join("")).not.toContain("e0".repeat(5));
   },
 );
 
 test("weighted round robin applies a weight change immediately", () => {
-  const loads = loadsWeighing(1, 1_000);
+  const loads = loadsWithWeights(1, 1_000);
   const policy = new WeightedRoundRobin();
   policy.update(loads);
   pickIds(policy, 10, 1);
@@ -48,7 +48,7 @@ test("weighted round robin applies a weight change immediately", () => {
 });
 
 test("an update before every request does not starve a low-weight endpoint", () => {
-  const loads = loadsWeighing(9, 1);
+  const loads = loadsWithWeights(9, 1);
   const policy = new WeightedRoundRobin();
   const random = seededRandom(2);
   const ids: string[] = [];

@@ -9,13 +9,13 @@ const PATIENCE_MS = 30_000;
 const RETRY_MS = 2_000;
 
 /** Serialized entries by name. Entries are compared by their text. */
-export type Listing = ReadonlyMap<string, string>;
+export type EntriesByName = ReadonlyMap<string, string>;
 
 /** The desired entries of the target, by name. `undefined` marks an entry that the source explicitly excludes. */
 export type DesiredEntries = ReadonlyMap<string, string | undefined>;
 
 /** Which entries are compared: all, or only those known to differ. */
-export type Scope = "all" | "known";
+export type ComparisonScope = "all" | "known";
 
 export interface MirrorSteps {
   readonly writes: readonly string[];
@@ -91,7 +91,12 @@ export class OneWayMirror {
    * @param limit the maximum number of steps; the rest follow in the next call, removals last
    * @param scope `known` skips the search for new differences, so its cost is independent of the list's length
    */
-  steps(present: Listing, nowMs: number, limit: number, scope: Scope = "all"): MirrorSteps {
+  steps(
+    present: EntriesByName,
+    nowMs: number,
+    limit: number,
+    scope: ComparisonScope = "all",
+  ): MirrorSteps {
     for (const [name, { overtakenUntilMs = 0 }] of this.#differences)
       if (this.#wanted.get(name) === present.get(name) && overtakenUntilMs <= nowMs)
         this.#differences.delete(name);

@@ -1,10 +1,10 @@
-import { DRAINING, endpointClass } from "../../balancing/core/endpoint-class.ts";
+import { DRAINING_CLASS, endpointClass } from "../../balancing/core/endpoint-class.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 
 /** Selects the endpoints to export to registries without health or priorities: the masters, or else the backups. */
 export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
   const usable = endpoints.filter(
-    (endpoint) => endpointClass(endpoint) < DRAINING && endpoint.address.kind !== "unix",
+    (endpoint) => endpointClass(endpoint) < DRAINING_CLASS && endpoint.address.kind !== "unix",
   );
   const best = Math.min(...usable.map(rankOf));
   return usable.filter((endpoint) => rankOf(endpoint) === best);

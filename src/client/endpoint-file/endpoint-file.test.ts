@@ -6,8 +6,8 @@ import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
-import type { AgentKnownState, SavedService } from "../last-known-good.ts";
-import { lastKnownGoodFile, MAX_AGE_MS } from "./endpoint-file.ts";
+import type { AgentSnapshot, SavedService } from "../last-known-good.ts";
+import { lastKnownGoodFile, MAX_SAVED_AGE_MS } from "./endpoint-file.ts";
 
 function endpoint(number: number): Endpoint {
   return {
@@ -33,7 +33,7 @@ function service(name: string, endpointCount: number): SavedService {
   return { namespace: "default", service: name, endpoints, resume };
 }
 
-const known = (services: readonly SavedService[]): AgentKnownState => ({ services, positions: [] });
+const known = (services: readonly SavedService[]): AgentSnapshot => ({ services, positions: [] });
 
 function open(folder = scratchFolder()) {
   const clock = new FakeClock();
@@ -72,7 +72,7 @@ test("the last of several concurrent saves wins", async () => {
 test("saved endpoints expire after one day", async () => {
   const { file, clock, problems } = open();
   await file.save(known([service("orders", 1)]));
-  clock.advance(MAX_AGE_MS);
+  clock.advance(MAX_SAVED_AGE_MS);
   expect(file.load()?.services).toHaveLength(1);
   clock.advance(1);
   expect(file.load()).toBeUndefined();

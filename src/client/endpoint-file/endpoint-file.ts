@@ -19,15 +19,15 @@ import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { SerialQueue } from "../../shared/timing/serial-queue.ts";
 import type {
-  AgentKnownState,
+  AgentSnapshot,
   LastKnownGood,
-  SavedAgentKnownState,
+  SavedAgentSnapshot,
   SavedService,
 } from "../last-known-good.ts";
 import { decodeService, encodeService } from "./saved-service.ts";
 
 /** The maximum age of saved endpoints. Older addresses may have been reassigned to other processes. */
-export const MAX_AGE_MS = 24 * 3_600_000;
+export const MAX_SAVED_AGE_MS = 24 * 3_600_000;
 
 /** Encoding a slice takes a few milliseconds. The event loop serves requests between slices. */
 const ENDPOINTS_PER_SLICE = 500;
@@ -59,7 +59,7 @@ export function openLastKnownGood(
     join(stateDir, FILE_NAME),
     clock,
     (problem) => log.warn({ problem }, "the last-known-good file was not used"),
-    isCertified ? Number.POSITIVE_INFINITY : MAX_AGE_MS,
+    isCertified ? Number.POSITIVE_INFINITY : MAX_SAVED_AGE_MS,
   );
 }
 
@@ -74,7 +74,7 @@ export function lastKnownGoodFile(
   path: string,
   clock: Clock,
   problem: (reason: string) => void,
-  maxAgeMs = MAX_AGE_MS,
+  maxAgeMs = MAX_SAVED_AGE_MS,
 ): LastKnownGood {
   const writes = new SerialQueue();
   return {
@@ -83,7 +83,7 @@ export function lastKnownGoodFile(
   };
 }
 
-async function save(path: string, known: AgentKnownState, wallMs: number): Promise<void> {
+async function save(path: string, known: AgentSnapshot, wallMs: number): Promise<void> {
   try {
     makeFolder(dirname(path));
   } catch (error) {
@@ -99,7 +99,7 @@ async function save(path: string, known: AgentKnownState, wallMs: number): Promi
   );
 }
 
-function* encode({ services, positions }: AgentKnownState, wallMs: number): Generator<Uint8Array> {
+function* encode({ services, positions }: AgentSnapshot, wallMs: number): Generator<Uint8Array> {
   const slice = new BinaryWriter().uint64(Math.round(wallMs)).uint64(positions.length);
   for (const { replicaId, epoch, sequence } of positions) {
     slice.string(replicaId).uint64(epoch).uint64(sequence);
@@ -127,7 +127,7 @@ function load(
   path: string,
   { wallMs, maxAgeMs }: { readonly wallMs: number; readonly maxAgeMs: number },
   problem: (reason: string) => void,
-): SavedAgentKnownState | undefined {
+): SavedAgentSnapshot | undefined {
   let file: ChecksummedContent;
   try {
     file = readChecksummed(path, ENDPOINTS_FILE);
@@ -151,7 +151,7 @@ function load(
 }
 
 /** @returns the problem as text when the body cannot be read. */
-function decode(body: Uint8Array, version: number): SavedAgentKnownState | string {
+function decode(body: Uint8Array, version: number): SavedAgentSnapshot | string {
   try {
     const reader = new BinaryReader(body);
     const savedAtWallMs = Number(reader.uint64());

@@ -1,13 +1,13 @@
 import type { ServiceName } from "./mesh.ts";
 
 /** The parsed URL fragment that selects a view, such as `#/services/default/orders?period=hour`. */
-export interface Address {
+export interface ViewAddress {
   /** The path segments, such as `["services", "default", "orders"]`. */
   readonly path: readonly string[];
   readonly query: Readonly<Record<string, string>>;
 }
 
-export function parseAddress(hash: string): Address {
+export function parseAddress(hash: string): ViewAddress {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   return {
     path: path.split("/").filter(Boolean).map(decodePart),

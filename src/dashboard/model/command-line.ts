@@ -25,13 +25,13 @@ interface WeightChange {
   readonly why: string;
 }
 
-export type Change = InstanceChange | PolicyChange | WeightChange;
+export type OperatorChange = InstanceChange | PolicyChange | WeightChange;
 
 /** The address that `weir` commands use without `--server`. */
 const DEFAULT_SERVER = "127.0.0.1:7400";
 
 /** @param server the gRPC address, or `""` if unknown */
-export function commandFor(change: Change, server: string): string {
+export function commandFor(change: OperatorChange, server: string): string {
   const { namespace, service } = change;
   const name = namespace === "default" ? service : `${namespace}/${service}`;
   const at = server === "" || server === DEFAULT_SERVER ? "" : ` --server ${shellQuote(server)}`;

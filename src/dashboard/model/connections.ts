@@ -5,7 +5,7 @@ export type ConnectionLoad = Pick<
   Connections,
   "open" | "sentBytesPerSecond" | "receivedBytesPerSecond"
 >;
-export type Activity = {
+export type TrafficRates = {
   readonly perSecond?: number;
   readonly connections?: ConnectionLoad | undefined;
 };
@@ -25,12 +25,12 @@ function throughput({ sentBytesPerSecond, receivedBytesPerSecond }: ConnectionLo
 }
 
 /** Whether the traffic flows over long-lived connections, so that the request rate would make it look idle. */
-export function isConnectionTraffic({ perSecond = 0, connections }: Activity): boolean {
+export function isConnectionTraffic({ perSecond = 0, connections }: TrafficRates): boolean {
   return perSecond < 1 && (connections?.open ?? 0) > 0;
 }
 
 /** Formats the byte rate for traffic over long-lived connections, and otherwise the request rate. */
-export function formatActivity(row: Activity): string {
+export function formatActivity(row: TrafficRates): string {
   return row.connections && isConnectionTraffic(row)
     ? throughput(row.connections)
     : `${formatRate(row.perSecond)}/s`;
@@ -40,7 +40,7 @@ export function connectionSummary(load: ConnectionLoad): string {
   return `${formatCount(load.open, "open connection")}, ${throughput(load)}`;
 }
 
-export function sumOfLoads(
+export function sumConnectionLoads(
   a: ConnectionLoad | undefined,
   b: ConnectionLoad | undefined,
 ): ConnectionLoad | undefined {

@@ -1,5 +1,5 @@
 import { Graph, layout } from "@dagrejs/dagre";
-import { type ConnectionLoad, sumOfLoads } from "./connections.ts";
+import { type ConnectionLoad, sumConnectionLoads } from "./connections.ts";
 import { type Service, type Stats, serviceKey, shortName } from "./mesh.ts";
 
 /** In pixels. */
@@ -87,7 +87,7 @@ function sumOf(a: Edge, b: Edge): Edge {
   const p99Ms = Math.max(a.p99Ms ?? 0, b.p99Ms ?? 0) || null;
   const isEncrypted = a.isEncrypted === true && b.isEncrypted === true;
   const failedShare = perSecond === 0 ? 0 : failed / perSecond;
-  const connections = sumOfLoads(a.connections, b.connections);
+  const connections = sumConnectionLoads(a.connections, b.connections);
   return { ...a, perSecond, failedShare, p99Ms, isEncrypted, connections };
 }
 

@@ -2,7 +2,7 @@ import type * as admin from "../../api/admin-pages.ts";
 
 /** The admin port's response types, imported from the server so that a renamed field fails the type check. */
 export type Pages = admin.JsonDecoded<admin.AdminPages>;
-export type Stats = admin.Stats;
+export type Stats = admin.StatsJson;
 export type Connections = NonNullable<admin.TrafficStatsRow["connections"]>;
 type Alarm = Pages["alarms"]["alarms"][number];
 export type Service = Pages["traffic"]["services"][number] & { readonly alarms?: readonly Alarm[] };

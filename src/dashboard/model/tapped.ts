@@ -26,7 +26,7 @@ const TAP_ENDS_AFTER_MS = 5_000;
 
 export const EMPTY_TAP: TapState = { rows: [], leftOut: 0, agentIds: [], gaps: [] };
 
-export function withBatch(
+export function withTapBatch(
   tapped: TapState,
   { requests, leftOut, agentIds, gaps }: TapBatch,
   nowMs: number,

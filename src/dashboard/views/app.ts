@@ -1,6 +1,6 @@
 import { Fragment, h } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { type Address, addressOf, parseAddress } from "../model/address.ts";
+import { addressOf, parseAddress, type ViewAddress } from "../model/address.ts";
 import { allWithRequestStats, type Service, type Status, withAlarms } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
 import { storeToken } from "../server.ts";
@@ -63,7 +63,7 @@ function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
 }
 
 interface ViewProps {
-  readonly address: Address;
+  readonly address: ViewAddress;
   readonly services: readonly Service[];
   readonly report: AlarmReport | undefined;
   readonly server: string;
@@ -98,7 +98,7 @@ function Header({ view, status }: { view: string; status: Status | undefined }) 
   ]);
 }
 
-function useAddress(): Address {
+function useAddress(): ViewAddress {
   const [address, setAddress] = useState(() => parseAddress(location.hash));
   useEffect(() => {
     const changed = () => setAddress(parseAddress(location.hash));

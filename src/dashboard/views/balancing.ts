@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
-import type { Change } from "../model/command-line.ts";
+import type { OperatorChange } from "../model/command-line.ts";
 import type { Service } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
 
@@ -18,9 +18,9 @@ const POLICIES = [
   ["source_hash", "the same client to the same instance"],
 ] as const;
 
-type BalancingProps = { service: Service; query: string; ask: (change: Change) => void };
+type BalancingProps = { service: Service; query: string; ask: (change: OperatorChange) => void };
 
-export function Balancing({ service, query, ask }: BalancingProps) {
+export function BalancingSection({ service, query, ask }: BalancingProps) {
   const policy = usePolled("policy?", REFRESH_MS, query).answer;
   const present = policy?.balancing ?? "";
   const { namespace, name } = service;

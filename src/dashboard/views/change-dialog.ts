@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Change, commandFor } from "../model/command-line.ts";
+import { commandFor, type OperatorChange } from "../model/command-line.ts";
 import { formatCount } from "../model/format-stats.ts";
 import { applyChange } from "../server.ts";
 import { CopyableText } from "./copied-text.ts";
@@ -24,7 +24,7 @@ const MEANINGS = {
     "The weight sets the instance's share of requests, and 0 stops new requests. The new value overrides the registered weight, even after the instance restarts.",
 };
 
-type ChangeDialogProps = { change: Change; server: string; close: () => void };
+type ChangeDialogProps = { change: OperatorChange; server: string; close: () => void };
 
 export function ChangeDialog({ change: asked, server, close }: ChangeDialogProps) {
   const [weight, setWeight] = useState<number | null>(null);
@@ -94,13 +94,13 @@ function WeightField({ why, isOver, setWeight }: WeightFieldProps) {
   ]);
 }
 
-function actionOf(change: Change): string {
+function actionOf(change: OperatorChange): string {
   if (change.verb === "policy") return "Apply";
   if (change.verb !== "weight") return TITLES[change.verb];
   return change.weight === null ? "Reset" : "Set weight";
 }
 
-function outcomeOf(change: Change, answer: unknown): string {
+function outcomeOf(change: OperatorChange, answer: unknown): string {
   if (change.verb === "weight") {
     const { warnings } = answer as { warnings: string[] };
     const done = change.weight === null ? "The weight is reset." : "The weight is set.";

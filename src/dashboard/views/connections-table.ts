@@ -1,11 +1,11 @@
 import { h } from "preact";
 import {
-  type Activity,
   connectionSummary,
   droppedShare,
   formatActivity,
   formatByteRate,
   isConnectionTraffic,
+  type TrafficRates,
 } from "../model/connections.ts";
 import { formatRate } from "../model/format-stats.ts";
 import type { ServiceTraffic } from "../model/mesh.ts";
@@ -49,7 +49,7 @@ export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["end
   ]);
 }
 
-export function RateCell({ row }: { row: Activity }) {
+export function RateCell({ row }: { row: TrafficRates }) {
   if (row.connections === undefined || !isConnectionTraffic(row))
     return h(NumericCell, { label: "Requests", unit: "/s" }, formatRate(row.perSecond));
   const title = connectionSummary(row.connections);

@@ -1,9 +1,9 @@
 import { h } from "preact";
-import { type Address, addressOf } from "../model/address.ts";
+import { addressOf, type ViewAddress } from "../model/address.ts";
 import { eventText, isTrouble } from "../model/events.ts";
 import { type MeshEvent, shortName } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
-import { replaceAddress, Search, StatusIcon, Table } from "./parts.ts";
+import { replaceAddress, SearchField, StatusIcon, Table } from "./parts.ts";
 
 const REFRESH_MS = 2_000;
 
@@ -14,7 +14,7 @@ const TROUBLE = "trouble";
 
 const TITLES = [["Time"], ["Event"], ["Service"], ["Instance"], ["Cause"]] as const;
 
-export function EventsView({ query }: { query: Address["query"] }) {
+export function EventsView({ query }: { query: ViewAddress["query"] }) {
   const { q: search = "", only = "" } = query;
   const count = search === "" && only === "" ? "" : `count=${ALL}`;
   const { answer, problem } = usePolled("events", REFRESH_MS, count);
@@ -40,7 +40,7 @@ export function EventsView({ query }: { query: Address["query"] }) {
           }),
           "Only problems",
         ]),
-        h(Search, {
+        h(SearchField, {
           id: "search",
           label: "Search",
           value: search,

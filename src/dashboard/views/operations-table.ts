@@ -16,7 +16,7 @@ const COLUMNS: readonly Column<Operation & Partial<Stats>>[] = [
   ["Errors"],
 ];
 
-export function Operations({ operations }: { operations: readonly Operation[] }) {
+export function OperationsTable({ operations }: { operations: readonly Operation[] }) {
   if (operations.length === 0) return null;
   return h("section", { class: "operations" }, [
     h("h2", {}, "Operations"),

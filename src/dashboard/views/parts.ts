@@ -59,7 +59,7 @@ interface SearchProps {
   readonly options?: readonly string[];
 }
 
-export function Search({ id, label, value, onChange, onEnter, options }: SearchProps) {
+export function SearchField({ id, label, value, onChange, onEnter, options }: SearchProps) {
   return h("div", { class: "search" }, [
     h("label", { for: id }, label),
     h("input", {

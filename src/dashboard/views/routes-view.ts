@@ -24,7 +24,7 @@ const VERSION_TITLES = [
 
 type Page = Pages["routes?"];
 
-export function Routes({ query }: { query: string }) {
+export function RoutesSection({ query }: { query: string }) {
   const {
     rollout,
     routes = [],

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.ts";
-import type { Change } from "../model/command-line.ts";
+import type { OperatorChange } from "../model/command-line.ts";
 import {
   formatCount,
   formatLatency,
@@ -20,13 +20,13 @@ import {
 } from "../model/mesh.ts";
 import { troubleOf } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
-import { Balancing } from "./balancing.ts";
+import { BalancingSection } from "./balancing.ts";
 import { ChangeDialog } from "./change-dialog.ts";
 import { ConnectionsTable, RateCell } from "./connections-table.ts";
 import { InstancesTable, type OpenDialog } from "./instances-table.ts";
-import { Operations } from "./operations-table.ts";
+import { OperationsTable } from "./operations-table.ts";
 import { NumericCell, StatusIcon, Table } from "./parts.ts";
-import { Routes } from "./routes-view.ts";
+import { RoutesSection } from "./routes-view.ts";
 import { TrafficChart } from "./traffic-chart.ts";
 
 const REFRESH_MS = 2_000;
@@ -66,7 +66,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
   const query = new URLSearchParams({ namespace, service: name }).toString();
   const traffic = usePolled("traffic?", REFRESH_MS, query);
   const instances = usePolled("instances?", REFRESH_MS, query);
-  const [change, setChange] = useState<Change | undefined>(undefined);
+  const [change, setChange] = useState<OperatorChange | undefined>(undefined);
   const trouble = troubleOf(service);
   return [
     h("div", { class: "bar" }, [
@@ -87,8 +87,8 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
     ),
     h(ConnectionsTable, { endpoints: traffic.answer?.endpoints ?? [] }),
     h(Charts, { traffic: traffic.answer, period }),
-    h(Operations, { operations: traffic.answer?.operations ?? [] }),
-    h(Routes, { query }),
+    h(OperationsTable, { operations: traffic.answer?.operations ?? [] }),
+    h(RoutesSection, { query }),
     h("section", {}, [
       h("h2", {}, formatCount(service.instances, "instance")),
       h(InstancesTable, {
@@ -109,7 +109,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
         none: "This service is not calling any other service.",
         calls: calleesOf(service, services),
       }),
-      h(Balancing, { service, query, ask: setChange }),
+      h(BalancingSection, { service, query, ask: setChange }),
     ]),
     change && h(ChangeDialog, { change, server, close: () => setChange(undefined) }),
   ];
@@ -118,7 +118,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
 function changeOf(
   verb: Parameters<OpenDialog>[0],
   { namespace, service, id, registrationId, effective }: Instance,
-): Change {
+): OperatorChange {
   const name = { namespace, service, instance: id };
   if (verb === "weight") return { verb, ...name, weight: null, why: effective.why };
   return { verb, ...name, registration: registrationId };

@@ -13,7 +13,7 @@ import { successShare } from "../model/sorting.ts";
 import { sortByTrouble, type Trouble } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
 import { RateCell } from "./connections-table.ts";
-import { NumericCell, replaceAddress, Search, StatusIcon } from "./parts.ts";
+import { NumericCell, replaceAddress, SearchField, StatusIcon } from "./parts.ts";
 import { type Column, sortableTable } from "./sortable-table.ts";
 import { SparkLine } from "./spark-line.ts";
 
@@ -44,7 +44,7 @@ export function ServicesView({ services, search }: ServicesViewProps) {
     h("div", { class: "bar" }, [
       h("h1", {}, "Services"),
       h(Summary, { all }),
-      h(Search, {
+      h(SearchField, {
         id: "search",
         label: "Search",
         value: search,

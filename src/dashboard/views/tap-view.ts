@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { type Address, addressOf, serviceAddress } from "../model/address.ts";
+import { addressOf, serviceAddress, type ViewAddress } from "../model/address.ts";
 import { formatCount, formatLatency, NO_VALUE } from "../model/format-stats.ts";
 import { shortName } from "../model/mesh.ts";
 import {
@@ -8,7 +8,7 @@ import {
   requestNotes,
   type TapBatch,
   type TapState,
-  withBatch,
+  withTapBatch,
 } from "../model/tapped.ts";
 import { poll } from "../polled.ts";
 import { NumericCell, replaceAddress, StatusIcon, Table } from "./parts.ts";
@@ -25,7 +25,7 @@ const TITLES = [
   ["Notes"],
 ] as const;
 
-type TapViewProps = { namespace: string; name: string; query: Address["query"] };
+type TapViewProps = { namespace: string; name: string; query: ViewAddress["query"] };
 
 export function TapView({ namespace, name, query }: TapViewProps) {
   const { only = "", agent = "" } = query;
@@ -94,7 +94,11 @@ function useTap(filter: string, isPaused: boolean) {
       setState((former) => {
         const { tapped } = former.filter === filter ? former : empty;
         const problem = refusal?.message;
-        return { filter, tapped: batch ? withBatch(tapped, batch, Date.now()) : tapped, problem };
+        return {
+          filter,
+          tapped: batch ? withTapBatch(tapped, batch, Date.now()) : tapped,
+          problem,
+        };
       });
     });
     return () => gone.abort();

@@ -19,7 +19,7 @@ import { successShare } from "../model/sorting.ts";
 import { usePolled } from "../polled.ts";
 import { CallMap } from "./call-map.ts";
 import { RateCell } from "./connections-table.ts";
-import { NumericCell, replaceAddress, Search } from "./parts.ts";
+import { NumericCell, replaceAddress, SearchField } from "./parts.ts";
 import { type Column, sortableTable } from "./sortable-table.ts";
 
 const GATEWAYS_MS = 5_000;
@@ -71,7 +71,7 @@ export function TopologyView({ services, focus, namespace, group }: TopologyView
         { class: "summary" },
         focus === "" ? h(Scope, { calls, namespace, isGrouped }) : h(Focus, { focus }),
       ),
-      h(Search, {
+      h(SearchField, {
         id: "focus",
         label: "Show only",
         value: typed ?? shortName(focus),

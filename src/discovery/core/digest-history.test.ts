@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DigestHistory, MAX_FORMER_STATES } from "./digest-history.ts";
+import { DigestHistory, MAX_PAST_DIGESTS } from "./digest-history.ts";
 
 function digest(n: number) {
   return { count: n % 7, sum: BigInt(n) * 0x1_0000_0001n };
@@ -30,11 +30,11 @@ test("digests with equal sums but different counts do not match", () => {
 
 test("DigestHistory drops the oldest entries when it is full", () => {
   const history = new DigestHistory();
-  for (let version = 1; version <= MAX_FORMER_STATES + 5; version++) {
+  for (let version = 1; version <= MAX_PAST_DIGESTS + 5; version++) {
     history.add(version, digest(version));
   }
   expect(history.versionOf(digest(5))).toBeUndefined();
-  for (let version = 6; version <= MAX_FORMER_STATES + 5; version++) {
+  for (let version = 6; version <= MAX_PAST_DIGESTS + 5; version++) {
     expect(history.versionOf(digest(version))).toBe(version);
     expect(history.digestAt(version)).toEqual(digest(version));
   }

@@ -4,7 +4,7 @@ import type { Digest } from "../../shared/core/digest.ts";
  * The number of past digests kept per service: 30 seconds at four changes a second, in 2.5 KB. An agent with an older
  * state receives a snapshot.
  */
-export const MAX_FORMER_STATES = 128;
+export const MAX_PAST_DIGESTS = 128;
 
 const SMALLEST = 8;
 
@@ -22,7 +22,7 @@ export class DigestHistory {
   /** @param version must be higher than all versions added before */
   add(version: number, { count, sum }: Digest): void {
     const capacity = this.#versions.length;
-    if (this.#size === capacity && capacity < MAX_FORMER_STATES) this.#grow(capacity * 2);
+    if (this.#size === capacity && capacity < MAX_PAST_DIGESTS) this.#grow(capacity * 2);
     const at = this.#size++ % this.#versions.length;
     this.#versions[at] = version;
     this.#counts[at] = count;

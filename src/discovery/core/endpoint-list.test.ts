@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
+import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
 import type { EndpointState } from "../../shared/core/endpoint.ts";
 import { endpointListOf } from "./endpoint-list.ts";
 
@@ -8,7 +8,7 @@ function listOf(words: string) {
   const all = words.split(" ").map((word, i) => {
     const [state, weight = "100", priority = "0"] = word.split(":");
     return {
-      ...endpoint("abcdef"[i] ?? "", { state: state as EndpointState, weight: +weight }),
+      ...anEndpoint("abcdef"[i] ?? "", { state: state as EndpointState, weight: +weight }),
       priority: +priority,
     };
   });
@@ -29,6 +29,9 @@ test.each([
   ["draining unhealthy", "a100", ""],
   ["draining healthy:0", "b1", ""],
   ["unhealthy", "", ""],
-])("the instances '%s' yield the active endpoints %j and the backups %j", (all, endpoints, backups) => {
-  expect(listOf(all)).toEqual([endpoints, backups]);
-});
+])(
+  "the instances '%s' yield the active endpoints %j and the backups %j",
+  (all, endpoints, backups) => {
+    expect(listOf(all)).toEqual([endpoints, backups]);
+  },
+);

@@ -1,18 +1,18 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  A,
-  B,
-  C,
-  delta,
-  digestOf,
+  aDelta,
+  anEndpoint,
+  aRemoval,
+  aSnapshot,
   EMPTY_SNAPSHOT,
+  ENDPOINT_A,
+  ENDPOINT_B,
+  ENDPOINT_C,
   EPOCH,
-  endpoint,
   endpointIds,
   endpointSetOf,
-  removal,
-  snapshot,
+  endpointsDigestOf,
 } from "../../../test/support/client/endpoint-updates.ts";
 import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
 import { EndpointSet } from "./endpoint-set.ts";
@@ -29,7 +29,7 @@ class Source {
     const known = this.now.get(id);
     if (kind === "put" || known === undefined) {
       if (known !== undefined || kind !== "put") return;
-      this.now.set(id, endpoint(id, { process: `${id}-${++this.#processes}` }));
+      this.now.set(id, anEndpoint(id, { process: `${id}-${++this.#processes}` }));
     } else if (kind === "remove") {
       this.now.delete(id);
     } else {
@@ -37,7 +37,7 @@ class Source {
     }
     this.version++;
     const left = kind === "remove" && known !== undefined ? known.registrationId : undefined;
-    const gone = left === undefined ? undefined : removal(id, "deregistered", left);
+    const gone = left === undefined ? undefined : aRemoval(id, "deregistered", left);
     this.#log.push({ version: this.version, id, removal: gone });
   }
 
@@ -58,13 +58,13 @@ class Source {
       settled,
       upserts: [...upserts.values()],
       removals: [...removals.values()],
-      digest: digestOf([...this.now.values()]),
+      digest: endpointsDigestOf([...this.now.values()]),
     };
   }
 
   snapshot(chunkSize: number): EndpointsUpdate[] {
     const all = [...this.now.values()];
-    const digest = digestOf(all);
+    const digest = endpointsDigestOf(all);
     if (all.length === 0) return [{ ...EMPTY_SNAPSHOT, kind: "absent", version: this.version }];
     const count = Math.ceil(all.length / chunkSize);
     return Array.from({ length: count }, (_, chunk) => ({
@@ -82,9 +82,9 @@ function changed(known: Endpoint, kind: "weigh" | "drain" | "undrain", version: 
   const process = known.registrationId;
   const revision = known.operatorRevision;
   const { id, state } = known;
-  if (kind === "weigh") return endpoint(id, { process, state, revision, weight: version });
+  if (kind === "weigh") return anEndpoint(id, { process, state, revision, weight: version });
   const next = kind === "drain" ? "draining" : "healthy";
-  return endpoint(id, { process, state: next, revision: revision + 1 });
+  return anEndpoint(id, { process, state: next, revision: revision + 1 });
 }
 
 const change = fc.record({
@@ -115,7 +115,7 @@ test("a settled update always makes the agent's endpoint set equal to the server
           : source.snapshot(chunkSize);
         const results = updates.map((update) => set.apply(update, EPOCH));
         expect(results.at(-1)).toMatchObject({ outcome: "applied", digestMismatch: false });
-        expect(set.resumeToken()?.digest).toEqual(digestOf([...source.now.values()]));
+        expect(set.resumeToken()?.digest).toEqual(endpointsDigestOf([...source.now.values()]));
         const byId = new Map(set.endpoints().map((held) => [held.id as string, held]));
         expect(byId).toEqual(source.now);
       };
@@ -131,20 +131,20 @@ test("a settled update always makes the agent's endpoint set equal to the server
 test("unsettled updates remove an endpoint only through an explicit removal", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.subarray(["a", "b", "c", "d"]), fc.boolean())), (rounds) => {
-      const set = endpointSetOf(A, B, C);
+      const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B, ENDPOINT_C);
       const expected = new Set(["a", "b", "c"]);
       let version = 1;
       for (const [listed, isSnapshot] of rounds) {
         version++;
         if (isSnapshot) {
-          const upserts = listed.map((id) => endpoint(id, { process: `${id}-${version}` }));
-          set.apply(snapshot(upserts, { version, settled: false }), EPOCH);
+          const upserts = listed.map((id) => anEndpoint(id, { process: `${id}-${version}` }));
+          set.apply(aSnapshot(upserts, { version, settled: false }), EPOCH);
           for (const id of listed) expected.add(id);
         } else {
           const [id] = listed;
           const process = set.endpoints().find((held) => held.id === id)?.registrationId;
-          const removals = id === undefined ? [] : [removal(id, "expired", process)];
-          set.apply(delta(version - 1, [], { removals, settled: false }), EPOCH);
+          const removals = id === undefined ? [] : [aRemoval(id, "expired", process)];
+          set.apply(aDelta(version - 1, [], { removals, settled: false }), EPOCH);
           if (id !== undefined) expected.delete(id);
         }
         expect(endpointIds(set)).toEqual([...expected].sort());

@@ -1,25 +1,32 @@
 import { describe, expect, test } from "vitest";
 import {
-  A,
   A_DRAINING,
-  B,
-  C,
-  delta,
+  aDelta,
+  anEndpoint,
+  aRemoval,
+  aSnapshot,
   EMPTY_SNAPSHOT,
+  ENDPOINT_A,
+  ENDPOINT_B,
+  ENDPOINT_C,
   EPOCH,
-  endpoint,
   endpointIds,
   endpointSetOf,
-  removal,
-  snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 
 describe("settled updates are authoritative", () => {
   test.each([
-    { name: "a snapshot replaces", update: snapshot([B, C], { version: 2 }), left: ["b", "c"] },
+    {
+      name: "a snapshot replaces",
+      update: aSnapshot([ENDPOINT_B, ENDPOINT_C], { version: 2 }),
+      left: ["b", "c"],
+    },
     {
       name: "a delta removes and adds",
-      update: delta(1, [B, C], { upserts: [C], removals: [removal("a")] }),
+      update: aDelta(1, [ENDPOINT_B, ENDPOINT_C], {
+        upserts: [ENDPOINT_C],
+        removals: [aRemoval("a")],
+      }),
       left: ["b", "c"],
     },
     {
@@ -38,7 +45,7 @@ describe("settled updates are authoritative", () => {
       left: ["a", "b"],
     },
   ])("settled update: $name", ({ update, left }) => {
-    const set = endpointSetOf(A, B);
+    const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     const result = set.apply(update, EPOCH);
     expect(endpointIds(set)).toEqual(left);
     expect(result.held).toBe(false);
@@ -50,7 +57,7 @@ describe("unsettled updates are merged into the set", () => {
   test.each([
     {
       name: "absence from a snapshot removes nothing",
-      update: snapshot([C], { version: 2, settled: false }),
+      update: aSnapshot([ENDPOINT_C], { version: 2, settled: false }),
       left: ["a", "b", "c"],
       held: true,
     },
@@ -62,18 +69,18 @@ describe("unsettled updates are merged into the set", () => {
     },
     {
       name: "an explicit removal applies",
-      update: delta(1, [B], { removals: [removal("a", "expired")], settled: false }),
+      update: aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "expired")], settled: false }),
       left: ["b"],
       held: false,
     },
     {
       name: "an update applies",
-      update: snapshot([A_DRAINING, B], { version: 2, settled: false }),
+      update: aSnapshot([A_DRAINING, ENDPOINT_B], { version: 2, settled: false }),
       left: ["a:draining", "b"],
       held: false,
     },
   ])("unsettled update: $name", ({ update, left, held }) => {
-    const set = endpointSetOf(A, B);
+    const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     const result = set.apply(update, EPOCH);
     expect(endpointIds(set)).toEqual(left);
     expect(result.held).toBe(held);
@@ -81,38 +88,44 @@ describe("unsettled updates are merged into the set", () => {
 
   test.each([
     { settles: { ...EMPTY_SNAPSHOT, kind: "resumed" as const, version: 2 }, by: "resumed" },
-    { settles: snapshot([C], { version: 3 }), by: "a snapshot" },
-    { settles: delta(2, [C], {}), by: "a delta" },
-  ])("a settled update ($by) removes the endpoints that an unsettled update omitted", ({ settles }) => {
-    const set = endpointSetOf(A, B);
-    set.apply(snapshot([C], { version: 2, settled: false }), EPOCH);
-    expect(set.heldCount).toBe(2);
-    const result = set.apply(settles, EPOCH);
-    expect(endpointIds(set)).toEqual(["c"]);
-    expect(result).toMatchObject({
-      held: false,
-      urgent: true,
-      changed: true,
-      digestMismatch: false,
-    });
-  });
+    { settles: aSnapshot([ENDPOINT_C], { version: 3 }), by: "a snapshot" },
+    { settles: aDelta(2, [ENDPOINT_C], {}), by: "a delta" },
+  ])(
+    "a settled update ($by) removes the endpoints that an unsettled update omitted",
+    ({ settles }) => {
+      const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
+      set.apply(aSnapshot([ENDPOINT_C], { version: 2, settled: false }), EPOCH);
+      expect(set.heldCount).toBe(2);
+      const result = set.apply(settles, EPOCH);
+      expect(endpointIds(set)).toEqual(["c"]);
+      expect(result).toMatchObject({
+        held: false,
+        urgent: true,
+        changed: true,
+        digestMismatch: false,
+      });
+    },
+  );
 
   test("an endpoint that an unsettled update omitted is confirmed when the server lists it again", () => {
-    const set = endpointSetOf(A);
+    const set = endpointSetOf(ENDPOINT_A);
     set.apply({ ...EMPTY_SNAPSHOT, kind: "absent", version: 2, settled: false }, EPOCH);
     expect(set.heldCount).toBe(1);
-    const result = set.apply(delta(2, [A], { upserts: [A], settled: false }), EPOCH);
+    const result = set.apply(
+      aDelta(2, [ENDPOINT_A], { upserts: [ENDPOINT_A], settled: false }),
+      EPOCH,
+    );
     expect(result).toMatchObject({ held: false, changed: false, digestMismatch: false });
   });
 });
 
 describe("stale updates do not restore old state", () => {
   test.each([
-    { sent: endpoint("a", { revision: 0 }), left: ["a:draining"], because: "an older revision" },
-    { sent: endpoint("a", { revision: 1 }), left: ["a:draining"], because: "the same revision" },
-    { sent: endpoint("a", { revision: 2 }), left: ["a"], because: "an undrain has a higher one" },
+    { sent: anEndpoint("a", { revision: 0 }), left: ["a:draining"], because: "an older revision" },
+    { sent: anEndpoint("a", { revision: 1 }), left: ["a:draining"], because: "the same revision" },
+    { sent: anEndpoint("a", { revision: 2 }), left: ["a"], because: "an undrain has a higher one" },
     {
-      sent: endpoint("a", { process: "a-2" }),
+      sent: anEndpoint("a", { process: "a-2" }),
       left: ["a"],
       because: "another process was never drained",
     },
@@ -120,7 +133,7 @@ describe("stale updates do not restore old state", () => {
     "when a snapshot lists a drained endpoint as healthy ($because), the endpoint set contains $left",
     ({ sent, left }) => {
       const set = endpointSetOf(A_DRAINING);
-      const result = set.apply(snapshot([sent], { version: 2 }), EPOCH);
+      const result = set.apply(aSnapshot([sent], { version: 2 }), EPOCH);
       expect(endpointIds(set)).toEqual(left);
       expect(result.digestMismatch).toBe(false);
     },
@@ -134,50 +147,50 @@ describe("stale updates do not restore old state", () => {
   ])(
     "after a removal as $reason, a stale snapshot that lists the process leaves the set with $left",
     ({ reason, left }) => {
-      const set = endpointSetOf(A);
-      set.apply(delta(1, [], { removals: [removal("a", reason)] }), EPOCH);
-      set.apply(snapshot([A], { version: 1, settled: false }), EPOCH + 1);
+      const set = endpointSetOf(ENDPOINT_A);
+      set.apply(aDelta(1, [], { removals: [aRemoval("a", reason)] }), EPOCH);
+      set.apply(aSnapshot([ENDPOINT_A], { version: 1, settled: false }), EPOCH + 1);
       expect(endpointIds(set)).toEqual(left);
     },
   );
 
   test("a lagging replica does not bring back a replaced process", () => {
-    const a2 = endpoint("a", { process: "a-2" });
-    const set = endpointSetOf(A);
-    set.apply(delta(1, [], { removals: [removal("a", "superseded")] }), EPOCH);
-    set.apply(delta(2, [a2], { upserts: [a2] }), EPOCH);
-    set.apply(snapshot([A], { settled: false }), EPOCH + 1);
+    const a2 = anEndpoint("a", { process: "a-2" });
+    const set = endpointSetOf(ENDPOINT_A);
+    set.apply(aDelta(1, [], { removals: [aRemoval("a", "superseded")] }), EPOCH);
+    set.apply(aDelta(2, [a2], { upserts: [a2] }), EPOCH);
+    set.apply(aSnapshot([ENDPOINT_A], { settled: false }), EPOCH + 1);
     expect(set.endpoints()).toEqual([a2]);
   });
 
   test("a lagging replica does not restore an old process whose successor was added and removed within one update", () => {
-    const set = endpointSetOf(A, B);
-    set.apply(delta(1, [B], { removals: [removal("a", "deregistered", "a-2")] }), EPOCH);
+    const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
+    set.apply(aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "deregistered", "a-2")] }), EPOCH);
     expect(endpointIds(set)).toEqual(["b"]);
-    set.apply(snapshot([A, B], { version: 2, settled: false }), EPOCH);
+    set.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 2, settled: false }), EPOCH);
     expect(endpointIds(set)).toEqual(["b"]);
   });
 
   describe("an id used by two processes", () => {
-    const older = endpoint("a", { process: "a-1", since: 1 });
-    const newer = endpoint("a", { process: "a-2", since: 2 });
+    const older = anEndpoint("a", { process: "a-1", since: 1 });
+    const newer = anEndpoint("a", { process: "a-2", since: 2 });
     const behind = { version: 5, settled: false };
 
     test("the endpoint set keeps the newer process with an instance id while an unsettled replica lists the older one", () => {
-      const set = endpointSetOf(newer, B);
-      const result = set.apply(snapshot([older, B], behind), EPOCH + 1);
-      expect(set.endpoints()).toEqual([newer, B]);
+      const set = endpointSetOf(newer, ENDPOINT_B);
+      const result = set.apply(aSnapshot([older, ENDPOINT_B], behind), EPOCH + 1);
+      expect(set.endpoints()).toEqual([newer, ENDPOINT_B]);
       expect(result).toMatchObject({ changed: false, held: true, digestMismatch: false });
-      set.apply({ ...snapshot([older, B]), kind: "resumed", version: 6 }, EPOCH + 1);
-      expect(set.endpoints()).toEqual([older, B]);
+      set.apply({ ...aSnapshot([older, ENDPOINT_B]), kind: "resumed", version: 6 }, EPOCH + 1);
+      expect(set.endpoints()).toEqual([older, ENDPOINT_B]);
       expect(set.heldCount).toBe(0);
     });
 
     test("the set stops marking a newer process as unconfirmed once the lagging replica lists it", () => {
       const set = endpointSetOf(newer);
-      set.apply(snapshot([older], behind), EPOCH + 1);
+      set.apply(aSnapshot([older], behind), EPOCH + 1);
       const more = { upserts: [newer], settled: false };
-      expect(set.apply(delta(5, [newer], more), EPOCH + 1).held).toBe(false);
+      expect(set.apply(aDelta(5, [newer], more), EPOCH + 1).held).toBe(false);
       expect(set.endpoints()).toEqual([newer]);
     });
 
@@ -188,9 +201,9 @@ describe("stale updates do not restore old state", () => {
       "a lagging replica's removal affects only the named one of two processes with the same id: $name",
       ({ removed, left }) => {
         const set = endpointSetOf(newer);
-        set.apply(snapshot([older], behind), EPOCH + 1);
-        const removals = [removal("a", "deregistered", removed)];
-        const result = set.apply(delta(5, [], { removals, settled: false }), EPOCH + 1);
+        set.apply(aSnapshot([older], behind), EPOCH + 1);
+        const removals = [aRemoval("a", "deregistered", removed)];
+        const result = set.apply(aDelta(5, [], { removals, settled: false }), EPOCH + 1);
         expect(set.endpoints()).toEqual(left);
         expect(result).toMatchObject({ held: left.length > 0, digestMismatch: false });
       },
@@ -198,63 +211,66 @@ describe("stale updates do not restore old state", () => {
 
     test("the set switches to the newer process of an id immediately, even on an unsettled update", () => {
       const set = endpointSetOf(older);
-      set.apply(snapshot([newer], behind), EPOCH + 1);
+      set.apply(aSnapshot([newer], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
       // Afterwards, not even a settled replica restores the older process.
-      set.apply(snapshot([older], { version: 6 }), EPOCH + 1);
+      set.apply(aSnapshot([older], { version: 6 }), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
     });
 
     test("the endpoint set remembers a lagging replica's drain of a process that was already replaced", () => {
       const set = endpointSetOf(newer);
-      const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 3 });
-      set.apply(snapshot([drained], behind), EPOCH + 1);
-      set.apply(snapshot([older], { version: 6 }), EPOCH + 2);
+      const drained = anEndpoint("a", { process: "a-1", since: 1, state: "draining", revision: 3 });
+      set.apply(aSnapshot([drained], behind), EPOCH + 1);
+      set.apply(aSnapshot([older], { version: 6 }), EPOCH + 2);
       expect(endpointIds(set)).toEqual(["a:draining"]);
     });
 
     test("an old process whose drain was undone is not treated as draining when it is listed again", () => {
       const set = endpointSetOf(newer);
-      const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 1 });
-      const undrained = endpoint("a", { process: "a-1", since: 1, revision: 2 });
-      set.apply(snapshot([drained], behind), EPOCH + 1);
-      set.apply(delta(5, [undrained], { upserts: [undrained], settled: false }), EPOCH + 1);
+      const drained = anEndpoint("a", { process: "a-1", since: 1, state: "draining", revision: 1 });
+      const undrained = anEndpoint("a", { process: "a-1", since: 1, revision: 2 });
+      set.apply(aSnapshot([drained], behind), EPOCH + 1);
+      set.apply(aDelta(5, [undrained], { upserts: [undrained], settled: false }), EPOCH + 1);
       // A server that lost its disk restarts operator revisions at 0.
-      set.apply(snapshot([older], { version: 6 }), EPOCH + 2);
+      set.apply(aSnapshot([older], { version: 6 }), EPOCH + 2);
       expect(endpointIds(set)).toEqual(["a"]);
     });
 
     test("the set follows the latest update when servers do not report which process is newer", () => {
-      const set = endpointSetOf(endpoint("a", { process: "a-2" }));
-      set.apply(snapshot([older], behind), EPOCH + 1);
+      const set = endpointSetOf(anEndpoint("a", { process: "a-2" }));
+      set.apply(aSnapshot([older], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([older]);
     });
   });
 
   test("a process evicted by a replica with an older operator revision is not restored by a later snapshot", () => {
-    const set = endpointSetOf(endpoint("a", { revision: 2 }));
+    const set = endpointSetOf(anEndpoint("a", { revision: 2 }));
     // This update comes from a replica that lost its disk and restarted operator revisions at 0.
-    set.apply(snapshot([endpoint("a", { port: 81 })], { version: 4 }), EPOCH + 1);
+    set.apply(aSnapshot([anEndpoint("a", { port: 81 })], { version: 4 }), EPOCH + 1);
     expect(set.endpoints()).toMatchObject([{ operatorRevision: 2, ports: [{ port: 81 }] }]);
-    set.apply(delta(4, [], { removals: [removal("a", "evicted")] }), EPOCH + 1);
-    set.apply(snapshot([endpoint("a", { revision: 2 })], { version: 6 }), EPOCH + 2);
+    set.apply(aDelta(4, [], { removals: [aRemoval("a", "evicted")] }), EPOCH + 1);
+    set.apply(aSnapshot([anEndpoint("a", { revision: 2 })], { version: 6 }), EPOCH + 2);
     expect(endpointIds(set)).toEqual([]);
   });
 
   test("an upsert wins over a removal of the same id in one update", () => {
-    const a2 = endpoint("a", { process: "a-2" });
-    const set = endpointSetOf(A);
-    const removals = [removal("a", "superseded", "a-1")];
-    set.apply(delta(1, [a2], { upserts: [a2], removals }), EPOCH);
+    const a2 = anEndpoint("a", { process: "a-2" });
+    const set = endpointSetOf(ENDPOINT_A);
+    const removals = [aRemoval("a", "superseded", "a-1")];
+    set.apply(aDelta(1, [a2], { upserts: [a2], removals }), EPOCH);
     expect(set.endpoints()).toEqual([a2]);
-    set.apply(delta(2, [A], { upserts: [A] }), EPOCH);
+    set.apply(aDelta(2, [ENDPOINT_A], { upserts: [ENDPOINT_A] }), EPOCH);
     expect(set.endpoints()).toEqual([a2]);
   });
 
   test("a process that expired and returned within one update stays selectable", () => {
-    const set = endpointSetOf(A);
-    set.apply(delta(1, [A], { upserts: [A], removals: [removal("a", "deregistered")] }), EPOCH);
-    set.apply(snapshot([A], { version: 3 }), EPOCH);
+    const set = endpointSetOf(ENDPOINT_A);
+    set.apply(
+      aDelta(1, [ENDPOINT_A], { upserts: [ENDPOINT_A], removals: [aRemoval("a", "deregistered")] }),
+      EPOCH,
+    );
+    set.apply(aSnapshot([ENDPOINT_A], { version: 3 }), EPOCH);
     expect(endpointIds(set)).toEqual(["a"]);
   });
 });

@@ -1,20 +1,20 @@
 import { expect, test } from "vitest";
 import {
-  B,
-  delta,
+  aDelta,
+  anEndpoint,
+  aRemoval,
+  aSnapshot,
   EMPTY_SNAPSHOT,
+  ENDPOINT_B,
   type EndpointOverrides,
   EPOCH,
-  endpoint,
   endpointIds,
   endpointSetOf,
-  removal,
-  snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 import type { EndpointSet } from "./endpoint-set.ts";
 
 const a = (version: number, more: EndpointOverrides = {}) => ({
-  ...endpoint("a", more),
+  ...anEndpoint("a", more),
   contentVersion: [1, 0, 5, version],
 });
 
@@ -78,7 +78,7 @@ test.each([
   {
     name: "content without a version",
     known: a(2, { state: "unhealthy" }),
-    offered: endpoint("a"),
+    offered: anEndpoint("a"),
     expected: "healthy 100 80",
   },
 ])(
@@ -86,7 +86,7 @@ test.each([
   ({ known, offered, lacksResources = false, expected }) => {
     const set = endpointSetOf(known);
     const { held, digestMismatch } = set.apply(
-      snapshot([offered], { ...LAGGING, lacksResources }),
+      aSnapshot([offered], { ...LAGGING, lacksResources }),
       EPOCH + 1,
     );
     expect(content(set)).toEqual([expected]);
@@ -102,32 +102,32 @@ test.each([
 );
 
 test("health changes apply while the weight from a lagging replica is ignored", () => {
-  const set = endpointSetOf(endpoint("a", { weight: 7 }));
+  const set = endpointSetOf(anEndpoint("a", { weight: 7 }));
   for (const state of ["healthy", "unhealthy"] as const)
     set.apply(
-      snapshot([endpoint("a", { state })], { ...LAGGING, lacksResources: true }),
+      aSnapshot([anEndpoint("a", { state })], { ...LAGGING, lacksResources: true }),
       EPOCH + 1,
     );
   expect(content(set)).toEqual(["unhealthy 7 80"]);
 });
 
-const EXPIRY = { removals: [{ ...removal("a", "expired"), contentVersion: [1, 0, 5, 2] }] };
+const EXPIRY = { removals: [{ ...aRemoval("a", "expired"), contentVersion: [1, 0, 5, 2] }] };
 
 test.each([
-  { how: "expired", update: delta(1, [B], EXPIRY) },
-  { how: "been omitted", update: snapshot([B], { version: 2 }) },
+  { how: "expired", update: aDelta(1, [ENDPOINT_B], EXPIRY) },
+  { how: "been omitted", update: aSnapshot([ENDPOINT_B], { version: 2 }) },
 ])("a process that has $how is added again only with a newer content version", ({ update }) => {
-  const set = endpointSetOf(a(2), B);
+  const set = endpointSetOf(a(2), ENDPOINT_B);
   set.apply(update, EPOCH);
-  set.apply(snapshot([a(2), B], LAGGING), EPOCH + 1);
+  set.apply(aSnapshot([a(2), ENDPOINT_B], LAGGING), EPOCH + 1);
   expect(endpointIds(set)).toEqual(["b"]);
-  set.apply(delta(9, [a(3), B], { upserts: [a(3)], settled: false }), EPOCH + 1);
+  set.apply(aDelta(9, [a(3), ENDPOINT_B], { upserts: [a(3)], settled: false }), EPOCH + 1);
   expect([endpointIds(set), set.heldCount]).toEqual([["a", "b"], 0]);
 });
 
 test("the expiry of an older lease does not remove a process that has registered again", () => {
-  const set = endpointSetOf(a(3), B);
-  set.apply(snapshot([a(2), B], LAGGING), EPOCH + 1);
-  set.apply(delta(9, [B], { ...EXPIRY, settled: false }), EPOCH + 1);
+  const set = endpointSetOf(a(3), ENDPOINT_B);
+  set.apply(aSnapshot([a(2), ENDPOINT_B], LAGGING), EPOCH + 1);
+  set.apply(aDelta(9, [ENDPOINT_B], { ...EXPIRY, settled: false }), EPOCH + 1);
   expect(endpointIds(set)).toEqual(["a", "b"]);
 });

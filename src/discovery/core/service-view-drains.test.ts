@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import {
+  anEndpoint,
+  aRemoval,
   type EndpointOverrides,
-  endpoint,
-  removal,
 } from "../../../test/support/client/endpoint-updates.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
 import { ServiceView } from "./service-view.ts";
@@ -10,7 +10,7 @@ import { ServiceView } from "./service-view.ts";
 let view: ServiceView;
 
 const draining = (revision: number, more: EndpointOverrides = {}) =>
-  endpoint("a", { state: "draining", revision, ...more });
+  anEndpoint("a", { state: "draining", revision, ...more });
 
 /** Returns the first version that excludes the process from routing, for the given operator revision. */
 const outSince = (operatorRevision: number, process = "a-1") =>
@@ -22,7 +22,7 @@ const outSince = (operatorRevision: number, process = "a-1") =>
 
 beforeEach(() => {
   view = new ServiceView("default/orders" as ServiceKey, "default", "orders", 0);
-  view.upsert(endpoint("a"), 1);
+  view.upsert(anEndpoint("a"), 1);
 });
 
 test("a drain dates from the first version that contained it, despite later changes", () => {
@@ -31,13 +31,13 @@ test("a drain dates from the first version that contained it, despite later chan
   expect(view.drainedNow()).toEqual(["a-1"]);
   view.upsert(draining(1, { port: 81 }), 9);
   expect(view.drainedNow()).toEqual([]);
-  view.upsert(endpoint("b"), 12);
+  view.upsert(anEndpoint("b"), 12);
   expect(outSince(1)).toBe(4);
 });
 
 test("undoing a drain clears its version, and a second drain gets a new version", () => {
   view.upsert(draining(1), 4);
-  view.upsert(endpoint("a", { revision: 2 }), 5);
+  view.upsert(anEndpoint("a", { revision: 2 }), 5);
   expect(outSince(1)).toBeUndefined();
   view.upsert(draining(3), 6);
   expect(outSince(1)).toBe(6);
@@ -54,11 +54,11 @@ test("a drain with a higher revision gets a new version, even if the replica mis
 
 test("a removed process counts as drained from its removal until a new process takes its instance id", () => {
   view.upsert(draining(1), 4);
-  view.remove(removal("a"), 5);
+  view.remove(aRemoval("a"), 5);
   expect(outSince(1)).toBe(5);
   view.upsert(draining(1, { process: "a-2" }), 6);
   expect(outSince(1)).toBeUndefined();
   expect(outSince(1, "a-2")).toBe(6);
-  view.upsert(endpoint("a", { process: "a-3" }), 7);
+  view.upsert(anEndpoint("a", { process: "a-3" }), 7);
   expect(outSince(1, "a-2")).toBeUndefined();
 });

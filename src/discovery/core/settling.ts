@@ -2,7 +2,7 @@
  * The settling period after a replica starts, during which clients reconnect. Until the replica has settled, agents
  * merge its updates instead of replacing their endpoints, and no drain is reported as safe.
  */
-export interface Settling {
+export interface SettlingPeriod {
   readonly startedAtMs: number;
   readonly settleAfterMs: number;
 }
@@ -11,6 +11,6 @@ export interface Settling {
 export const DEFAULT_SETTLE_AFTER_MS = 30_000;
 
 /** Returns when the replica settles: `settleAfterMs` after its start, or after the longest restored lease if longer. */
-export function settlesAtMs(settling: Settling, longestRestoredLeaseMs: number): number {
+export function settlesAtMs(settling: SettlingPeriod, longestRestoredLeaseMs: number): number {
   return settling.startedAtMs + Math.max(settling.settleAfterMs, longestRestoredLeaseMs);
 }

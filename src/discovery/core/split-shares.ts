@@ -1,4 +1,4 @@
-import { endpointClass, ORDINARY } from "../../balancing/core/endpoint-class.ts";
+import { endpointClass, ORDINARY_CLASS } from "../../balancing/core/endpoint-class.ts";
 import { isInSubset } from "../../routing/core/label-subset.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import type { Backend, Split } from "../../routing/core/split.ts";
@@ -11,7 +11,7 @@ import { withWeight } from "./weighted-endpoint.ts";
  * follow a service-wide split.
  */
 
-export interface Share {
+export interface SplitShare {
   readonly backend: string;
   /** The rank of the endpoint's priority within its backend, from 0. */
   readonly priority: number;
@@ -31,13 +31,13 @@ export function splitNamed(rules: ServiceRules, name: string | undefined): Split
  * @param name the name of a rule in `rules`; any other name selects the service's default split
  * @returns the shares of the participating endpoints; `undefined` if all participate with their own weights
  */
-export function sharesOf(
+export function splitSharesOf(
   endpoints: readonly Endpoint[],
   rules: ServiceRules,
   name: string | undefined,
-): ReadonlyMap<Endpoint, Share> | undefined {
+): ReadonlyMap<Endpoint, SplitShare> | undefined {
   const split = splitNamed(rules, name);
-  const healthy = endpoints.filter((one) => endpointClass(one) === ORDINARY);
+  const healthy = endpoints.filter((one) => endpointClass(one) === ORDINARY_CLASS);
   const serving = (backends: readonly Backend[]): Backend[] =>
     backends.filter(
       ({ service, subset }) =>
@@ -48,7 +48,7 @@ export function sharesOf(
   if (backends.length === 0) backends = serving(rules.fallback.split.backends);
   if (backends.every(({ subset }) => subset === undefined)) return undefined;
   const total = backends.reduce((sum, { weight }) => sum + weight, 0);
-  const shares = new Map<Endpoint, Share>();
+  const shares = new Map<Endpoint, SplitShare>();
   for (const backend of backends) {
     const members = endpoints.filter(({ metadata }) => isInSubset(metadata, backend.subset));
     divide(members, backend.name, (TOTAL_WEIGHT * backend.weight) / total, shares);
@@ -61,7 +61,7 @@ export function withRolloutWeights(
   endpoints: readonly Endpoint[],
   rules: ServiceRules | undefined,
 ): readonly Endpoint[] {
-  const shares = rules && sharesOf(endpoints, rules, undefined);
+  const shares = rules && splitSharesOf(endpoints, rules, undefined);
   if (shares === undefined) return endpoints;
   const isSplit = rules?.rollout?.percent !== undefined;
   return endpoints.map((endpoint) => {
@@ -77,10 +77,10 @@ function divide(
   members: readonly Endpoint[],
   backend: string,
   total: number,
-  shares: Map<Endpoint, Share>,
+  shares: Map<Endpoint, SplitShare>,
 ): void {
   const weights = new Map<number, number>();
-  for (const { priority, weight } of members.filter((one) => endpointClass(one) === ORDINARY))
+  for (const { priority, weight } of members.filter((one) => endpointClass(one) === ORDINARY_CLASS))
     weights.set(priority, (weights.get(priority) ?? 0) + weight);
   const priorities = [...weights.keys()].sort((a, b) => a - b);
   for (const member of members) {

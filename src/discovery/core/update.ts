@@ -80,7 +80,7 @@ export interface ResourceAck {
 }
 
 /** Confirms an endpoint list in simple mode. */
-export interface ListApplied {
+export interface EndpointListAck {
   readonly namespace: string;
   readonly service: string;
   readonly version: number;

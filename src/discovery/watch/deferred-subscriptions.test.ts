@@ -7,7 +7,7 @@ import {
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { ControlPlane } from "../../apps/control-plane/start.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
-import { CATCH_UP_MS, LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
+import { CATCH_UP_TIMEOUT_MS, LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 
 const SEEN: OriginPosition[] = [{ replicaId: "r2", epoch: 5, sequence: 9 }];
 
@@ -47,7 +47,7 @@ test("an agent that has seen no changes at other replicas is answered at once", 
 test("an agent that saw newer changes waits, and then gets a settled answer", async () => {
   const agent = agentThatSaw(SEEN);
   expect(agent.updateLines).toEqual([]);
-  expect(asked).toMatchObject([{ seen: SEEN, timeoutMs: CATCH_UP_MS }]);
+  expect(asked).toMatchObject([{ seen: SEEN, timeoutMs: CATCH_UP_TIMEOUT_MS }]);
   await asked[0]?.answer(true);
   expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy"]);
   expect(asked).toHaveLength(1);

@@ -2,7 +2,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 
 /** How long subscriptions wait for changes that their agent saw at another replica. Normal lag is milliseconds. */
-export const CATCH_UP_MS = 2_000;
+export const CATCH_UP_TIMEOUT_MS = 2_000;
 
 /**
  * Changes that have not arrived within this time are assumed lost with the replica that made them. The timeout restarts
@@ -14,7 +14,10 @@ export const LOST_CHANGES_TIMEOUT_MS = 30_000;
  * Resolves with true once this replica has received all changes up to `seen`, or with false on timeout. Never rejects.
  * An origin replica that this replica has forgotten counts as caught up.
  */
-export type WhenCaughtUp = (seen: readonly OriginPosition[], timeoutMs: number) => Promise<boolean>;
+export type WaitForCatchUp = (
+  seen: readonly OriginPosition[],
+  timeoutMs: number,
+) => Promise<boolean>;
 
 type RequestedServices = readonly ServiceKey[] | "all";
 

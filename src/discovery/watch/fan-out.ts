@@ -3,7 +3,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { inSlices } from "../../shared/timing/in-slices.ts";
+import { runInSlices } from "../../shared/timing/in-slices.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import type { UnackedUpdate } from "../core/subscription.ts";
 import type { ResumeToken } from "../core/update.ts";
@@ -71,7 +71,7 @@ export class FanOut {
         !watcher.isDirty(subscription);
       const frame = isEven && watcher.mayReceive && service.deltaFrame(before, isSettled);
       if (frame) {
-        update ??= endpointsUpdate(view.version, 0, frame);
+        update ??= unackedEndpointsUpdate(view.version, 0, frame);
         subscription.sentVersion = view.version;
         writeTrackedFrame(subscription, frame, update, nowMs);
       } else {
@@ -84,7 +84,7 @@ export class FanOut {
 
   /** Notifies watchers that this replica is complete, so agents may drop unlisted endpoints. */
   completed(): void {
-    inSlices(this.#clock, [...this.watchers], (watcher) => {
+    runInSlices(this.#clock, [...this.watchers], (watcher) => {
       if (this.watchers.has(watcher)) this.#settleFor(watcher);
     });
   }
@@ -297,7 +297,11 @@ export function writeTrackedFrame(
   if (!watcher.sink.send(frame)) watcher.isWritable = false;
 }
 
-export function endpointsUpdate(version: number, chunk: number, frame: Uint8Array): UnackedUpdate {
+export function unackedEndpointsUpdate(
+  version: number,
+  chunk: number,
+  frame: Uint8Array,
+): UnackedUpdate {
   return { type: "endpoints", version, chunk, bytes: frame.length };
 }
 
@@ -332,7 +336,7 @@ function sendChanges(step: Step): true {
   if (frame === undefined) return beginSnapshot(step);
   subscription.sentVersion = view.version;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
-  writeTrackedFrame(subscription, frame, endpointsUpdate(view.version, 0, frame), nowMs);
+  writeTrackedFrame(subscription, frame, unackedEndpointsUpdate(view.version, 0, frame), nowMs);
   return true;
 }
 
@@ -343,7 +347,7 @@ function sendFormer(step: Step): true {
   const frame = service.formerFrame(sentVersion);
   if (frame === undefined) return beginSnapshot(step);
   subscription.lastSent = "unsettled";
-  writeTrackedFrame(subscription, frame, endpointsUpdate(sentVersion, 0, frame), nowMs);
+  writeTrackedFrame(subscription, frame, unackedEndpointsUpdate(sentVersion, 0, frame), nowMs);
   return true;
 }
 
@@ -351,7 +355,12 @@ function sendNotice(step: Step, kind: "pending" | "resumed" | "absent"): true {
   const { subscription, service, isSettled, nowMs } = step;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
   const frame = service.noticeFrame(kind, isSettled);
-  writeTrackedFrame(subscription, frame, endpointsUpdate(service.view.version, 0, frame), nowMs);
+  writeTrackedFrame(
+    subscription,
+    frame,
+    unackedEndpointsUpdate(service.view.version, 0, frame),
+    nowMs,
+  );
   return true;
 }
 
@@ -378,7 +387,7 @@ function sendChunk({ subscription, nowMs }: Step): true {
   writeTrackedFrame(
     subscription,
     frame.bytes,
-    endpointsUpdate(chunks.version, chunk, frame.bytes),
+    unackedEndpointsUpdate(chunks.version, chunk, frame.bytes),
     nowMs,
   );
   return true;

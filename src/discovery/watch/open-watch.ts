@@ -2,11 +2,11 @@ import type { LimitDemand, LimitShare, LimitShares } from "../../routing/core/li
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { findsNoInstance } from "../../telemetry/core/request-rows.ts";
+import { hasNoInstanceResult } from "../../telemetry/core/request-rows.ts";
 import type { TapAnswer } from "../../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 import { MAX_SUBSCRIPTIONS } from "../core/subscription.ts";
-import type { InFlightReport, ListApplied, Nonce, ResourceAck } from "../core/update.ts";
+import type { EndpointListAck, InFlightReport, Nonce, ResourceAck } from "../core/update.ts";
 import type { FollowedServices } from "../follower.ts";
 import type { SubscriptionRequest, WatchSession } from "../watch-service.ts";
 import type { AckTimes } from "./ack-times.ts";
@@ -92,7 +92,7 @@ export class OpenWatch implements WatchSession {
     }
   }
 
-  applied({ busy, ...applied }: ListApplied): void {
+  applied({ busy, ...applied }: EndpointListAck): void {
     if (this.#watcher.hello.simple === undefined)
       throw new MeshError(
         "PROTOCOL_VIOLATION",
@@ -140,7 +140,7 @@ export class OpenWatch implements WatchSession {
     }
     const view = this.#watcher.subscriptions.get(key)?.view;
     // A restarted replica forgets a service without instances, but the service's outage must still be counted.
-    if (view && (view.exists || (report.hadInstances && findsNoInstance(report))))
+    if (view && (view.exists || (report.hadInstances && hasNoInstanceResult(report))))
       traffic?.(report);
     else if (report.unavailable > 0 && !discovery.find(key)?.exists)
       traffic?.({ ...report, isUnknown: true });

@@ -5,10 +5,10 @@ import {
   TestAgent,
 } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../../apps/control-plane/start.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { MAX_FORMER_STATES } from "../core/digest-history.ts";
+import { MAX_PAST_DIGESTS } from "../core/digest-history.ts";
 import { EndpointSet } from "../core/endpoint-set.ts";
 
 let clock: FakeClock;
@@ -58,7 +58,7 @@ test("an agent that resumes at another replica with the same set gets no snapsho
   register(here, "b");
   // The order, the versions and the generation differ; the set does not.
   for (const id of ["x", "b", "a"]) register(there, id, 2);
-  void there.replica.deregister(aLease("x", "r-x"));
+  void there.replica.deregister(aLeaseKey("x", "r-x"));
   const agent = new MovingAgent();
   expect(agent.visit(here)).toEqual(["snapshot>2 +a:healthy +b:healthy"]);
   const version = there.replica.resolve("default/orders" as ServiceKey).version;
@@ -127,7 +127,7 @@ test("an agent whose endpoint set matches a recent version at the replica resume
   const agent = new MovingAgent();
   agent.visit(here);
   register(there, "c");
-  void there.replica.deregister(aLease("a", "r-a"));
+  void there.replica.deregister(aLeaseKey("a", "r-a"));
   clock.advance(10);
   expect(agent.visit(there)).toEqual([
     "resumed>2 unsettled",
@@ -141,7 +141,7 @@ test("an agent whose set matches no retained version of the replica gets a snaps
   for (const plane of [here, there]) register(plane, "a");
   const agent = new MovingAgent();
   agent.visit(here);
-  for (let i = 0; i <= MAX_FORMER_STATES; i++) register(there, `b${i}`);
+  for (let i = 0; i <= MAX_PAST_DIGESTS; i++) register(there, `b${i}`);
   const [first] = agent.visit(there);
   expect(first).toMatch(/^snapshot>/);
 });

@@ -5,7 +5,7 @@ import {
   TestAgent,
 } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 
 /** Two agents have one id, as on machines with the same host name. The first one loses its stream. */
 function aTwinIsLost(firstRun: string, secondRun: string) {
@@ -36,7 +36,7 @@ test.each([
       states.map((state) => `twin ${state}`),
     );
     const waits = new AbortController();
-    const draining = plane.replica.drain(aLease("a"), 60_000, waits.signal);
+    const draining = plane.replica.drain(aLeaseKey("a"), 60_000, waits.signal);
     await new Promise(setImmediate);
     second.ack();
     second.inFlight("a", "ra", 0);

@@ -6,7 +6,7 @@ import {
   TestAgent,
 } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 
 test("after any sequence of events, a watcher that catches up has the server's endpoint set", () => {
@@ -36,7 +36,7 @@ test("after any sequence of events, a watcher that catches up has the server's e
             }),
           );
         } else if (each.do === "leave" && "id" in each) {
-          plane.replica.deregister(aLease(`i${each.id}`)).catch(() => undefined);
+          plane.replica.deregister(aLeaseKey(`i${each.id}`)).catch(() => undefined);
         } else if (each.do === "block") agent.canTake = false;
         else if (each.do === "ack") agent.ack();
         else if (each.do === "wait") clock.advance(5);

@@ -17,10 +17,10 @@ import { PendingTapQuestions } from "./agent-questions.ts";
 import type { AgentState, AgentView } from "./agent-views.ts";
 import { agentView, countStates, lostAgentView } from "./agent-views.ts";
 import {
-  CATCH_UP_MS,
+  CATCH_UP_TIMEOUT_MS,
   DeferredSubscriptions,
   LOST_CHANGES_TIMEOUT_MS,
-  type WhenCaughtUp,
+  type WaitForCatchUp,
 } from "./deferred-subscriptions.ts";
 import { FanOut } from "./fan-out.ts";
 import { type LostAgent, LostAgents } from "./lost-agents.ts";
@@ -58,7 +58,7 @@ export interface WatchSessionsOptions {
   /** Returns how far this replica has applied each origin's changes. Default: none, as for a standalone replica. */
   readonly positions?: (() => readonly OriginPosition[]) | undefined;
   /** If omitted, streams never wait for this replica to catch up. */
-  readonly whenCaughtUp?: WhenCaughtUp | undefined;
+  readonly whenCaughtUp?: WaitForCatchUp | undefined;
   /** Whether all other replicas are reachable. If not, missing changes may still arrive. */
   readonly hearsAll: () => boolean;
 }
@@ -215,9 +215,9 @@ export class WatchSessions implements Follower {
     watcher: Watcher,
     held: DeferredSubscriptions,
     seen: readonly OriginPosition[],
-    whenCaughtUp: WhenCaughtUp,
+    whenCaughtUp: WaitForCatchUp,
   ): Promise<void> {
-    watcher.isBehind = !(await whenCaughtUp(seen, CATCH_UP_MS));
+    watcher.isBehind = !(await whenCaughtUp(seen, CATCH_UP_TIMEOUT_MS));
     this.#waiting.delete(watcher);
     this.#options.discovery.commit();
     held.release();
@@ -232,7 +232,7 @@ export class WatchSessions implements Follower {
   async #admitSimple(watcher: Watcher, held: DeferredSubscriptions): Promise<void> {
     const { clock, discovery, whenCaughtUp, positions, hasKnownAll, silentMsOf } = this.#options;
     const { seen = [] } = watcher.hello;
-    const isCaughtUp = (await whenCaughtUp?.(seen, CATCH_UP_MS)) ?? true;
+    const isCaughtUp = (await whenCaughtUp?.(seen, CATCH_UP_TIMEOUT_MS)) ?? true;
     const freshness = {
       hasKnownAll: hasKnownAll(),
       isComplete: discovery.isComplete,

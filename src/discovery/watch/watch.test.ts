@@ -5,7 +5,7 @@ import {
   TestAgent,
 } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../../apps/control-plane/start.ts";
 import { MAX_UNACKED_UPDATES } from "../core/subscription.ts";
 
@@ -63,7 +63,7 @@ describe("a subscription", () => {
 
   test("a service whose last instance left is reported as existing but empty", async () => {
     register("a");
-    await plane.replica.deregister(aLease("a"));
+    await plane.replica.deregister(aLeaseKey("a"));
     const agent = new TestAgent(plane, "agent").watch();
     expect(agent.updateLines).toEqual(["absent>2"]);
     expect(agent.updates[0]?.exists).toBe(true);
@@ -116,7 +116,7 @@ describe("timing", () => {
     register("a");
     register("b");
     const agent = new TestAgent(plane, "agent").watch();
-    void plane.replica.deregister(aLease("a"));
+    void plane.replica.deregister(aLeaseKey("a"));
     expect(agent.updateLines.at(-1)).toContain("-a:deregistered");
   });
 
@@ -161,7 +161,7 @@ describe("resuming", () => {
     register("b");
     const before = new TestAgent(plane, "agent").watch();
     const token = tokenOf(before);
-    await plane.replica.deregister(aLease("a"));
+    await plane.replica.deregister(aLeaseKey("a"));
     const again = new TestAgent(plane, "agent");
     resume(again, token);
     expect(again.updateLines).toEqual([expect.stringMatching(/^delta .*-a:deregistered$/)]);
@@ -252,7 +252,7 @@ describe("settling", () => {
   const settle = (): void => {
     for (let s = 0; s < 6; s++) {
       clock.advance(5_000);
-      void plane.replica.renew([aLease("a")]);
+      void plane.replica.renew([aLeaseKey("a")]);
     }
     clock.advance(1);
   };

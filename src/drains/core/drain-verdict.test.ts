@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import type { PendingAgent, PendingKind } from "../../discovery/core/drain-state/drain-barrier.ts";
-import type { PendingAnswer } from "../../discovery/core/drain-state/drain-question.ts";
+import type { PendingAgentsAnswer } from "../../discovery/core/drain-state/drain-question.ts";
 import { drainVerdict, type PeerReport } from "./drain-verdict.ts";
 
 const agent = (agentId: string, kind: PendingKind): PendingAgent => ({ agentId, kind, detail: "" });
 
-const says = (of: Partial<PendingAnswer> = {}): PendingAnswer => ({
+const says = (of: Partial<PendingAgentsAnswer> = {}): PendingAgentsAnswer => ({
   pending: [],
   moreCount: 0,
   agentCount: 0,
@@ -13,7 +13,7 @@ const says = (of: Partial<PendingAnswer> = {}): PendingAnswer => ({
   ...of,
 });
 
-const peer = (answer: PendingAnswer | string, of: Partial<PeerReport> = {}): PeerReport => ({
+const peer = (answer: PendingAgentsAnswer | string, of: Partial<PeerReport> = {}): PeerReport => ({
   replicaId: "two",
   state: "alive",
   silentMs: 500,
@@ -69,8 +69,10 @@ describe("a drain over all replicas", () => {
 });
 
 describe("a replica that does not answer", () => {
-  const unreachable = (of: Partial<PeerReport>, answer: PendingAnswer | string = "it is slow") =>
-    named(drainVerdict(says(), [peer(answer, of)]));
+  const unreachable = (
+    of: Partial<PeerReport>,
+    answer: PendingAgentsAnswer | string = "it is slow",
+  ) => named(drainVerdict(says(), [peer(answer, of)]));
 
   test("an unresponsive replica blocks a drain as long as it may be alive", () => {
     expect(unreachable({})).toEqual(["two replica-unreachable"]);

@@ -5,7 +5,7 @@ import {
 } from "../../discovery/core/drain-state/drain-barrier.ts";
 import {
   MAX_NAMED_AGENTS,
-  type PendingAnswer,
+  type PendingAgentsAnswer,
 } from "../../discovery/core/drain-state/drain-question.ts";
 import { isLive, type ReplicaState } from "../../shared/core/replica-state.ts";
 
@@ -19,7 +19,7 @@ export interface PeerReport {
   /** The time since any replica last received a message from this peer. */
   readonly silentMs: number;
   /** The peer's last answer, or the reason why there is none. */
-  readonly answer: PendingAnswer | string;
+  readonly answer: PendingAgentsAnswer | string;
 }
 
 export interface DrainVerdict {
@@ -35,7 +35,7 @@ export interface DrainVerdict {
  * unresponsive replica may have agents that still send requests, so it blocks the drain until it has been silent for
  * `LOST_AGENT_MS`.
  */
-export function drainVerdict(own: PendingAnswer, peers: readonly PeerReport[]): DrainVerdict {
+export function drainVerdict(own: PendingAgentsAnswer, peers: readonly PeerReport[]): DrainVerdict {
   const pending: PendingAgent[] = [];
   const answers: Answered[] = [{ replicaId: "", answer: own }];
   for (const peer of peers.filter(mayHaveAgents)) {
@@ -58,7 +58,7 @@ export function drainVerdict(own: PendingAnswer, peers: readonly PeerReport[]): 
 
 interface Answered {
   readonly replicaId: string;
-  readonly answer: PendingAnswer;
+  readonly answer: PendingAgentsAnswer;
 }
 
 /** Whether the peer's agents can block a drain. True if the peer is live, or silent for less than `LOST_AGENT_MS`. */

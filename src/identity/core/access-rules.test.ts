@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { normalPath } from "../../shared/core/normal-path.ts";
-import { allowedTarget, isCallerPattern, readAccessSpec, rulesFor } from "./access-rules.ts";
+import { isCallerPattern, matchAccessRules, readAccessSpec, rulesFor } from "./access-rules.ts";
 
 test.each([
   ["/", "/"],
@@ -55,12 +55,12 @@ test("a request must match both the methods and the paths of a rule, and a TCP c
     { methods: ["PUT", "CONNECT"] },
     { paths: ["/*"], methods: ["X"] },
   ];
-  expect(allowedTarget(rules, "GET", "/a?x")).toBe("/a?x");
-  expect(allowedTarget(rules, "GET", "/a/")).toBeUndefined();
-  expect(allowedTarget(rules, "PUT", "//b")).toBe("//b");
-  expect(allowedTarget(rules, "CONNECT", "")).toBeUndefined();
-  expect(allowedTarget([{ paths: ["/*"] }], "CONNECT", "")).toBeUndefined();
-  expect(allowedTarget([{}], "CONNECT", "")).toBe("");
+  expect(matchAccessRules(rules, "GET", "/a?x")).toBe("/a?x");
+  expect(matchAccessRules(rules, "GET", "/a/")).toBeUndefined();
+  expect(matchAccessRules(rules, "PUT", "//b")).toBe("//b");
+  expect(matchAccessRules(rules, "CONNECT", "")).toBeUndefined();
+  expect(matchAccessRules([{ paths: ["/*"] }], "CONNECT", "")).toBeUndefined();
+  expect(matchAccessRules([{}], "CONNECT", "")).toBe("");
 });
 
 test.each([

@@ -61,7 +61,7 @@ export function rulesFor(
  * @param target the path with its query; `""` for a TCP connection, which no rule with methods or paths matches
  * @returns the target to forward, normalised if a path rule matched; `undefined` if no rule matches
  */
-export function allowedTarget(
+export function matchAccessRules(
   rules: readonly AccessRule[],
   method: string,
   target: string,

@@ -50,10 +50,10 @@ export function parseBearerToken(text: string): Pick<JoinToken, "id" | "secret">
 export const ACCOUNT_AUDIENCE = "weir";
 
 /** The prefix of holders that joined with a service account. Other holders start with their join token's id. */
-export const ACCOUNT_HOLDER = "k8s-";
+export const ACCOUNT_HOLDER_PREFIX = "k8s-";
 
 export function isAccountHolder(holder: string): boolean {
-  return holder.startsWith(ACCOUNT_HOLDER);
+  return holder.startsWith(ACCOUNT_HOLDER_PREFIX);
 }
 
 export function identityMismatchError(tokenFor: string, present: string): MeshError {

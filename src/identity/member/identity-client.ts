@@ -5,7 +5,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import {
   CONTROL_PLANE_NAME,
   type MemberTrust,
-  type RootLink,
+  type RootCertificateLink,
   type SecurityMode,
 } from "../../shared/core/trust.ts";
 import { createUnaryCaller, unaryApi } from "../../shared/grpc/client/api-call.ts";
@@ -31,8 +31,8 @@ export interface IdentityConnection {
 export interface IdentityTransport {
   /** @returns a function that opens connections with the member's current certificate */
   dialerOf(identity: MeshIdentity): (address: string) => IdentityConnection;
-  readonly callWith: typeof callWith;
-  readonly pinnedRoots: typeof pinnedRoots;
+  readonly callWith: typeof callAnonymously;
+  readonly pinnedRoots: typeof fetchPinnedRoots;
 }
 
 export const GRPC_TRANSPORT: IdentityTransport = {
@@ -40,8 +40,8 @@ export const GRPC_TRANSPORT: IdentityTransport = {
     const access = meshAccess(certificateOf(identity));
     return (address) => connectIdentity(address, access);
   },
-  callWith,
-  pinnedRoots,
+  callWith: callAnonymously,
+  pinnedRoots: fetchPinnedRoots,
 };
 
 export function connectIdentity(address: string, access: ChannelAccess): IdentityConnection {
@@ -66,7 +66,7 @@ export function connectService<Definition extends object>(
 }
 
 /** Makes one call, without a client certificate, to a replica that is verified against `roots`. */
-export async function callWith<T>(
+export async function callAnonymously<T>(
   address: string,
   roots: string,
   call: (api: IdentityApi) => Promise<T>,
@@ -83,7 +83,7 @@ export async function callWith<T>(
  * Fetches the CA roots from a server that is not trusted yet, and verifies them against the pin. Sends no secrets.
  * @throws MeshError UNAUTHENTICATED if the server does not belong to the pinned cluster
  */
-export async function pinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
+export async function fetchPinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
   const { api, close } = connectIdentity(address, unverifiedAccess());
   const { roots } = await api.getRoots({}).finally(close);
   return trustAnchorsForPin(roots, pin, address);
@@ -98,7 +98,7 @@ export function unverifiedAccess(): ChannelAccess {
 
 /** Returns the current trust anchors if the root chain from `address` matches the pin. @throws MeshError UNAUTHENTICATED */
 export function trustAnchorsForPin(
-  roots: readonly RootLink[],
+  roots: readonly RootCertificateLink[],
   pin: string,
   address: string,
 ): string {

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { Backoff } from "../../shared/core/backoff.ts";
 import { hasCondition } from "../../shared/core/error-condition.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import { BACKDATE_MS, laterTrust, type MemberTrust } from "../../shared/core/trust.ts";
+import { BACKDATE_MS, type MemberTrust, mergeTrust } from "../../shared/core/trust.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { repeat } from "../../shared/timing/repeat.ts";
 import { RetriedSave } from "../../shared/timing/retried-save.ts";
@@ -137,7 +137,7 @@ export class ManagedIdentity implements MeshIdentity {
    */
   learn(sent: MemberTrust, replicas: readonly string[], asked = this.trust()): void {
     const former = this.#saved;
-    const trust = laterTrust(former.trust, sent, asked);
+    const trust = mergeTrust(former.trust, sent, asked);
     const isNewer = trust !== former.trust;
     if (!isNewer && (replicas.length === 0 || isSameSet(replicas, former.replicas))) return;
     if (isNewer && trust.generation > former.trust.generation) {
@@ -163,7 +163,7 @@ export class ManagedIdentity implements MeshIdentity {
       this.#replace({
         ...next,
         joinedAt,
-        trust: isJoin ? next.trust : laterTrust(trust, next.trust, asked),
+        trust: isJoin ? next.trust : mergeTrust(trust, next.trust, asked),
       });
       this.#succeeded();
     } catch (error) {

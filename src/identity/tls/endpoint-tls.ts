@@ -12,7 +12,7 @@ import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 import { type EndpointTls, MESH_TCP_PROTOCOL } from "../../shared/core/mesh-tls.ts";
 import { serviceId } from "../../shared/core/spiffe-id.ts";
-import { clientContext, MESH_TLS, serverIdentity } from "../../shared/listener/tls-options.ts";
+import { clientTlsOptions, MESH_TLS, serverIdentity } from "../../shared/listener/tls-options.ts";
 import type { MeshIdentity, Svid } from "../mesh-identity.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
 import { ConnectionRenewer } from "./connection-renewer.ts";
@@ -111,7 +111,8 @@ export class TlsDialer {
   }
 
   #backendContext(tls: EndpointTls & { kind: "backend" }): SecureContext {
-    const context = this.#backends.get(tls) ?? createSecureContext(clientContext({ ca: tls.ca }));
+    const context =
+      this.#backends.get(tls) ?? createSecureContext(clientTlsOptions({ ca: tls.ca }));
     this.#backends.set(tls, context);
     return context;
   }

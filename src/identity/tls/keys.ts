@@ -10,7 +10,7 @@ import {
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** Generates a P-256 private key, as PKCS #8 PEM. */
-export function newKey(): string {
+export function generateKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return String(privateKey.export({ type: "pkcs8", format: "pem" }));
 }
@@ -21,7 +21,7 @@ export function publicKeyOf(pem: string): string {
 }
 
 /** Returns the SHA-256 of a text as 43 base64url characters, which are safe in URLs and shells. */
-export function digestOf(text: string): string {
+export function sha256Base64Url(text: string): string {
   return createHash("sha256").update(text).digest("base64url");
 }
 

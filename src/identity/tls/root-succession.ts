@@ -1,17 +1,17 @@
-import type { RootLink } from "../../shared/core/trust.ts";
-import { digestOf, isSignedBy } from "./keys.ts";
+import type { RootCertificateLink } from "../../shared/core/trust.ts";
+import { isSignedBy, sha256Base64Url } from "./keys.ts";
 
 export const SUCCESSION_SIGNATURE_PURPOSE = "succession";
 
-export function pinOf({ cert, anchor }: Pick<RootLink, "cert" | "anchor">): string {
-  return digestOf(cert + anchor);
+export function pinOf({ cert, anchor }: Pick<RootCertificateLink, "cert" | "anchor">): string {
+  return sha256Base64Url(cert + anchor);
 }
 
 /**
  * Returns the pinned root and its successors. Ignores expiry, so that a member can catch up after any rotation.
  * @returns `undefined` if no root has that pin, or a successor is not signed by its predecessor
  */
-export function rootsSince<Link extends RootLink>(
+export function rootsSince<Link extends RootCertificateLink>(
   roots: readonly Link[],
   pin: string,
 ): readonly Link[] | undefined {

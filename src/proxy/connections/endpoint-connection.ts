@@ -7,7 +7,7 @@ import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
-import { isFull, writeBorrowedBytes } from "./socket-writer.ts";
+import { mustAwaitDrain, writeBorrowedBytes } from "./socket-writer.ts";
 import { isPortConflict, SourcePorts } from "./source-ports.ts";
 import { WriteBatch } from "./write-batch.ts";
 
@@ -199,7 +199,7 @@ export class EndpointConnection implements RequestCarrier {
       this.#deferredHead = head;
       BATCH.add(this);
     }
-    return !isFull(this.socket);
+    return !mustAwaitDrain(this.socket);
   }
 
   flush(): void {

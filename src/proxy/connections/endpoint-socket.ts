@@ -7,13 +7,13 @@ import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
-import { READ_BYTES, readTunnel } from "./socket-reader.ts";
+import { READ_BUFFER_BYTES, readTunnel } from "./socket-reader.ts";
 
 /** The delay before TCP keep-alive probes, which detect dead machines while a stream is silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
 
 /** Shared by all connections, because bytes are forwarded before the next read. */
-const READ_BUFFER = new SharedBuffer(READ_BYTES);
+const READ_BUFFER = new SharedBuffer(READ_BUFFER_BYTES);
 
 export interface PoolTls {
   readonly dialer: TlsDialer;

@@ -1,6 +1,6 @@
 import type { AttemptLimits, AttemptListener } from "../exchange.ts";
 
-export interface WaitedPool {
+export interface PoolWaitState {
   /** Why the pool allows fewer requests than its settings do. */
   readonly whyLimited?: string | undefined;
   readonly openedCount: number;
@@ -14,7 +14,7 @@ export interface WaitedPool {
  * @param hasTime whether the attempt's own timeout is still running
  */
 export function decideAfterPoolWait(
-  pool: WaitedPool,
+  pool: PoolWaitState,
   limits: AttemptLimits,
   listener: AttemptListener,
   openedBefore: number,
@@ -24,7 +24,7 @@ export function decideAfterPoolWait(
   return hasTime && listener.keepsWaiting?.() !== false ? "wait" : "pool-full";
 }
 
-export function explainPoolFull(pool: WaitedPool, limits: AttemptLimits): string {
+export function explainPoolFull(pool: PoolWaitState, limits: AttemptLimits): string {
   if (pool.whyLimited !== undefined) return pool.whyLimited;
   return pool.isFull(limits)
     ? `all ${limits.maxConnectionsPerEndpoint} connections to it are in use (pool.maxConnectionsPerEndpoint)`

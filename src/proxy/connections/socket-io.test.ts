@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { readBorrowedBytes } from "./socket-reader.ts";
-import { writeBorrowedBytes, writeOut } from "./socket-writer.ts";
+import { writeBorrowedBytes, writeReusableBytes } from "./socket-writer.ts";
 
 async function connected() {
   const server = createServer().listen(0, "127.0.0.1");
@@ -46,7 +46,7 @@ test.each(
 
 test("writes to an idle socket bypass its stream, but errors are still emitted", async () => {
   const { client, accepted } = await connected();
-  expect(writeOut(accepted, Buffer.from("hello"))).toBe(true);
+  expect(writeReusableBytes(accepted, Buffer.from("hello"))).toBe(true);
   expect(String(await once(client, "data"))).toBe("hello");
   expect(accepted.bytesWritten).toBe(0);
   client.resetAndDestroy();

@@ -5,10 +5,10 @@ import { RecordGatherer } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
 /** Large enough for a 64 KiB body plus HTTP headers. */
-export const READ_BYTES = 112 * 1024;
+export const READ_BUFFER_BYTES = 112 * 1024;
 
 /** Shared by all clients, because bytes are forwarded before the next read. */
-const READ_BUFFER = new SharedBuffer(READ_BYTES);
+const READ_BUFFER = new SharedBuffer(READ_BUFFER_BYTES);
 
 /** Node's internal symbols for the `onread` option, which has no public API for accepted sockets. */
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) =>

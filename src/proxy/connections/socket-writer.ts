@@ -41,7 +41,7 @@ export function writeBorrowedBytes(socket: Socket, head: string, part: Buffer, f
 }
 
 /** Writes bytes. @returns whether they may be overwritten at once, because the kernel or TLS has copied them. */
-export function writeOut(socket: Socket, bytes: Buffer): boolean {
+export function writeReusableBytes(socket: Socket, bytes: Buffer): boolean {
   const sent = sendNow(socket, "", bytes, 0);
   return sent === bytes.length || writeToStream(socket, sent === 0 ? bytes : bytes.subarray(sent));
 }
@@ -50,7 +50,7 @@ export function writeOut(socket: Socket, bytes: Buffer): boolean {
  * Whether to wait for `drain` before writing more. The result of `write` is unsuitable: it is `false` for every large
  * write, even if the kernel accepted all of it.
  */
-export function isFull(socket: Socket): boolean {
+export function mustAwaitDrain(socket: Socket): boolean {
   const { writableLength } = socket;
   if (writableLength === 0) return false;
   const { writableHighWaterMark } = socket;

@@ -1,8 +1,8 @@
 import { sendRequest } from "../../shared/http/http-request.ts";
 import { errorText } from "../../shared/network/error-text.ts";
-import type { TokenTools } from "./filter-dependencies.ts";
+import type { JwtKeyTools } from "./filter-dependencies.ts";
 
-export const download: TokenTools["download"] = async (uri, { timeoutMs, maxBodyBytes }) => {
+export const downloadUrl: JwtKeyTools["download"] = async (uri, { timeoutMs, maxBodyBytes }) => {
   try {
     const response = await sendRequest(uri, { timeoutMs, maxBodyBytes, usesProxy: true });
     const headers = Object.entries(response.headers).map(

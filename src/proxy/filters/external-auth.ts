@@ -1,12 +1,12 @@
 import { CACHE_CONTROL_PRIVATE, CDN_HEADERS } from "../../routing/core/cache-protection.ts";
-import { spellingsOf } from "../../routing/core/guarded-route.ts";
+import { headerNameSpellings } from "../../routing/core/guarded-route.ts";
 import {
   buildHeaderChanges,
   type HeaderList,
-  withDefaults,
+  withDefaultHeaders,
 } from "../../routing/core/message-changes.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
-import type { FilterUse } from "../../routing/core/service-rules.ts";
+import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import { serviceNamed } from "../../routing/core/split.ts";
 import { SPEC_READERS } from "../../routing/schema/route-schema.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
@@ -16,7 +16,7 @@ import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
 import { PUBLIC_HEADER } from "../core/public-request.ts";
 import type { OwnResponse } from "../exchange.ts";
 import { FILTER_UNAVAILABLE_RESPONSE, type FilterContext, type FilterFactory } from "./filter.ts";
-import type { CallResponse } from "./filter-dependencies.ts";
+import type { FilterCallResponse } from "./filter-dependencies.ts";
 
 /** The default timeout leaves the auth service time to renew a session at its identity provider. */
 const DEFAULT_TIMEOUT = "5s";
@@ -41,7 +41,7 @@ export const open: FilterFactory<"externalAuth"> = (use, context) => {
   };
   const sent = [...new Set([...ALWAYS_SENT, ...allowedHeaders.map((name) => name.toLowerCase())])];
   const copied = new Set(allowedResponseHeaders.map((name) => name.toLowerCase()));
-  const removed = new Set(allowedResponseHeaders.flatMap(spellingsOf));
+  const removed = new Set(allowedResponseHeaders.flatMap(headerNameSpellings));
   const warnings = new TokenBucket();
   return async (filterContext) => {
     const headers = authRequestHeaders(filterContext, sent);
@@ -94,13 +94,13 @@ function authRequestHeaders(
     [PUBLIC_HEADER, "1"],
   ];
   const theirs = sent.map((name) => [name, exchange.header(name)] as const);
-  return withDefaults(own, theirs).filter(([, value]) => value !== "");
+  return withDefaultHeaders(own, theirs).filter(([, value]) => value !== "");
 }
 
 /** Relays the auth service's rejection to the client, for example a redirect to the login page. */
 function refusal(
-  { status, headers: given, body }: CallResponse,
-  { rule, owner }: FilterUse,
+  { status, headers: given, body }: FilterCallResponse,
+  { rule, owner }: AppliedFilter,
 ): OwnResponse {
   const headers = given.some(([name]) => name === "set-cookie")
     ? [...given, CACHE_CONTROL_PRIVATE]

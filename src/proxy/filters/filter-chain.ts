@@ -1,13 +1,13 @@
 import type { FilterField } from "../../routing/core/filter-spec.ts";
-import type { FilterUse } from "../../routing/core/service-rules.ts";
+import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
 import {
   FILTER_UNAVAILABLE_RESPONSE,
-  type Filter,
   type FilterContext,
   type FilterFactory,
   type FilterRuntime,
-  type Verdict,
+  type FilterVerdict,
+  type RouteFilter,
 } from "./filter.ts";
 
 /** The filter modules, each loaded lazily by the first request that needs it. */
@@ -27,7 +27,7 @@ const FOR_ALL: readonly FilterField[] = ["requestId", "networks", "cors"];
 export class FilterChain {
   readonly #context: FilterRuntime;
   readonly #loaded = new Map<FilterField, FilterFactory<FilterField>>();
-  readonly #opened = new WeakMap<FilterUse, Filter>();
+  readonly #opened = new WeakMap<AppliedFilter, RouteFilter>();
 
   constructor(context: FilterRuntime) {
     this.#context = context;
@@ -35,10 +35,10 @@ export class FilterChain {
 
   /** @param done called once, synchronously unless a filter waits. A filter that throws rejects the request. */
   run(
-    uses: readonly FilterUse[],
+    uses: readonly AppliedFilter[],
     filterContext: FilterContext,
     isRefused: boolean,
-    done: (verdict: Verdict) => void,
+    done: (verdict: FilterVerdict) => void,
   ): void {
     const needed = isRefused ? uses.filter(({ field }) => FOR_ALL.includes(field)) : uses;
     const verdict = this.#from(0, needed, filterContext);
@@ -48,11 +48,11 @@ export class FilterChain {
 
   #from(
     start: number,
-    uses: readonly FilterUse[],
+    uses: readonly AppliedFilter[],
     filterContext: FilterContext,
-  ): ReturnType<Filter> {
+  ): ReturnType<RouteFilter> {
     for (let at = start; at < uses.length; at++) {
-      const verdict = this.#apply(uses[at] as FilterUse, filterContext);
+      const verdict = this.#apply(uses[at] as AppliedFilter, filterContext);
       if (verdict instanceof Promise)
         return verdict.then((later) => later ?? this.#from(at + 1, uses, filterContext));
       if (verdict !== undefined) return verdict;
@@ -60,7 +60,7 @@ export class FilterChain {
     return undefined;
   }
 
-  #apply(use: FilterUse, filterContext: FilterContext): ReturnType<Filter> {
+  #apply(use: AppliedFilter, filterContext: FilterContext): ReturnType<RouteFilter> {
     try {
       const filter = this.#opened.get(use) ?? this.#open(use);
       return filter === undefined
@@ -71,7 +71,7 @@ export class FilterChain {
     }
   }
 
-  #open(use: FilterUse): Filter | undefined {
+  #open(use: AppliedFilter): RouteFilter | undefined {
     const filter = this.#loaded.get(use.field)?.(use, this.#context);
     if (filter !== undefined) this.#opened.set(use, filter);
     return filter;
@@ -81,7 +81,7 @@ export class FilterChain {
     this.#loaded.set(field, (await FILES[field]()).open as FilterFactory<FilterField>);
   }
 
-  #failed(error: unknown): Verdict {
+  #failed(error: unknown): FilterVerdict {
     this.#context.log.error(
       { error: errorMessage(error) },
       "a filter failed, so its request is refused",

@@ -12,7 +12,7 @@ export interface FilterHttpRequest {
   readonly maxBodyBytes: number;
 }
 
-export interface CallResponse {
+export interface FilterCallResponse {
   readonly status: number;
   /** Excludes framing headers such as `content-length`. */
   readonly headers: HeaderList;
@@ -20,7 +20,7 @@ export interface CallResponse {
 }
 
 /** The response, or an error message. */
-export type CallResult = CallResponse | string;
+export type FilterCallResult = FilterCallResponse | string;
 
 export type SignatureFault = "malformed" | "unknown-key" | "bad-signature";
 
@@ -36,20 +36,23 @@ export interface SavedKeySet {
 }
 
 /** The I/O and cryptography for verifying JWTs. Only `save` can reject its promise. */
-export interface TokenTools {
+export interface JwtKeyTools {
   /** Parses a JSON Web Key Set. @returns `undefined` if the text is not a key set */
   keysOf(text: string): VerifyingKeys | undefined;
   /** Downloads from a server outside the mesh, without following redirects. */
   download(
     uri: string,
     limits: Pick<FilterHttpRequest, "timeoutMs" | "maxBodyBytes">,
-  ): Promise<CallResult>;
+  ): Promise<FilterCallResult>;
   load(uri: string): SavedKeySet | undefined;
   save(uri: string, keySet: SavedKeySet): Promise<void>;
 }
 
 export interface FilterDependencies {
   /** @param done is called once. @returns `undefined` for an invalid request, after calling `done` with the error */
-  exchangeFor(call: FilterHttpRequest, done: (result: CallResult) => void): Exchange | undefined;
-  tokenTools(): Promise<TokenTools>;
+  exchangeFor(
+    call: FilterHttpRequest,
+    done: (result: FilterCallResult) => void,
+  ): Exchange | undefined;
+  tokenTools(): Promise<JwtKeyTools>;
 }

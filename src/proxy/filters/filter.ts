@@ -4,28 +4,32 @@ import {
   combineMessageChanges,
   type HeaderList,
   type MessageChanges,
-  withDefaults,
+  withDefaultHeaders,
 } from "../../routing/core/message-changes.ts";
-import type { FilterUse } from "../../routing/core/service-rules.ts";
+import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
 import type { Claims } from "../core/token-claims.ts";
 import type { Exchange, OwnResponse } from "../exchange.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
-import type { CallResult, FilterDependencies, FilterHttpRequest } from "./filter-dependencies.ts";
+import type {
+  FilterCallResult,
+  FilterDependencies,
+  FilterHttpRequest,
+} from "./filter-dependencies.ts";
 
 /** A filter's result: a response that ends the request, or `undefined` to continue. */
-export type Verdict = OwnResponse | undefined;
+export type FilterVerdict = OwnResponse | undefined;
 
 /** Applies one filter to a request. Returns a promise only if the filter has to wait. */
-export type Filter = (filterContext: FilterContext) => Verdict | Promise<Verdict>;
+export type RouteFilter = (filterContext: FilterContext) => FilterVerdict | Promise<FilterVerdict>;
 
 /** The factory that each filter module exports as `open`. It is called once per rule. */
 export type FilterFactory<Field extends FilterField> = (
-  use: FilterUse<Field>,
+  use: AppliedFilter<Field>,
   context: FilterRuntime,
-) => Filter;
+) => RouteFilter;
 
 /** The dependencies that all filters of a process share. */
 export interface FilterRuntime {
@@ -37,7 +41,7 @@ export interface FilterRuntime {
   call(
     to: Pick<RouteMatch, "namespace" | "service" | "port">,
     call: FilterHttpRequest,
-  ): Promise<CallResult>;
+  ): Promise<FilterCallResult>;
 }
 
 /** The state of one request while it passes through the filters. */
@@ -66,13 +70,13 @@ export class FilterContext {
     this.changes = combineMessageChanges(this.changes, changes);
     const { exchange } = this;
     if (changes.response !== undefined)
-      exchange.ownHeaders = withDefaults(changes.response.added, exchange.ownHeaders);
+      exchange.ownHeaders = withDefaultHeaders(changes.response.added, exchange.ownHeaders);
   }
 }
 
 /** @param why completes the sentence "the rule NAME …" */
-export function denial(
-  { rule, owner }: FilterUse,
+export function denialResponse(
+  { rule, owner }: AppliedFilter,
   status: 401 | 403,
   why: string,
   headers: HeaderList = [],

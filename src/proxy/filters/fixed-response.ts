@@ -1,4 +1,4 @@
-import { withDefaults } from "../../routing/core/message-changes.ts";
+import { withDefaultHeaders } from "../../routing/core/message-changes.ts";
 import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
 import type { FilterFactory } from "./filter.ts";
 
@@ -16,6 +16,6 @@ export const open: FilterFactory<"response"> = ({ spec, rule }) => {
   } as const;
   return ({ ruleHeaders }) => ({
     ...response,
-    headers: withDefaults(ruleHeaders, type),
+    headers: withDefaultHeaders(ruleHeaders, type),
   });
 };

@@ -1,22 +1,22 @@
-import { spellingsOf } from "../../routing/core/guarded-route.ts";
+import { headerNameSpellings } from "../../routing/core/guarded-route.ts";
 import { MESH_DOMAIN, meshServiceOf } from "../../routing/core/match.ts";
 import { buildHeaderChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
-import { fieldOf } from "../../routing/core/request-match.ts";
-import type { FilterUse } from "../../routing/core/service-rules.ts";
+import { headerOrCookieValue } from "../../routing/core/request-match.ts";
+import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import { SPEC_READERS } from "../../routing/schema/route-schema.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import { type Claims, claimText, hasRequiredClaim, whyTokenInvalid } from "../core/token-claims.ts";
 import type { Exchange } from "../exchange.ts";
 import {
-  denial,
+  denialResponse,
   FILTER_UNAVAILABLE_RESPONSE,
   type FilterContext,
   type FilterFactory,
   type FilterRuntime,
-  type Verdict,
+  type FilterVerdict,
 } from "./filter.ts";
 import type { SignatureFault } from "./filter-dependencies.ts";
-import { KeySet } from "./key-set.ts";
+import { SigningKeyCache } from "./key-set.ts";
 
 /** The default refresh interval of signing keys, which bounds how long a revoked key is accepted. */
 const DEFAULT_REFRESH = "5m";
@@ -26,7 +26,7 @@ const DEFAULT_SKEW = "30s";
 /** The size of the key set cache, which survives Route changes. Rules keep using a key set that was evicted. */
 const MAX_KEY_SETS = 64;
 
-const keySets = new WeakMap<FilterRuntime, Map<string, KeySet>>();
+const keySets = new WeakMap<FilterRuntime, Map<string, SigningKeyCache>>();
 
 const FAULTS: Readonly<Record<SignatureFault, string>> = {
   malformed: "is not a JWT that is signed with a public key",
@@ -38,8 +38,8 @@ interface Verifier {
   readonly issuer: string;
   /** Returns the cached claims of a token that this issuer's keys have already verified. */
   known(token: string): Claims | undefined;
-  judge(filterContext: FilterContext, claims: Claims): Verdict;
-  verify(filterContext: FilterContext, token: string): Promise<Verdict>;
+  judge(filterContext: FilterContext, claims: Claims): FilterVerdict;
+  verify(filterContext: FilterContext, token: string): Promise<FilterVerdict>;
 }
 
 /** Admits requests with a valid JSON Web Token. Source: RFC 6750, 3. */
@@ -50,7 +50,7 @@ export const open: FilterFactory<"jwt"> = (use, context) => {
     verifierOf({ ...use, spec: { ...spec, ...other, audiences } }, context),
   );
   const all = [first, ...others];
-  const missing = denial(use, 401, "needs a token", [["www-authenticate", "Bearer"]]);
+  const missing = denialResponse(use, 401, "needs a token", [["www-authenticate", "Bearer"]]);
   return (filterContext) => {
     const token = tokenOf(filterContext.exchange, spec.from);
     if (token === "") return missing;
@@ -67,7 +67,7 @@ export const open: FilterFactory<"jwt"> = (use, context) => {
   };
 };
 
-function verifierOf(use: FilterUse<"jwt">, context: FilterRuntime): Verifier {
+function verifierOf(use: AppliedFilter<"jwt">, context: FilterRuntime): Verifier {
   const { spec } = use;
   const keys = keySetOf(use, context);
   const refreshMs = SPEC_READERS.durationMs(spec.refresh ?? DEFAULT_REFRESH);
@@ -97,18 +97,18 @@ function verifierOf(use: FilterUse<"jwt">, context: FilterRuntime): Verifier {
   };
 }
 
-function invalid(use: FilterUse, why: string): Verdict {
+function invalid(use: AppliedFilter, why: string): FilterVerdict {
   return refusal(use, 401, "invalid_token", why);
 }
 
-function insufficient(use: FilterUse, claim: string): Verdict {
+function insufficient(use: AppliedFilter, claim: string): FilterVerdict {
   // `error_description` allows only printable ASCII without quotes and backslashes.
   const name = claim.replace(/[^ !#-[\]-~]/g, "?");
   return refusal(use, 403, "insufficient_scope", `lacks a required value of the claim ${name}`);
 }
 
-function refusal(use: FilterUse, status: 401 | 403, error: string, why: string): Verdict {
-  return denial(use, status, `refuses the token, which ${why}`, [
+function refusal(use: AppliedFilter, status: 401 | 403, error: string, why: string): FilterVerdict {
+  return denialResponse(use, status, `refuses the token, which ${why}`, [
     ["www-authenticate", `Bearer error="${error}", error_description="The token ${why}"`],
   ]);
 }
@@ -123,7 +123,8 @@ function unverifiedIssuer(token: string): unknown {
 }
 
 function tokenOf(exchange: Exchange, from: string | undefined): string {
-  const value = from === undefined ? exchange.header("authorization") : fieldOf(exchange, from);
+  const value =
+    from === undefined ? exchange.header("authorization") : headerOrCookieValue(exchange, from);
   // A cookie value may be enclosed in double quotes. Source: RFC 6265, 4.1.1.
   const text = from?.startsWith("cookie:") ? value.replace(/^"(.*)"$/, "$1") : value;
   const scheme = /^bearer +/i.exec(text)?.[0];
@@ -133,7 +134,7 @@ function tokenOf(exchange: Exchange, from: string | undefined): string {
 function claimChanges(claimHeaders: Readonly<Record<string, string>> = {}) {
   const pairs = Object.entries(claimHeaders);
   if (pairs.length === 0) return undefined;
-  const removed = new Set(pairs.flatMap(([header]) => spellingsOf(header)));
+  const removed = new Set(pairs.flatMap(([header]) => headerNameSpellings(header)));
   const made = new WeakMap<Claims, MessageChanges>();
   return (claims: Claims): MessageChanges => {
     const known = made.get(claims);
@@ -151,12 +152,15 @@ function claimChanges(claimHeaders: Readonly<Record<string, string>> = {}) {
   };
 }
 
-function keySetOf({ spec, service }: FilterUse<"jwt">, context: FilterRuntime): KeySet {
+function keySetOf(
+  { spec, service }: AppliedFilter<"jwt">,
+  context: FilterRuntime,
+): SigningKeyCache {
   const url = new URL(spec.jwksUri);
   const inMesh = meshServiceOf(url.hostname, splitServiceKey(service).namespace);
   if (inMesh !== undefined) url.hostname = `${inMesh.service}.${inMesh.namespace}.${MESH_DOMAIN}`;
-  const all = keySets.get(context) ?? new Map<string, KeySet>();
-  const keys = all.get(url.href) ?? new KeySet(url, context);
+  const all = keySets.get(context) ?? new Map<string, SigningKeyCache>();
+  const keys = all.get(url.href) ?? new SigningKeyCache(url, context);
   keySets.set(context, all.set(url.href, keys));
   const [oldest = ""] = all.keys();
   if (all.size > MAX_KEY_SETS) all.delete(oldest);

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { FilterRuntime } from "./filter.ts";
-import type { CallResult, SavedKeySet, TokenTools } from "./filter-dependencies.ts";
-import { KeySet, MAX_KEY_AGE_MS } from "./key-set.ts";
+import type { FilterCallResult, JwtKeyTools, SavedKeySet } from "./filter-dependencies.ts";
+import { MAX_KEY_AGE_MS, SigningKeyCache } from "./key-set.ts";
 
 const REFRESH_MS = 60_000;
 
@@ -17,11 +17,11 @@ function aKeyServer() {
     held: Promise.resolve(),
   };
   let saved: SavedKeySet | undefined;
-  const tools: TokenTools = {
+  const tools: JwtKeyTools = {
     keysOf: (text) => ({
       verify: async (token) => (text.split(",").includes(token) ? { token } : "unknown-key"),
     }),
-    async download(): Promise<CallResult> {
+    async download(): Promise<FilterCallResult> {
       server.downloads += 1;
       await server.held;
       if (server.keys === undefined) return "connection refused";
@@ -44,7 +44,7 @@ function aKeyServer() {
     deps: { tokenTools: async () => tools },
   } as unknown as FilterRuntime;
   const start = () => {
-    const keys = new KeySet(new URL("https://login.example.com/keys"), context);
+    const keys = new SigningKeyCache(new URL("https://login.example.com/keys"), context);
     const ask = async (token: string) => {
       const result = keys.known(token, REFRESH_MS) ?? (await keys.verify(token, REFRESH_MS));
       return typeof result === "object" ? "good" : (result ?? "undecided");

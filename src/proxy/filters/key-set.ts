@@ -4,10 +4,10 @@ import { TokenBucket } from "../../shared/core/token-bucket.ts";
 import type { Claims } from "../core/token-claims.ts";
 import type { FilterRuntime } from "./filter.ts";
 import type {
-  CallResponse,
-  CallResult,
+  FilterCallResponse,
+  FilterCallResult,
+  JwtKeyTools,
   SignatureFault,
-  TokenTools,
   VerifyingKeys,
 } from "./filter-dependencies.ts";
 
@@ -80,11 +80,11 @@ class Keys {
 }
 
 /** Downloads and caches the signing keys at one URL. Requests trigger the downloads, so no timer needs to be stopped. */
-export class KeySet {
+export class SigningKeyCache {
   readonly #url: URL;
   readonly #context: FilterRuntime;
   readonly #downloads = new TokenBucket();
-  #tools: Promise<TokenTools> | undefined;
+  #tools: Promise<JwtKeyTools> | undefined;
   #keys: Keys | undefined;
   #fetchedAtMs = Number.NEGATIVE_INFINITY;
   #download: Promise<void> | undefined;
@@ -137,7 +137,7 @@ export class KeySet {
     return ageMs < (this.#isFailing ? MAX_KEY_AGE_MS : 2 * refreshMs);
   }
 
-  #opened(): Promise<TokenTools> {
+  #opened(): Promise<JwtKeyTools> {
     this.#tools ??= this.#context.deps.tokenTools().then((tools) => {
       const { text = "", fetchedAtWallMs = 0 } = tools.load(this.#url.href) ?? {};
       const { clock } = this.#context;
@@ -199,21 +199,21 @@ export class KeySet {
     return "";
   }
 
-  #get(tools: TokenTools): Promise<CallResult> {
+  #get(tools: JwtKeyTools): Promise<FilterCallResult> {
     const { href, hostname: host, pathname, search } = this.#url;
     const service = meshServiceOf(host, "");
     if (service === undefined) return tools.download(href, LIMITS);
     return this.#context.call(service, { host, path: pathname + search, headers: [], ...LIMITS });
   }
 
-  #take(tools: TokenTools, text: string): boolean {
+  #take(tools: JwtKeyTools, text: string): boolean {
     if (text === this.#keys?.text) return true;
     const keys = tools.keysOf(text);
     if (keys !== undefined) this.#keys = new Keys(text, keys);
     return keys !== undefined;
   }
 
-  #compareClocks({ headers }: CallResponse): void {
+  #compareClocks({ headers }: FilterCallResponse): void {
     const { clock, log } = this.#context;
     const header = (wanted: string) => headers.find(([name]) => name === wanted)?.[1] ?? "";
     const serverMs = Date.parse(header("date"));

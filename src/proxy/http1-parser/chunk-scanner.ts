@@ -1,4 +1,4 @@
-import { isNameCode, isValueCode } from "./head-fields.ts";
+import { isFieldNameChar, isFieldValueChar } from "./head-fields.ts";
 
 const LF = 10;
 const CR = 13;
@@ -94,7 +94,8 @@ export class ChunkScanner {
       case "extension":
         this.#extensionBytes++;
         if (code === CR) this.#part = "size-end";
-        else if (!isValueCode(code)) this.fault = "a chunk's extension holds a control character";
+        else if (!isFieldValueChar(code))
+          this.fault = "a chunk's extension holds a control character";
         else if (this.#extensionBytes > MAX_EXTENSION_BYTES) {
           this.fault = "the chunks' extensions are too long";
         }
@@ -135,7 +136,7 @@ export class ChunkScanner {
         return;
       case "trailer-value":
         if (code === CR) this.#part = "trailer-end";
-        else if (!isValueCode(code)) this.fault = "a trailer holds a control character";
+        else if (!isFieldValueChar(code)) this.fault = "a trailer holds a control character";
         return;
       case "trailer-end":
         this.#expect(code, LF, "trailer-name");
@@ -147,7 +148,7 @@ export class ChunkScanner {
   }
 
   #readTrailerName(code: number): void {
-    if (isNameCode(code)) {
+    if (isFieldNameChar(code)) {
       this.#trailerName += String.fromCharCode(code);
       return;
     }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { connectionOptions } from "./connection-options.ts";
+import { parseConnectionHeader } from "./connection-options.ts";
 
 test.each([
   { value: " \tClose , x-one", isClose: true, fields: ["x-one"] },
@@ -8,7 +8,7 @@ test.each([
 ])(
   "the Connection header $value is split into options at HTTP whitespace only",
   ({ value, isClose, fields }) => {
-    const options = connectionOptions(value);
+    const options = parseConnectionHeader(value);
     expect(options.isClose).toBe(isClose);
     expect([...options.fields]).toEqual(fields);
   },

@@ -1,6 +1,6 @@
 import type { HeaderChanges } from "../../routing/core/message-changes.ts";
 import { PUBLIC_HEADER } from "../core/public-request.ts";
-import { HeadFields, withoutSpaces } from "./head-fields.ts";
+import { HeadFieldReader, trimSpacesAndTabs } from "./head-fields.ts";
 
 /** Source: RFC 9110, 7.6.1. */
 export interface ConnectionOptions {
@@ -23,12 +23,12 @@ const CLOSE: ConnectionOptions = { ...NOTHING, isClose: true };
 const KEEP_ALIVE: ConnectionOptions = { ...NOTHING, isKeepAlive: true };
 
 /** @param value all Connection headers, joined by commas; `""` without one. */
-export function connectionOptions(value: string): ConnectionOptions {
+export function parseConnectionHeader(value: string): ConnectionOptions {
   if (value === "") return NOTHING;
   const list = value.toLowerCase();
   if (list === "keep-alive") return KEEP_ALIVE;
   if (list === "close") return CLOSE;
-  const fields = new Set(list.split(",").map(withoutSpaces));
+  const fields = new Set(list.split(",").map(trimSpacesAndTabs));
   const isClose = fields.delete("close");
   const isKeepAlive = fields.delete("keep-alive");
   const isUpgrade = fields.delete("upgrade");
@@ -43,7 +43,7 @@ const KEPT: ReadonlySet<string> = new Set([
   PUBLIC_HEADER,
 ]);
 
-const reader = new HeadFields();
+const reader = new HeadFieldReader();
 
 /** Removes the fields in `names`, except the protected fields in `KEPT`. @param lines complete header lines */
 export function withoutFields(lines: string, names: ReadonlySet<string>): string {
@@ -90,7 +90,7 @@ export function fieldValue(text: string, wanted: string): string {
     if (colon - at !== wanted.length || text.slice(at, colon).toLowerCase() !== wanted) continue;
     value = appendToCommaList(
       value,
-      withoutSpaces(text.slice(colon + 1, text.indexOf("\r", colon))),
+      trimSpacesAndTabs(text.slice(colon + 1, text.indexOf("\r", colon))),
     );
   }
   return value;

@@ -18,18 +18,18 @@ const CR = 13;
 const SPACE = 32;
 const COLON = 58;
 
-export function isNameCode(code: number): boolean {
+export function isFieldNameChar(code: number): boolean {
   return ((CLASSES[code] ?? 0) & NAME) !== 0;
 }
 
-export function isValueCode(code: number): boolean {
+export function isFieldValueChar(code: number): boolean {
   return ((CLASSES[code] ?? 0) & VALUE) !== 0;
 }
 
 /** Whether the bytes can be the start of a valid head: no control characters, and no CR or LF alone. */
 export function canBeginHead(bytes: Uint8Array, from: number): boolean {
   for (let at = from; at < bytes.length; at++) {
-    if (isValueCode(bytes[at] ?? 0)) continue;
+    if (isFieldValueChar(bytes[at] ?? 0)) continue;
     if (bytes[at] !== CR) return false;
     at++;
     if (at < bytes.length && bytes[at] !== LF) return false;
@@ -42,7 +42,7 @@ export function canBeginHead(bytes: Uint8Array, from: number): boolean {
  * before the colon, a folded line, a bare CR or LF, a control character. Source: RFC 9112, 5.
  * Uses positions instead of strings, because most fields are only copied.
  */
-export class HeadFields {
+export class HeadFieldReader {
   lineStart = 0;
   nameEnd = 0;
   /** Start and end of the value, without the surrounding spaces. */
@@ -114,7 +114,7 @@ export class HeadFields {
 
   #refuse(start: number): false {
     let at = start;
-    while (isNameCode(this.#text.charCodeAt(at))) at++;
+    while (isFieldNameChar(this.#text.charCodeAt(at))) at++;
     const code = this.#text.charCodeAt(at);
     if (at > start && code === COLON)
       this.fault = `the header ${this.#text.slice(start, at)} holds a control character`;
@@ -126,7 +126,7 @@ export class HeadFields {
 }
 
 /** Removes spaces and tabs at both ends. `trim` removes more characters, which other recipients keep. */
-export function withoutSpaces(text: string): string {
+export function trimSpacesAndTabs(text: string): string {
   let start = 0;
   let end = text.length;
   while (isSpace(text.charCodeAt(start))) start++;

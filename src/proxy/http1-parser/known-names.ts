@@ -30,10 +30,10 @@ const NAMES = [
   "x_weir_caller",
 ] as const;
 
-export type KnownName = (typeof NAMES)[number];
+export type KnownHeaderName = (typeof NAMES)[number];
 
 /** Known names by first letter and length. This lookup rejects nearly all other names without copying their text. */
-const CANDIDATES = Array.from({ length: 32 * 32 }, (): KnownName[] | undefined => undefined);
+const CANDIDATES = Array.from({ length: 32 * 32 }, (): KnownHeaderName[] | undefined => undefined);
 for (const name of NAMES) {
   const slot = slotOf(name.charCodeAt(0), name.length);
   CANDIDATES[slot] = [...(CANDIDATES[slot] ?? []), name];
@@ -44,7 +44,11 @@ function slotOf(firstCode: number, length: number): number {
 }
 
 /** @returns the name in lower case; `undefined` for a field that is copied unread. */
-export function knownName(text: string, start: number, end: number): KnownName | undefined {
+export function findKnownHeaderName(
+  text: string,
+  start: number,
+  end: number,
+): KnownHeaderName | undefined {
   const candidates = CANDIDATES[slotOf(text.charCodeAt(start), end - start)];
   if (candidates === undefined) return undefined;
   const name = text.slice(start, end).toLowerCase();

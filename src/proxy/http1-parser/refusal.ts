@@ -1,5 +1,9 @@
 import type { ErrorPage } from "../../routing/core/error-pages.ts";
-import { type HeaderList, headerLines, withDefaults } from "../../routing/core/message-changes.ts";
+import {
+  type HeaderList,
+  headerLines,
+  withDefaultHeaders,
+} from "../../routing/core/message-changes.ts";
 import { STATUS_CODES } from "../../shared/http/node-http.ts";
 import type { ReasonFlag } from "../exchange.ts";
 
@@ -27,7 +31,7 @@ const NOTHING = new Uint8Array();
 /** Adds Date on a public port, where the gateway is the origin server of its own responses. Source: RFC 9110, 6.6.1. */
 export function addDateIfPublic(refusal: Refusal, isPublic: boolean): Refusal {
   if (!isPublic) return refusal;
-  const headers = withDefaults(refusal.headers ?? [], dateHeader());
+  const headers = withDefaultHeaders(refusal.headers ?? [], dateHeader());
   return { ...refusal, headers };
 }
 
@@ -63,7 +67,7 @@ export function refusalHeadersAndBody({
     ["x-weir-reason", reason],
     ["content-length", String(text.length)],
   ];
-  return { headers: withDefaults(withDefaults(own, headers), NOT_CACHED), body: text };
+  return { headers: withDefaultHeaders(withDefaultHeaders(own, headers), NOT_CACHED), body: text };
 }
 
 /**
@@ -71,7 +75,11 @@ export function refusalHeadersAndBody({
  * @param connectionLines the connection headers, with the empty line that ends the head.
  * @param isHead true for a HEAD request, which gets no body.
  */
-export function refusalBytes(refusal: Refusal, connectionLines: string, isHead: boolean): Buffer {
+export function encodeHttp1Refusal(
+  refusal: Refusal,
+  connectionLines: string,
+  isHead: boolean,
+): Buffer {
   const { status, moreFields = "" } = refusal;
   const { headers, body } = refusalHeadersAndBody(refusal);
   const head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n${headerLines(headers)}${moreFields}${connectionLines}`;

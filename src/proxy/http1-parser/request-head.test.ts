@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { endpointHead, withTraceparent } from "../http1/endpoint-head.ts";
-import { headAt, RequestHead } from "./request-head.ts";
+import { buildEndpointHead, withTraceparent } from "../http1/endpoint-head.ts";
+import { RequestHead, readHeadText } from "./request-head.ts";
 
 const TARGET = {
   address: { kind: "ip", value: "10.0.0.1" },
@@ -14,7 +14,7 @@ function passedOn(lines: readonly string[], strippedPrefix = ""): string[] {
   const head = RequestHead.read(`${lines.join("\r\n")}\r\n\r\n`);
   if (!(head instanceof RequestHead)) throw new Error(head.message);
   const origin = { host: head.host, address: "192.0.2.1", scheme: "http" } as const;
-  const text = endpointHead(head, origin, { path: "/x", strippedPrefix }, TARGET, "");
+  const text = buildEndpointHead(head, origin, { path: "/x", strippedPrefix }, TARGET, "");
   expect(text.endsWith("\r\n\r\n")).toBe(true);
   return text.slice(0, -4).split("\r\n");
 }
@@ -108,10 +108,12 @@ test("withTraceparent replaces or adds the traceparent header, and changes nothi
   );
 });
 
-test("headAt returns the same head with or without the previous head as a hint", () => {
+test("readHeadText returns the same head with or without the previous head as a hint", () => {
   const bytes = Buffer.from("aaa\r\n\r\nb\r\nc\r\n\r\n\r\n\r\nincomplete\r\n");
   for (let start = 0; start < bytes.length; start++) {
     for (let length = 0; length < bytes.length; length++)
-      expect(headAt(bytes, start, `${"a".repeat(length)}\r\n\r\n`)).toEqual(headAt(bytes, start));
+      expect(readHeadText(bytes, start, `${"a".repeat(length)}\r\n\r\n`)).toEqual(
+        readHeadText(bytes, start),
+      );
   }
 });

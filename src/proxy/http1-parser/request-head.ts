@@ -4,11 +4,11 @@ import { BodyFraming, CONTENT_LENGTH_PATTERN, NO_BODY } from "./body-framing.ts"
 import {
   appendToCommaList,
   type ConnectionOptions,
-  connectionOptions,
+  parseConnectionHeader,
   withoutFields,
 } from "./connection-options.ts";
-import { canBeginHead, HeadFields, isNameCode } from "./head-fields.ts";
-import { type KnownName, knownName } from "./known-names.ts";
+import { canBeginHead, HeadFieldReader, isFieldNameChar } from "./head-fields.ts";
+import { findKnownHeaderName, type KnownHeaderName } from "./known-names.ts";
 import { readLatin1 } from "./latin1.ts";
 import type { Refusal } from "./refusal.ts";
 
@@ -21,10 +21,10 @@ export interface HeadFault {
 /** Leaves room for cookies and tokens. Source: nginx's default of four buffers of 8 KiB. */
 export const MAX_HEAD_BYTES = 32 * 1024;
 
-export const HEAD_END = "\r\n\r\n";
+export const HEAD_TERMINATOR = "\r\n\r\n";
 
 /** Searching for a Buffer is faster than for a string, which Node would encode for each search. */
-const HEAD_END_BYTES = Buffer.from(HEAD_END);
+const HEAD_END_BYTES = Buffer.from(HEAD_TERMINATOR);
 
 /** Length of a message without Content-Length. */
 export const NO_LENGTH = -1;
@@ -37,7 +37,7 @@ const NOT_RELAYED = /^(?:h2c|http\/.*|tls\/.*)$/i;
 
 const SPACE = 32;
 
-const reader = new HeadFields();
+const reader = new HeadFieldReader();
 
 /** Skips empty lines before a request. Source: RFC 9112, 2.2. */
 export function skipLeadingEmptyLines(bytes: Uint8Array, from: number): number {
@@ -50,7 +50,7 @@ export function skipLeadingEmptyLines(bytes: Uint8Array, from: number): number {
  * @param previous the peer's previous head. Trying its length first often avoids the search for the end.
  * @returns the head that starts at `start`; `undefined` while it is incomplete.
  */
-export function headAt(
+export function readHeadText(
   bytes: Buffer,
   start: number,
   previous = "",
@@ -58,13 +58,15 @@ export function headAt(
   if (previous !== "" && followsEmptyLine(bytes, start + previous.length)) {
     const text = readLatin1(bytes, start, start + previous.length);
     // The new head may be shorter than the previous one, so cut it at its first empty line.
-    return text === previous ? previous : text.slice(0, text.indexOf(HEAD_END) + HEAD_END.length);
+    return text === previous
+      ? previous
+      : text.slice(0, text.indexOf(HEAD_TERMINATOR) + HEAD_TERMINATOR.length);
   }
   const end = bytes.indexOf(HEAD_END_BYTES, start);
   if ((end === -1 ? bytes.length : end) - start > MAX_HEAD_BYTES) {
     return { status: 431, message: `its head is larger than ${MAX_HEAD_BYTES} bytes` };
   }
-  if (end !== -1) return readLatin1(bytes, start, end + HEAD_END.length);
+  if (end !== -1) return readLatin1(bytes, start, end + HEAD_TERMINATOR.length);
   if (canBeginHead(bytes, start)) return undefined;
   return {
     status: 400,
@@ -108,7 +110,7 @@ export class RequestHead {
   forwardedProto = "";
   forwardedPrefix = "";
   proxyAuthorization = "";
-  options: ConnectionOptions = connectionOptions("");
+  options: ConnectionOptions = parseConnectionHeader("");
   /** The cached result of the admission check, because heads are reused for identical requests. */
   admitted: RequestTarget | Refusal | undefined;
   /** Caches the head that was last forwarded to an endpoint, with its route. */
@@ -132,7 +134,7 @@ export class RequestHead {
   static read(text: string): RequestHead | HeadFault {
     const lineEnd = text.indexOf("\r\n");
     let methodEnd = 0;
-    while (isNameCode(text.charCodeAt(methodEnd))) methodEnd++;
+    while (isFieldNameChar(text.charCodeAt(methodEnd))) methodEnd++;
     const versionAt = lineEnd - " HTTP/1.1".length;
     const target = text.slice(methodEnd + 1, versionAt);
     if (methodEnd === 0 || text.charCodeAt(methodEnd) !== SPACE) {
@@ -178,7 +180,7 @@ export class RequestHead {
     let runStart = start;
     reader.begin(text, start, end);
     while (reader.next()) {
-      const name = knownName(text, reader.lineStart, reader.nameEnd);
+      const name = findKnownHeaderName(text, reader.lineStart, reader.nameEnd);
       if (name === undefined || this.#keeps(name)) continue;
       this.lines += text.slice(runStart, reader.lineStart);
       runStart = reader.lineEnd;
@@ -192,7 +194,7 @@ export class RequestHead {
   }
 
   /** Interprets a field. @returns whether its line is forwarded unchanged. */
-  #keeps(name: KnownName): boolean {
+  #keeps(name: KnownHeaderName): boolean {
     switch (name) {
       case "host":
         this.host = reader.value;
@@ -238,7 +240,7 @@ export class RequestHead {
     }
   }
 
-  #keepsForwarded(name: KnownName): boolean {
+  #keepsForwarded(name: KnownHeaderName): boolean {
     switch (name) {
       case "x-forwarded-for":
         this.forwardedFor = appendToCommaList(this.forwardedFor, reader.value);
@@ -286,7 +288,7 @@ export class RequestHead {
   }
 
   #obeyConnection(): void {
-    this.options = connectionOptions(this.#connection);
+    this.options = parseConnectionHeader(this.#connection);
     const { fields } = this.options;
     this.lines = withoutFields(this.lines, fields);
     if (fields.has("expect")) this.expectsContinue = false;

@@ -13,7 +13,7 @@ import type { ClientTokens } from "../relay/client-tokens.ts";
 const MAX_PROXIES = 32;
 
 /** The parts of a request's head that admission checks, for any version of HTTP. */
-export interface AdmittedHead {
+export interface HeadForAdmission {
   readonly method: string;
   readonly target: string;
   /** The requested host; `""` if the request has none. */
@@ -32,7 +32,7 @@ export interface AdmittedHead {
  * @returns the target of the request, or why it is refused.
  */
 export function admitRequestHead(
-  head: AdmittedHead,
+  head: HeadForAdmission,
   tokens: ClientTokens | undefined,
   socket: Socket,
 ): RequestTarget | Refusal {
@@ -42,7 +42,7 @@ export function admitRequestHead(
   return head.admitted;
 }
 
-function decide(head: AdmittedHead): RequestTarget | Refusal {
+function decide(head: HeadForAdmission): RequestTarget | Refusal {
   const { forwardedFor } = head;
   const isLoop =
     forwardedFor !== "" && forwardedFor.split(",", MAX_PROXIES + 1).length > MAX_PROXIES;
@@ -56,7 +56,7 @@ export function badRequest({ status, message }: HeadFault): Refusal {
 }
 
 /** `OPTIONS *` refers to the server as a whole. Source: RFC 9112, 3.2.4. */
-function targetOf({ method, target, host }: AdmittedHead): RequestTarget | string {
+function targetOf({ method, target, host }: HeadForAdmission): RequestTarget | string {
   if (method === "CONNECT") return connectTarget(target);
   if (method !== "OPTIONS" || target !== "*") return requestTarget(target, host);
   const root = requestTarget("/", host);

@@ -12,8 +12,8 @@ import type { AttemptEnd } from "../core/outcome.ts";
 import type { AttemptLimits, AttemptListener } from "../exchange.ts";
 import type { RequestHead } from "../http1-parser/request-head.ts";
 import type { ConnectionWaiter, RequestPool } from "./connection-pool.ts";
-import type { ExchangeClient } from "./exchange-client.ts";
-import { loadReportHeaderLine, withoutReport } from "./own-report.ts";
+import type { Http1ExchangeClient } from "./exchange-client.ts";
+import { loadReportHeaderLine, withoutLoadReport } from "./own-report.ts";
 import type { RequestUpload } from "./request-upload.ts";
 import { ResponseRelay } from "./response-relay.ts";
 
@@ -28,7 +28,7 @@ type Phase = "connecting" | "asked" | "held" | "relaying" | "uploading" | "over"
 
 /** The state that all attempts of one exchange share. */
 export interface AttemptContext {
-  readonly client: ExchangeClient;
+  readonly client: Http1ExchangeClient;
   readonly head: RequestHead;
   readonly upload: RequestUpload;
   /** Whether the client has half-closed. The half-close is forwarded to the endpoint. */
@@ -42,7 +42,7 @@ export interface AttemptContext {
 }
 
 /** One attempt to get a response from one endpoint. */
-export class Attempt implements ConnectionWaiter, ConnectionUser {
+export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   readonly response: ResponseRelay;
   /** Whether a reused connection closed without a response, because the endpoint was already closing it. */
   isStale = false;
@@ -69,7 +69,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   ) {
     const { head, client } = context;
     const ownReport = head.asksForReport ? listener.ownReport : undefined;
-    const request = ownReport === undefined ? head : withoutReport(head);
+    const request = ownReport === undefined ? head : withoutLoadReport(head);
     const addedLines = (status: number) =>
       context.addedLines + (ownReport ? loadReportHeaderLine(ownReport(status)) : "");
     this.response = new ResponseRelay(request, client, pool.heads, addedLines);

@@ -2,12 +2,12 @@ import type { Socket } from "node:net";
 import type { Caller } from "../../identity/mesh-identity.ts";
 import { resetSocket } from "../connections/reset-socket.ts";
 import { readBorrowedBytes } from "../connections/socket-reader.ts";
-import { isFull, writeBorrowedBytes } from "../connections/socket-writer.ts";
-import { addDateIfPublic, type Refusal, refusalBytes } from "../http1-parser/refusal.ts";
+import { mustAwaitDrain, writeBorrowedBytes } from "../connections/socket-writer.ts";
+import { addDateIfPublic, encodeHttp1Refusal, type Refusal } from "../http1-parser/refusal.ts";
 import {
-  headAt,
   MAX_HEAD_BYTES,
   RequestHead,
+  readHeadText,
   skipLeadingEmptyLines,
 } from "../http1-parser/request-head.ts";
 import { sanitiseEdgeHead } from "../relay/forwarding-headers.ts";
@@ -15,7 +15,7 @@ import { LazyTimer } from "../relay/lazy-timer.ts";
 import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
 import { startRequest } from "../relay/start-request.ts";
 import { admitRequestHead, badRequest } from "./admission.ts";
-import type { ExchangeClient } from "./exchange-client.ts";
+import type { Http1ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
 
 /** The idle timeout announced to clients. Longer than most clients' own, so that they close first. Source: nginx. */
@@ -54,7 +54,7 @@ const NOTHING = Buffer.alloc(0);
 type Phase = "idle" | "head" | "answer" | "closing";
 
 /** A client's HTTP/1.1 connection. Reads requests one at a time, each after the response to the previous one. */
-export class ClientConnection implements ExchangeClient, ClientRelay {
+export class Http1ClientConnection implements Http1ExchangeClient, ClientRelay {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   readonly scheme: "http" | "https";
@@ -103,7 +103,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   /** Whether the client has not yet read what was sent. */
   get isBlocked(): boolean {
-    return isFull(this.#socket);
+    return mustAwaitDrain(this.#socket);
   }
 
   get isReused(): boolean {
@@ -138,7 +138,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void {
     const dated = addDateIfPublic(refusal, this.#context.trusts !== undefined);
-    this.write("", refusalBytes(dated, this.connectionLines(isLast), isHead));
+    this.write("", encodeHttp1Refusal(dated, this.connectionLines(isLast), isHead));
   }
 
   pause(): void {
@@ -247,7 +247,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   /** @returns the position after the head and the received part of its body; `at` if the head is incomplete. */
   #readHead(bytes: Buffer, at: number): number {
     const start = skipLeadingEmptyLines(bytes, at);
-    const text = headAt(bytes, start, this.#lastHead?.text);
+    const text = readHeadText(bytes, start, this.#lastHead?.text);
     if (text === undefined) {
       if (start < bytes.length && this.#phase === "idle") this.#enter("head");
       return start;

@@ -6,7 +6,7 @@ import {
 } from "../connections/endpoint-connection.ts";
 import type { PoolTls } from "../connections/endpoint-socket.ts";
 import { PoolPermits } from "../connections/pool-permits.ts";
-import type { WaitedPool } from "../connections/pool-wait.ts";
+import type { PoolWaitState } from "../connections/pool-wait.ts";
 import type { ConnectionPool } from "../connections/pools-by-process.ts";
 import { PoolWaiters, type Waiter } from "../core/pool-waiters.ts";
 import type { AttemptLimits } from "../exchange.ts";
@@ -14,7 +14,7 @@ import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxClient } from "../mux/mux-client.ts";
 import { StreamOpenThrottle } from "../mux/stream-pace.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
-import { ResponseHeads } from "./response-head.ts";
+import { ResponseHeadCache } from "./response-head.ts";
 
 export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
   connected(connection: Carrier): void;
@@ -23,8 +23,8 @@ export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
   foundNoRoom(): void;
 }
 
-export interface RequestPool extends WaitedPool {
-  readonly heads: ResponseHeads;
+export interface RequestPool extends PoolWaitState {
+  readonly heads: ResponseHeadCache;
   /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined;
   forget(waiter: ConnectionWaiter): void;
@@ -55,7 +55,7 @@ const STREAM_CHECK_MS = 50;
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
 export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner, RequestPool {
   readonly target: AttemptTarget;
-  readonly heads = new ResponseHeads();
+  readonly heads = new ResponseHeadCache();
   readCount = 0;
   openedCount = 0;
   readonly #idle: EndpointConnection[] = [];

@@ -22,9 +22,9 @@ export interface RequestOrigin {
  * Builds the request head to send to an endpoint. The text is the same for all endpoints of a route, so the latest
  * result is cached in `head`.
  *
- * @param format the load report format to request; see `reportFormat`.
+ * @param format the load report format to request; see `chooseReportFormat`.
  */
-export function endpointHead(
+export function buildEndpointHead(
   head: RequestHead,
   origin: RequestOrigin,
   route: RoutedPath,

@@ -1,9 +1,9 @@
 import type { Caller } from "../../identity/mesh-identity.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import type { LazyTimer } from "../relay/lazy-timer.ts";
-import type { AnswerSink } from "./response-relay.ts";
+import type { ResponseSink } from "./response-relay.ts";
 
-export interface ExchangeClient extends AnswerSink {
+export interface Http1ExchangeClient extends ResponseSink {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   /** The scheme that the client used to connect to this proxy. */

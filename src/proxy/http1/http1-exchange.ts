@@ -1,9 +1,9 @@
 import type { Caller } from "../../identity/mesh-identity.ts";
 import type { ErrorPage } from "../../routing/core/error-pages.ts";
-import { type HeaderList, withDefaults } from "../../routing/core/message-changes.ts";
+import { type HeaderList, withDefaultHeaders } from "../../routing/core/message-changes.ts";
 import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
-import { NOT_SENT } from "../../shared/network/not-sent.ts";
+import { NOT_SENT_OPTION } from "../../shared/network/not-sent.ts";
 import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import type { RequestCarrier } from "../connections/endpoint-connection.ts";
 import type {
@@ -20,13 +20,13 @@ import { fieldValue } from "../http1-parser/connection-options.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import type { RequestHead } from "../http1-parser/request-head.ts";
 import type { EndpointPools } from "../relay/endpoint-pools.ts";
-import { reportFormat } from "../relay/report-format.ts";
-import { Attempt, type AttemptContext } from "./attempt.ts";
-import { endpointHead, withTraceparent } from "./endpoint-head.ts";
-import type { ExchangeClient } from "./exchange-client.ts";
+import { chooseReportFormat } from "../relay/report-format.ts";
+import { type AttemptContext, Http1Attempt } from "./attempt.ts";
+import { buildEndpointHead, withTraceparent } from "./endpoint-head.ts";
+import type { Http1ExchangeClient } from "./exchange-client.ts";
 import { RequestUpload } from "./request-upload.ts";
-import { ShadowCopy } from "./shadow-copy.ts";
-import { Tunnel } from "./tunnel.ts";
+import { MirroredRequest } from "./shadow-copy.ts";
+import { UpgradeTunnel } from "./tunnel.ts";
 
 /**
  * A client that half-closes may have left, or may be waiting for its response. The half-close is forwarded to the
@@ -34,7 +34,7 @@ import { Tunnel } from "./tunnel.ts";
  */
 const HALF_CLOSE_GRACE_MS = 1_000;
 
-const NOT_SENT_FIELD = `connection: ${NOT_SENT}\r\n`;
+const NOT_SENT_FIELD = `connection: ${NOT_SENT_OPTION}\r\n`;
 
 export class Http1Exchange implements Exchange, AttemptContext {
   readonly traffic = "http";
@@ -42,7 +42,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   readonly host: string;
   readonly path: string;
   readonly isForAnyHost: boolean;
-  readonly client: ExchangeClient;
+  readonly client: Http1ExchangeClient;
   readonly head: RequestHead;
   readonly upload: RequestUpload;
   isHalfClosed = false;
@@ -51,15 +51,15 @@ export class Http1Exchange implements Exchange, AttemptContext {
   ownHeaders: HeaderList | undefined;
   errorPage: ErrorPage | undefined;
   readonly #pools: EndpointPools;
-  #attempt: Attempt | undefined;
-  #tunnel: Tunnel | undefined;
+  #attempt: Http1Attempt | undefined;
+  #tunnel: UpgradeTunnel | undefined;
   #halfClose: NodeJS.Timeout | undefined;
   #endedAtMs: number | undefined;
   #halfCloseGraceMs = HALF_CLOSE_GRACE_MS;
 
   constructor(
     pools: EndpointPools,
-    client: ExchangeClient,
+    client: Http1ExchangeClient,
     head: RequestHead,
     { host, path, isForAnyHost = false }: RequestTarget,
   ) {
@@ -148,15 +148,15 @@ export class Http1Exchange implements Exchange, AttemptContext {
     }
     const { address, scheme, caller } = client;
     const origin = { host, address, scheme, caller };
-    const format = reportFormat(head.reportFormat, listener);
-    const ownText = endpointHead(head, origin, route, target, format);
+    const format = chooseReportFormat(head.reportFormat, listener);
+    const ownText = buildEndpointHead(head, origin, route, target, format);
     const { traceparent } = listener;
     const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
     const pool = this.#pools.forRequest(target, head.upgrade);
     client.idleTimeoutMs = limits.idleTimeoutMs;
     // At an inbound listener, the caller's agent has already waited for the half-close grace period.
     if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;
-    this.#attempt = new Attempt(this, pool, limits, headText, timeoutMs, listener);
+    this.#attempt = new Http1Attempt(this, pool, limits, headText, timeoutMs, listener);
     this.#attempt.response.changes = route.changes?.response;
     this.#attempt.start();
   }
@@ -192,16 +192,16 @@ export class Http1Exchange implements Exchange, AttemptContext {
 
   copy(use: (copy: RequestCopy) => void): void {
     if (this.head.upgrade !== "") return;
-    const open = (client: ExchangeClient) =>
+    const open = (client: Http1ExchangeClient) =>
       new Http1Exchange(this.#pools, client, this.head, this);
-    this.upload.whenWhole((body) => use(new ShadowCopy(this.client, open, body)));
+    this.upload.whenWhole((body) => use(new MirroredRequest(this.client, open, body)));
   }
 
   #refuse(refusal: Refusal): void {
     const { client } = this;
     // Closes the connection rather than read the rest of the body.
     const isLast = !this.upload.isComplete;
-    const headers = withDefaults(refusal.headers ?? [], this.ownHeaders);
+    const headers = withDefaultHeaders(refusal.headers ?? [], this.ownHeaders);
     client.refuse({ ...refusal, headers, page: this.errorPage }, isLast, this.head.isHead);
     if (isLast) client.close();
     else client.answered();
@@ -237,7 +237,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   }
 
   switched(connection: RequestCarrier, meter: ConnectionMeter): void {
-    this.#tunnel = new Tunnel(this.client, connection, meter, () => {
+    this.#tunnel = new UpgradeTunnel(this.client, connection, meter, () => {
       this.#attempt?.switchEnded();
     });
     this.client.readOn();

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { type AnsweredRequest, ResponseHead, ResponseHeads } from "./response-head.ts";
+import { ResponseHead, ResponseHeadCache, type ResponseRequestInfo } from "./response-head.ts";
 
 const GET = { isHead: false, isOld: false, asksForReport: false };
 
-function read(lines: readonly string[], request: Partial<AnsweredRequest> = {}): ResponseHead {
+function read(lines: readonly string[], request: Partial<ResponseRequestInfo> = {}): ResponseHead {
   return new ResponseHead(`${lines.join("\r\n")}\r\n\r\n`, { ...GET, ...request });
 }
 
@@ -69,7 +69,7 @@ test("an endpoint's Keep-Alive timeout is read", () => {
 });
 
 test("identical response heads are parsed once, but again after a different request method", () => {
-  const heads = new ResponseHeads();
+  const heads = new ResponseHeadCache();
   const text = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n";
   const first = heads.read(text, GET);
   expect(heads.read(text, { ...GET })).toBe(first);

@@ -1,4 +1,4 @@
-import { NOT_SENT } from "../../shared/network/not-sent.ts";
+import { NOT_SENT_OPTION } from "../../shared/network/not-sent.ts";
 import {
   BodyFraming,
   type BodyKind,
@@ -7,14 +7,14 @@ import {
 } from "../http1-parser/body-framing.ts";
 import {
   appendToCommaList,
-  connectionOptions,
+  parseConnectionHeader,
   withoutFields,
 } from "../http1-parser/connection-options.ts";
-import { HeadFields, isValueCode } from "../http1-parser/head-fields.ts";
-import { type KnownName, knownName } from "../http1-parser/known-names.ts";
+import { HeadFieldReader, isFieldValueChar } from "../http1-parser/head-fields.ts";
+import { findKnownHeaderName, type KnownHeaderName } from "../http1-parser/known-names.ts";
 
 /** The properties of a request that determine how its response ends. */
-export interface AnsweredRequest {
+export interface ResponseRequestInfo {
   /** A HEAD request, whose response has no body whatever its head announces. */
   readonly isHead: boolean;
   /** An HTTP/1.0 client, which does not understand chunked bodies. */
@@ -26,7 +26,7 @@ export interface AnsweredRequest {
 const STATUS = /^[1-9][0-9]{2}$/;
 const STATUS_AT = "HTTP/1.1 ".length;
 
-const reader = new HeadFields();
+const reader = new HeadFieldReader();
 
 /**
  * The parsed head of an endpoint's response, and the lines that the client gets: all fields in their order and
@@ -54,7 +54,7 @@ export class ResponseHead {
   /** Why the response cannot be forwarded; `""` if it can. */
   fault = "";
   readonly text: string;
-  readonly #request: AnsweredRequest;
+  readonly #request: ResponseRequestInfo;
   #length = "";
   #coding = "";
   #connection = "";
@@ -63,7 +63,7 @@ export class ResponseHead {
   #completed = "";
 
   /** @param text the complete head with its empty line, one character per byte. */
-  constructor(text: string, request: AnsweredRequest) {
+  constructor(text: string, request: ResponseRequestInfo) {
     this.text = text;
     this.#request = request;
     const lineEnd = text.indexOf("\r\n");
@@ -88,7 +88,7 @@ export class ResponseHead {
   }
 
   /** Whether parsing `text` would give the same result. */
-  matchesInput(text: string, request: AnsweredRequest): boolean {
+  matchesInput(text: string, request: ResponseRequestInfo): boolean {
     const { isHead, isOld, asksForReport } = this.#request;
     const isSameRequest = request.isHead === isHead && request.isOld === isOld;
     return text === this.text && isSameRequest && request.asksForReport === asksForReport;
@@ -101,7 +101,7 @@ export class ResponseHead {
     let runStart = "HTTP/1.1".length;
     reader.begin(text, lineEnd + 2, end);
     while (reader.next()) {
-      const name = knownName(text, reader.lineStart, reader.nameEnd);
+      const name = findKnownHeaderName(text, reader.lineStart, reader.nameEnd);
       if (name === undefined || this.#keeps(name)) continue;
       this.lines += text.slice(runStart, reader.lineStart);
       runStart = reader.lineEnd;
@@ -122,7 +122,7 @@ export class ResponseHead {
   }
 
   /** Interprets a field. @returns whether its line is forwarded to the client unchanged. */
-  #keeps(name: KnownName): boolean {
+  #keeps(name: KnownHeaderName): boolean {
     switch (name) {
       case "content-length":
         if (this.#length !== "") this.fault = "there is more than one Content-Length";
@@ -164,10 +164,10 @@ export class ResponseHead {
   }
 
   #frame(isOld: boolean): void {
-    const { isClose, isKeepAlive, fields } = connectionOptions(this.#connection);
+    const { isClose, isKeepAlive, fields } = parseConnectionHeader(this.#connection);
     this.keepsConnection = isOld ? isKeepAlive : !isClose;
     if (fields.size > 0) this.lines = this.#withoutNamed(fields);
-    this.isNotSent = fields.has(NOT_SENT);
+    this.isNotSent = fields.has(NOT_SENT_OPTION);
     if (this.#coding !== "" && (this.#coding !== "chunked" || isOld)) {
       this.fault = `the transfer coding ${this.#coding.slice(0, 50)} is not understood`;
     } else if (this.#coding !== "" && this.#length !== "" && !this.#request.isHead) {
@@ -194,14 +194,14 @@ export class ResponseHead {
 }
 
 /** Caches an endpoint's latest response head. Most responses repeat it, and Date changes only once a second. */
-export class ResponseHeads {
+export class ResponseHeadCache {
   #last: ResponseHead | undefined;
 
   get lastText(): string | undefined {
     return this.#last?.text;
   }
 
-  read(text: string, request: AnsweredRequest): ResponseHead {
+  read(text: string, request: ResponseRequestInfo): ResponseHead {
     if (this.#last?.matchesInput(text, request) === true) return this.#last;
     this.#last = new ResponseHead(text, request);
     return this.#last;
@@ -213,7 +213,7 @@ function statusLineFault(text: string, lineEnd: number, status: number): string 
   let at = STATUS_AT + 3;
   const isSeparated = at === lineEnd || text[at] === " ";
   if (status === 0 || !isSeparated) return "its status is not a number";
-  while (isValueCode(text.charCodeAt(at))) at++;
+  while (isFieldValueChar(text.charCodeAt(at))) at++;
   return at === lineEnd ? "" : "its first line holds a control character";
 }
 

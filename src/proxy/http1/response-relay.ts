@@ -3,8 +3,8 @@ import { ConnectionMeter, WebSocketMeter } from "../../telemetry/core/connection
 import type { AttemptListener } from "../exchange.ts";
 import { type BodyFraming, NO_BODY } from "../http1-parser/body-framing.ts";
 import { applyHeaderLineChanges } from "../http1-parser/connection-options.ts";
-import { headAt } from "../http1-parser/request-head.ts";
-import type { AnsweredRequest, ResponseHead, ResponseHeads } from "./response-head.ts";
+import { readHeadText } from "../http1-parser/request-head.ts";
+import type { ResponseHead, ResponseHeadCache, ResponseRequestInfo } from "./response-head.ts";
 
 /** Start of a response in any version of HTTP/1. */
 const PROTOCOL = "HTTP/1.";
@@ -25,14 +25,14 @@ function beginsLikeHttp2(bytes: Buffer, at: number): boolean {
  */
 const MAX_HELD_BYTES = 16 * 1024;
 
-export interface AnswerSink {
+export interface ResponseSink {
   /** Returns the connection header lines for the client. @param isLast the connection must close afterwards. */
   connectionLines(isLast: boolean): string;
   /** @param part follows the text, starting at offset `from`. It is borrowed, so copy what you keep. */
   write(text: string, part?: Buffer, from?: number): void;
 }
 
-export interface RelayedRequest extends AnsweredRequest {
+export interface RelayedRequest extends ResponseRequestInfo {
   /** The protocol that the client wants to upgrade to; `""` for none. */
   readonly upgrade: string;
   /** The client sends its body only after a 100 (Continue). */
@@ -50,7 +50,7 @@ export interface RelayedRequest extends AnsweredRequest {
  * - `invalid`: the response cannot be forwarded, and the client has received nothing; `fault` says why.
  * - `broken`: the same, after the client has received a part.
  */
-export type RelayState =
+export type ResponseRelayState =
   | "awaited"
   | "held"
   | "relaying"
@@ -62,7 +62,7 @@ export type RelayState =
   | "broken";
 
 /** The states in which the client has received nothing. */
-const UNSEEN: ReadonlySet<RelayState> = new Set([
+const UNSEEN: ReadonlySet<ResponseRelayState> = new Set([
   "awaited",
   "held",
   "not-sent",
@@ -72,7 +72,7 @@ const UNSEEN: ReadonlySet<RelayState> = new Set([
 
 /** Forwards one response from an endpoint to the client as it arrives. */
 export class ResponseRelay {
-  state: RelayState = "awaited";
+  state: ResponseRelayState = "awaited";
   /** The response status; 0 until the head has arrived. */
   status = 0;
   bytesRelayed = 0;
@@ -95,8 +95,8 @@ export class ResponseRelay {
   /** Measures the traffic after a protocol upgrade, starting with the bytes that followed the head. */
   meter: ConnectionMeter | undefined;
   readonly #request: RelayedRequest;
-  readonly #sink: AnswerSink;
-  readonly #heads: ResponseHeads;
+  readonly #sink: ResponseSink;
+  readonly #heads: ResponseHeadCache;
   readonly #addedLines: (status: number) => string;
   #head: ResponseHead | undefined;
   #body: BodyFraming = NO_BODY;
@@ -109,8 +109,8 @@ export class ResponseRelay {
    */
   constructor(
     request: RelayedRequest,
-    sink: AnswerSink,
-    heads: ResponseHeads,
+    sink: ResponseSink,
+    heads: ResponseHeadCache,
     addedLines: (status: number) => string,
   ) {
     this.#addedLines = addedLines;
@@ -153,7 +153,7 @@ export class ResponseRelay {
   #readHead(input: Buffer): void {
     let at = 0;
     for (;;) {
-      const text = headAt(input, at, this.#heads.lastText);
+      const text = readHeadText(input, at, this.#heads.lastText);
       if (text === undefined) {
         this.#awaitHead(input, at);
         return;

@@ -1,7 +1,7 @@
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { AttemptLimits, AttemptListener, RequestCopy, RoutedPath } from "../exchange.ts";
 import { LazyTimer } from "../relay/lazy-timer.ts";
-import type { ExchangeClient } from "./exchange-client.ts";
+import type { Http1ExchangeClient } from "./exchange-client.ts";
 
 interface DrivenExchange extends RequestCopy {
   take(bytes: Buffer, from: number): number;
@@ -9,9 +9,9 @@ interface DrivenExchange extends RequestCopy {
 }
 
 /** A mirrored copy of a complete request. It acts as a client that discards the response. */
-export class ShadowCopy implements RequestCopy, ExchangeClient {
+export class MirroredRequest implements RequestCopy, Http1ExchangeClient {
   readonly address: string;
-  readonly scheme: ExchangeClient["scheme"];
+  readonly scheme: Http1ExchangeClient["scheme"];
   readonly isGone = false;
   readonly isReused = false;
   readonly isBlocked = false;
@@ -21,8 +21,8 @@ export class ShadowCopy implements RequestCopy, ExchangeClient {
 
   /** @param origin the original request's client. @param body with its HTTP/1.1 framing */
   constructor(
-    origin: Pick<ExchangeClient, "address" | "scheme">,
-    open: (client: ExchangeClient) => DrivenExchange,
+    origin: Pick<Http1ExchangeClient, "address" | "scheme">,
+    open: (client: Http1ExchangeClient) => DrivenExchange,
     body: Buffer,
   ) {
     this.address = origin.address;

@@ -1,20 +1,20 @@
 import type { CloseEvent, ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import type { ConnectionUser, RequestCarrier } from "../connections/endpoint-connection.ts";
-import type { ExchangeClient } from "./exchange-client.ts";
+import type { Http1ExchangeClient } from "./exchange-client.ts";
 
 /** Copies bytes between a client and an endpoint after an upgrade, until both have closed or the idle timeout passes. */
-export class Tunnel implements ConnectionUser {
+export class UpgradeTunnel implements ConnectionUser {
   readonly meter: ConnectionMeter;
   /** Whether bytes wait because the endpoint does not read. */
   isBlocked = false;
-  readonly #client: ExchangeClient;
+  readonly #client: Http1ExchangeClient;
   readonly #connection: RequestCarrier;
   readonly #ended: () => void;
   #isOpen = true;
 
   /** @param ended is called once, when the endpoint's connection is closed. */
   constructor(
-    client: ExchangeClient,
+    client: Http1ExchangeClient,
     connection: RequestCarrier,
     meter: ConnectionMeter,
     ended: () => void,

@@ -1,5 +1,5 @@
 import { isBodyLengthMismatch } from "./body-length.ts";
-import type { ResponseBlock } from "./response-block.ts";
+import type { ResponseHeaderBlock } from "./response-block.ts";
 
 const WRONG_BODY = "its body is not as long as its Content-Length says";
 
@@ -19,7 +19,7 @@ export class ResponseOrderValidator {
   }
 
   /** Checks a header block. @param method the request's method. @returns the problem, or `""` if valid. */
-  headers(block: ResponseBlock, isEnd: boolean, method: string): string {
+  headers(block: ResponseHeaderBlock, isEnd: boolean, method: string): string {
     const { status, fault } = block;
     if (fault !== "") return fault;
     if (this.hasHead) {

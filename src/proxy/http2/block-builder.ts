@@ -7,7 +7,7 @@ import type { HeaderReader } from "./header-reader.ts";
  * @param name in lower case.
  * @param value one character per byte.
  */
-export function literalField(name: string, value: string): Buffer {
+export function encodeLiteralField(name: string, value: string): Buffer {
   const bytes = Buffer.allocUnsafe(name.length + value.length + 12);
   let end = 0;
   bytes[end++] = 0;
@@ -38,7 +38,7 @@ const room = Buffer.allocUnsafeSlow(MAX_HEADER_BYTES);
  * Rewrites a header block for another connection. Consecutive forwarded fields are copied together, so most blocks need
  * a single copy. One builder is shared, because blocks are built synchronously.
  */
-export class BlockBuilder {
+export class HeaderBlockBuilder {
   length = 0;
   isOverfull = false;
   #source: Buffer = room;
@@ -59,7 +59,7 @@ export class BlockBuilder {
   keep(reader: HeaderReader): void {
     if (!reader.isPortable) {
       this.drop(reader);
-      this.add(literalField(reader.name.text, reader.value));
+      this.add(encodeLiteralField(reader.name.text, reader.value));
     } else if (this.#runStart === -1) this.#runStart = reader.fieldStart;
   }
 
@@ -93,4 +93,4 @@ export class BlockBuilder {
   }
 }
 
-export const sharedBlockBuilder = new BlockBuilder();
+export const sharedBlockBuilder = new HeaderBlockBuilder();

@@ -1,12 +1,14 @@
 import type { HeaderChanges } from "../../routing/core/message-changes.ts";
-import { literalField } from "./block-builder.ts";
+import { encodeLiteralField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
 
 /** The overhead that each field adds to the size of a header list. Source: RFC 9113, 6.5.2. */
 const FIELD_OVERHEAD_BYTES = 32;
 
 /** Yields the fields of a header block that does not use the HPACK dynamic table. */
-export function* fieldsIn(block: Buffer): Generator<readonly [name: string, value: string]> {
+export function* headerBlockFields(
+  block: Buffer,
+): Generator<readonly [name: string, value: string]> {
   const reader = new HeaderReader();
   reader.begin(block, 0, block.length);
   while (reader.next()) yield [reader.name.text, reader.value];
@@ -15,7 +17,7 @@ export function* fieldsIn(block: Buffer): Generator<readonly [name: string, valu
 /** The size that SETTINGS_MAX_HEADER_LIST_SIZE limits. */
 export function headerListBytes(block: Buffer): number {
   let bytes = 0;
-  for (const [name, value] of fieldsIn(block))
+  for (const [name, value] of headerBlockFields(block))
     bytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
   return bytes;
 }
@@ -31,7 +33,10 @@ export function applyHeaderBlockChanges(
   // The status must remain the first field of a response.
   if (leading !== undefined && changeReader.next()) {
     runStart = changeReader.fieldEnd;
-    parts.push(block.subarray(0, runStart), ...leading.map((header) => literalField(...header)));
+    parts.push(
+      block.subarray(0, runStart),
+      ...leading.map((header) => encodeLiteralField(...header)),
+    );
   }
   while (changeReader.next()) {
     if (!removed.has(changeReader.name.text)) continue;
@@ -39,7 +44,8 @@ export function applyHeaderBlockChanges(
     runStart = changeReader.fieldEnd;
   }
   parts.push(block.subarray(runStart));
-  for (const header of added) if (!leading?.includes(header)) parts.push(literalField(...header));
+  for (const header of added)
+    if (!leading?.includes(header)) parts.push(encodeLiteralField(...header));
   return Buffer.concat(parts);
 }
 
@@ -52,7 +58,7 @@ export function replaceHeaderBlockValue(block: Buffer, name: string, value: stri
   changeReader.begin(block, 0, block.length);
   while (changeReader.next()) {
     if (changeReader.name.text !== name) continue;
-    parts.push(block.subarray(runStart, changeReader.fieldStart), literalField(name, value));
+    parts.push(block.subarray(runStart, changeReader.fieldStart), encodeLiteralField(name, value));
     runStart = changeReader.fieldEnd;
   }
   parts.push(block.subarray(runStart));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { contentLength, isBodyLengthMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
+import { isBodyLengthMismatch, parseContentLength, UNKNOWN_LENGTH } from "./body-length.ts";
 
 test.each([
   { value: "0", length: 0 },
@@ -11,12 +11,12 @@ test.each([
   { value: "", length: Number.NaN },
   { value: "1234567890123456", length: Number.NaN },
 ])("Content-Length: $value is parsed as $length", ({ value, length }) => {
-  expect(contentLength(value, UNKNOWN_LENGTH)).toBe(length);
+  expect(parseContentLength(value, UNKNOWN_LENGTH)).toBe(length);
 });
 
 test("a repeated Content-Length is invalid, even with equal values", () => {
-  expect(contentLength("7", 7)).toBeNaN();
-  expect(contentLength("7", Number.NaN)).toBeNaN();
+  expect(parseContentLength("7", 7)).toBeNaN();
+  expect(parseContentLength("7", Number.NaN)).toBeNaN();
 });
 
 test.each([

@@ -3,10 +3,10 @@ import { CONTENT_LENGTH_PATTERN } from "../http1-parser/body-framing.ts";
 /** The length of a body that has no Content-Length. */
 export const UNKNOWN_LENGTH = Number.POSITIVE_INFINITY;
 
-export const WRONG_LENGTH = "Content-Length is repeated, or not a whole number";
+export const INVALID_LENGTH_MESSAGE = "Content-Length is repeated, or not a whole number";
 
 /** @param known the length from an earlier Content-Length. @returns NaN for a repeated or invalid header. */
-export function contentLength(value: string, known: number): number {
+export function parseContentLength(value: string, known: number): number {
   return known === UNKNOWN_LENGTH && CONTENT_LENGTH_PATTERN.test(value)
     ? Number(value)
     : Number.NaN;

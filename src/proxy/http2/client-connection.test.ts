@@ -1,11 +1,11 @@
 import { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { type Frame, frameBytes } from "../../../test/support/proxy/http2-frames.ts";
-import { Admission } from "../../shared/listener/admission.ts";
+import { encodeFrame, type Frame } from "../../../test/support/proxy/http2-frames.ts";
+import { ProgramAdmission } from "../../shared/listener/admission.ts";
 import type { Exchange } from "../exchange.ts";
 import { EndpointPools } from "../relay/endpoint-pools.ts";
-import { literalField } from "./block-builder.ts";
+import { encodeLiteralField } from "./block-builder.ts";
 import { Http2ClientConnection } from "./client-connection.ts";
 import {
   DATA,
@@ -31,7 +31,7 @@ class DeafClient extends Socket {
   }
 
   say(frames: readonly Frame[]): void {
-    this.emit("data", Buffer.concat(frames.map(frameBytes)));
+    this.emit("data", Buffer.concat(frames.map(encodeFrame)));
   }
 }
 
@@ -45,7 +45,7 @@ function connect() {
       protocolOf: async () => undefined,
     },
     pools,
-    admission: new Admission(),
+    admission: new ProgramAdmission(),
     scheme: "http" as const,
     tokens: undefined,
     isStopping: false,
@@ -64,7 +64,7 @@ function connect() {
 function request(id: number, method = "GET", path = "/"): Frame {
   const fields = { ":method": method, ":scheme": "http", ":path": path, ":authority": "a.weir" };
   const payload = Buffer.concat(
-    Object.entries(fields).map(([name, value]) => literalField(name, value)),
+    Object.entries(fields).map(([name, value]) => encodeLiteralField(name, value)),
   );
   return { type: HEADERS, flags: END_HEADERS | END_STREAM, id, payload };
 }

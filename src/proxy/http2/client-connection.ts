@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Caller } from "../../identity/mesh-identity.ts";
-import type { Admission } from "../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../shared/listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
 import { admitRequestHead, badRequest } from "../http1/admission.ts";
 import { addDateIfPublic } from "../http1-parser/refusal.ts";
@@ -8,7 +8,7 @@ import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
 import { isShedOnArrival, shedStream, startRequest } from "../relay/start-request.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
 import { isBodyLengthMismatch } from "./body-length.ts";
-import { COST_OF_RESET, FloodGuard, FRAME_FLOOD_MESSAGE } from "./flood-guard.ts";
+import { FloodGuard, FRAME_FLOOD_MESSAGE, RESET_FLOOD_COST } from "./flood-guard.ts";
 import {
   ConnectionFault,
   DATA,
@@ -30,12 +30,12 @@ import { Http2Exchange } from "./http2-exchange.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { ClientKeepalive } from "./liveness.ts";
 import { CachingRequestBlockReader } from "./repeated-blocks.ts";
-import type { RequestBlock } from "./request-block.ts";
+import type { RequestHeaderBlock } from "./request-block.ts";
 import { RequestOrigin } from "./request-origin.ts";
 import { readTrailers } from "./request-trailers.ts";
-import { ShedOutlines } from "./shed-outlines.ts";
+import { ShedRequestCache } from "./shed-outlines.ts";
 import { refuseStream } from "./stream-refusal.ts";
-import { type TickUser, ticker } from "./ticker.ts";
+import { type TickListener, ticker } from "./ticker.ts";
 import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts";
 
 /**
@@ -60,18 +60,18 @@ const AFTER_END = "it sent more after the end of its request";
 const EIGHT_BYTES = Buffer.alloc(8);
 
 /** A client's HTTP/2 connection. Each stream is a separate request, and gets its own endpoint. */
-export class Http2ClientConnection extends Http2Connection implements ClientRelay, TickUser {
+export class Http2ClientConnection extends Http2Connection implements ClientRelay, TickListener {
   readonly answers = true;
   readonly address: string;
   readonly caller: Caller | undefined;
   readonly isPublic: boolean;
   readonly budget = new WindowBudget(MAX_CLIENT_BUDGET, agentBudget);
   readonly keepalive = new ClientKeepalive();
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   readonly #context: RelayContext;
   readonly #socket: Socket;
   readonly #blocks: CachingRequestBlockReader;
-  readonly #outlines: ShedOutlines;
+  readonly #outlines: ShedRequestCache;
   #prefaceLeft = PREFACE.length;
   #guard = new FloodGuard();
   /** The highest stream ids: accepted (`#lastId`), opened by the client (`#openedId`), reset or ignored (`#resetId`). */
@@ -97,7 +97,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.isPublic = context.trusts !== undefined;
     origin.isPublic = this.isPublic;
     this.#blocks = new CachingRequestBlockReader(this.reader, origin);
-    this.#outlines = new ShedOutlines(this.reader, origin, context.admission.streams);
+    this.#outlines = new ShedRequestCache(this.reader, origin, context.admission.streams);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
     socket.on("data", (more: Buffer) => this.#received(more));
@@ -162,7 +162,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
   }
 
-  #open(id: number, request: RequestBlock, isEnd: boolean, isShed: boolean): void {
+  #open(id: number, request: RequestHeaderBlock, isEnd: boolean, isShed: boolean): void {
     this.#openedId = id;
     if (this.#leaving === "told") {
       this.#resetId = id;
@@ -181,7 +181,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.#begin(stream, request, isShed);
   }
 
-  #begin(stream: Http2Stream, request: RequestBlock, isShed: boolean): void {
+  #begin(stream: Http2Stream, request: RequestHeaderBlock, isShed: boolean): void {
     const { pools, handler, tokens } = this.#context;
     const hasNoBody = stream.hasPeerEnded && isBodyLengthMismatch(request.contentLength, true);
     const fault = hasNoBody ? NO_BODY : request.fault;
@@ -261,7 +261,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
 
   /** Counts a stream reset towards the flood limit, unless the final GOAWAY already prevents new streams. */
   protected override aborted(): void {
-    if (this.#leaving !== "told") this.wasted(COST_OF_RESET);
+    if (this.#leaving !== "told") this.wasted(RESET_FLOOD_COST);
   }
 
   protected override pinged(isAnswer: boolean): void {

@@ -2,7 +2,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { FakeStreamUser } from "../../../test/support/proxy/fake-carrier.ts";
-import { frameBytes } from "../../../test/support/proxy/http2-frames.ts";
+import { encodeFrame } from "../../../test/support/proxy/http2-frames.ts";
 import { Http2Pool } from "./connection-pool.ts";
 import type { Http2EndpointConnection, Http2ResponseReceiver } from "./endpoint-connection.ts";
 import { GOAWAY, MAX_CONCURRENT_STREAMS, SETTINGS } from "./frames.ts";
@@ -48,7 +48,7 @@ function greet(socket: Socket, maxStreams: number): void {
   const payload = Buffer.alloc(6);
   payload.writeUInt16BE(MAX_CONCURRENT_STREAMS);
   payload.writeUInt32BE(maxStreams, 2);
-  socket.write(frameBytes({ type: SETTINGS, flags: 0, id: 0, payload }));
+  socket.write(encodeFrame({ type: SETTINGS, flags: 0, id: 0, payload }));
 }
 
 /** Opens a stream as soon as the pool has room. */
@@ -142,7 +142,7 @@ test("a connection gets no new streams after a GOAWAY", async () => {
   await waitUntil("both are asked", () => isAsked(first) && isAsked(second));
   // This GOAWAY says that only the first stream was processed.
   const payload = Buffer.from([0, 0, 0, 1, 0, 0, 0, 0]);
-  sockets[0]?.write(frameBytes({ type: GOAWAY, flags: 0, id: 0, payload }));
+  sockets[0]?.write(encodeFrame({ type: GOAWAY, flags: 0, id: 0, payload }));
   await waitUntil("the second is refused", () => second.isRefused);
   expect(first.lostBecause).toBe("");
   const third = new Request(pool);

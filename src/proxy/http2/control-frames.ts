@@ -56,7 +56,7 @@ export function checkControlFrame(type: number, flags: number, id: number, lengt
 
 /** @throws ConnectionFault for a value out of range. Source: RFC 9113, 6.5.2. */
 export function checkSetting(setting: number, value: number): void {
-  if (setting === INITIAL_WINDOW_SIZE && value > MAX_WINDOW) throw windowTooLarge();
+  if (setting === INITIAL_WINDOW_SIZE && value > MAX_WINDOW) throw windowTooLargeFault();
   const isWrong =
     (setting === ENABLE_PUSH && value > 1) ||
     (setting === MAX_FRAME_SIZE && (value < MAX_FRAME_BYTES || value >= 2 ** 24));
@@ -69,6 +69,6 @@ export function checkPriority(id: number, bytes: Buffer, at: number): void {
     throw new ConnectionFault(PROTOCOL_ERROR, "a stream depends on itself");
 }
 
-export function windowTooLarge(): ConnectionFault {
+export function windowTooLargeFault(): ConnectionFault {
   return new ConnectionFault(FLOW_CONTROL_ERROR, "a flow-control window is too large");
 }

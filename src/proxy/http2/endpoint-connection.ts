@@ -14,19 +14,19 @@ import {
   SETTINGS,
 } from "./frames.ts";
 import { Http2Connection, undecodableBlockFault } from "./http2-connection.ts";
-import { Http2Stream, type StreamUser } from "./http2-stream.ts";
-import { Liveness, PROBE_TIMEOUT_MS } from "./liveness.ts";
-import { ResponseBlock } from "./response-block.ts";
+import { Http2Stream, type StreamHandler } from "./http2-stream.ts";
+import { LivenessMonitor, PROBE_TIMEOUT_MS } from "./liveness.ts";
+import { ResponseHeaderBlock } from "./response-block.ts";
 import { StreamTable } from "./stream-table.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-export interface Http2ResponseReceiver extends StreamUser {
+export interface Http2ResponseReceiver extends StreamHandler {
   /** The flow-control budget of the client that sent the request. */
   readonly budget: WindowBudget;
   /** How long the whole connection may be silent before the endpoint is probed. */
   readonly maxSilenceMs: number;
   /** Receives the head of an interim or final response, or the trailers. */
-  answered(block: ResponseBlock, isEnd: boolean): void;
+  answered(block: ResponseHeaderBlock, isEnd: boolean): void;
 }
 
 export interface Http2ConnectionOwner {
@@ -73,7 +73,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   /** The endpoint's limit of concurrent streams. Starts with the recommended minimum. Source: RFC 9113, 6.5.2. */
   #maxStreams = 100;
   #maxHeaderBytes = Number.POSITIVE_INFINITY;
-  readonly #liveness = new Liveness();
+  readonly #liveness = new LivenessMonitor();
   #resetCount = 0;
   /** For this many more sweeps, new streams use other connections. */
   #restSweeps = 0;
@@ -139,7 +139,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   }
 
   headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void {
-    const block = ResponseBlock.read(this.reader, bytes, from, to);
+    const block = ResponseHeaderBlock.read(this.reader, bytes, from, to);
     if (block === undefined) throw undecodableBlockFault(this.reader);
     const stream = this.streams.get(id);
     if (stream === undefined || stream.hasPeerEnded) return;

@@ -81,7 +81,7 @@ const PROXY: ReadonlySet<string> = new Set(["proxy-authenticate", "proxy-authent
 /** Names that RFC 9113, 8.2.1, allows: no upper case, and a colon only as the first character. */
 const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 
-export const INVALID_NAME = "a header's name is invalid, or not in lower case";
+export const INVALID_NAME_MESSAGE = "a header's name is invalid, or not in lower case";
 
 function isRead(text: string): text is FieldKind {
   return READ.has(text);
@@ -97,6 +97,6 @@ function kindOf(text: string): FieldKind {
 }
 
 /** @param text in lower case. */
-export function fieldName(text: string): FieldName {
+export function classifyFieldName(text: string): FieldName {
   return { text, kind: kindOf(text) };
 }

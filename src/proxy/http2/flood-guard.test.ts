@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { COST_OF_RESET, FloodGuard } from "./flood-guard.ts";
+import { FloodGuard, RESET_FLOOD_COST } from "./flood-guard.ts";
 
 /** @returns how often `spend` succeeded. */
 function spendAll(guard: FloodGuard, cost?: number): number {
@@ -10,7 +10,7 @@ function spendAll(guard: FloodGuard, cost?: number): number {
 
 test("the flood guard allows a limited burst of useless frames", () => {
   expect(spendAll(new FloodGuard())).toBe(10_000);
-  expect(spendAll(new FloodGuard(), COST_OF_RESET)).toBe(333);
+  expect(spendAll(new FloodGuard(), RESET_FLOOD_COST)).toBe(333);
 });
 
 test("time and finished requests refill the flood allowance, up to the burst limit", () => {

@@ -12,7 +12,7 @@ const EARNED_BY_DATA = 4;
  * The flood cost of a stream that is reset before its response: cheap for the client, but expensive for the agent.
  * Clients with short deadlines stay within the limit, because many of their streams still finish.
  */
-export const COST_OF_RESET = 30;
+export const RESET_FLOOD_COST = 30;
 
 export const FRAME_FLOOD_MESSAGE =
   "too many useless frames: pings, settings, empty frames, or reset streams";

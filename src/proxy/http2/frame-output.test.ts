@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { framesOf } from "../../../test/support/proxy/http2-frames.ts";
+import { parseFrames } from "../../../test/support/proxy/http2-frames.ts";
 import { FrameOutput } from "./frame-output.ts";
 import {
   CONTINUATION,
@@ -27,7 +27,7 @@ class WrittenSocket extends Socket {
   }
 
   get frames() {
-    return framesOf(Buffer.concat(this.pieces));
+    return parseFrames(Buffer.concat(this.pieces));
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { isFull, writeOut } from "../connections/socket-writer.ts";
+import { mustAwaitDrain, writeReusableBytes } from "../connections/socket-writer.ts";
 import { copyBytes } from "./copy-bytes.ts";
 import { CONTINUATION, END_HEADERS, FRAME_HEAD_BYTES, HEADERS, MAX_FRAME_BYTES } from "./frames.ts";
 
@@ -111,8 +111,8 @@ export class FrameOutput {
     const release = (): void => void (spares.length < MAX_SPARES && spares.push(buffer));
     // If the socket has queued bytes, as is common with TLS, release the buffer only after the write completes.
     if (this.#socket.writableLength > 0) this.#socket.write(bytes, (error) => error || release());
-    else if (writeOut(this.#socket, bytes)) release();
-    this.isBlocked = isFull(this.#socket);
+    else if (writeReusableBytes(this.#socket, bytes)) release();
+    this.isBlocked = mustAwaitDrain(this.#socket);
   }
 
   /** @returns the buffer, with room for `bytes` after `#length`. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { type Frame, frameBytes } from "../../../test/support/proxy/http2-frames.ts";
-import { FrameReader, type FrameUser } from "./frame-reader.ts";
+import { encodeFrame, type Frame } from "../../../test/support/proxy/http2-frames.ts";
+import { type FrameHandler, FrameReader } from "./frame-reader.ts";
 import {
   CONTINUATION,
   ConnectionFault,
@@ -19,7 +19,7 @@ import {
 } from "./frames.ts";
 
 /** Records all frames. */
-class Listener implements FrameUser {
+class Listener implements FrameHandler {
   readonly heard: string[] = [];
 
   data(id: number, bytes: Buffer, from: number, to: number, padding: number, isEnd: boolean): void {
@@ -45,7 +45,7 @@ function frame(type: number, flags: number, payload: string, id = 1): Frame {
 function read(frames: readonly Frame[], pieceBytes = Number.POSITIVE_INFINITY) {
   const listener = new Listener();
   const reader = new FrameReader(listener);
-  const bytes = Buffer.concat(frames.map(frameBytes));
+  const bytes = Buffer.concat(frames.map(encodeFrame));
   try {
     for (let at = 0; at < bytes.length; at += pieceBytes) {
       const piece = Buffer.from(bytes.subarray(at, at + pieceBytes));
@@ -81,7 +81,7 @@ const MIXED_HEARD = [
 ];
 
 test("the frame reader parses frames identically however their bytes are split", () => {
-  const size = Buffer.concat(MIXED.map(frameBytes)).length;
+  const size = Buffer.concat(MIXED.map(encodeFrame)).length;
   for (let pieceBytes = 1; pieceBytes <= size; pieceBytes++) {
     expect(read(MIXED, pieceBytes)).toEqual({ heard: MIXED_HEARD, code: undefined });
   }
@@ -89,7 +89,7 @@ test("the frame reader parses frames identically however their bytes are split",
 
 test("the frame reader can start at an offset in the buffer", () => {
   const listener = new Listener();
-  new FrameReader(listener).read(Buffer.concat([Buffer.from("PRI"), ...MIXED.map(frameBytes)]), 3);
+  new FrameReader(listener).read(Buffer.concat([Buffer.from("PRI"), ...MIXED.map(encodeFrame)]), 3);
   expect(listener.heard).toEqual(MIXED_HEARD);
 });
 

@@ -33,7 +33,7 @@ const spares: Buffer[] = [];
 const MAX_SPARES = 64;
 
 /** The methods may throw a ConnectionFault. */
-export interface FrameUser {
+export interface FrameHandler {
   /** @param padding number of bytes that count only for flow control. */
   data(id: number, bytes: Buffer, from: number, to: number, padding: number, isEnd: boolean): void;
   headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void;
@@ -43,7 +43,7 @@ export interface FrameUser {
 
 /** Splits the bytes of a connection into frames, joins header blocks and removes padding. */
 export class FrameReader {
-  readonly #user: FrameUser;
+  readonly #user: FrameHandler;
   #partial: Buffer | undefined;
   #partialLength = 0;
   #spare: Buffer | undefined;
@@ -53,7 +53,7 @@ export class FrameReader {
   #blockFlags = 0;
   #continuations = 0;
 
-  constructor(user: FrameUser) {
+  constructor(user: FrameHandler) {
     this.#user = user;
   }
 

@@ -63,7 +63,7 @@ const ERROR_NAMES = [
   "HTTP_1_1_REQUIRED",
 ];
 
-export function errorName(code: number): string {
+export function http2ErrorName(code: number): string {
   return ERROR_NAMES[code] ?? `error ${code}`;
 }
 

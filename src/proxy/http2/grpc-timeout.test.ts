@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { grpcTimeoutMs, grpcTimeoutText } from "./grpc-timeout.ts";
+import { formatGrpcTimeout, parseGrpcTimeout } from "./grpc-timeout.ts";
 
 test.each([
   ["2H", 7_200_000],
@@ -11,13 +11,13 @@ test.each([
   ["0n", 0],
   ["99999999H", 99_999_999 * 3_600_000],
 ])("the grpc-timeout %s is parsed as %d ms", (text, timeoutMs) => {
-  expect(grpcTimeoutMs(text)).toBeCloseTo(timeoutMs, 6);
+  expect(parseGrpcTimeout(text)).toBeCloseTo(timeoutMs, 6);
 });
 
 test.each(["", "S", "5", "5s", "-5S", "1.5S", " 5S", "5S ", "123456789S", "5SS", "0x5S"])(
   "%j is not a valid grpc-timeout",
   (text) => {
-    expect(grpcTimeoutMs(text)).toBe(Number.POSITIVE_INFINITY);
+    expect(parseGrpcTimeout(text)).toBe(Number.POSITIVE_INFINITY);
   },
 );
 
@@ -28,5 +28,5 @@ test.each([
   [100_000_000, "100000S"],
   [99_999_999 * 3_600_000 - 5_000, "99999999H"],
 ])("a timeout of %d ms is formatted as the grpc-timeout %s", (timeoutMs, text) => {
-  expect(grpcTimeoutText(timeoutMs)).toBe(text);
+  expect(formatGrpcTimeout(timeoutMs)).toBe(text);
 });

@@ -12,7 +12,7 @@ const UNITS: Readonly<Record<string, number>> = {
  * @param text a call's `grpc-timeout`, such as `4999988u`; `""` without one.
  * @returns milliseconds; Infinity without a deadline, and for invalid values, which servers ignore.
  */
-export function grpcTimeoutMs(text: string): number {
+export function parseGrpcTimeout(text: string): number {
   const unit = UNITS[text.slice(-1)];
   const digits = text.slice(0, -1);
   if (unit === undefined || !/^[0-9]{1,8}$/.test(digits)) return Number.POSITIVE_INFINITY;
@@ -20,7 +20,7 @@ export function grpcTimeoutMs(text: string): number {
 }
 
 /** Formats a finite timeout as a `grpc-timeout` value, rounded up. An expired timeout becomes 1 ms. */
-export function grpcTimeoutText(timeoutMs: number): string {
+export function formatGrpcTimeout(timeoutMs: number): string {
   for (const unit of ["m", "S", "M"]) {
     const count = Math.ceil(Math.max(1, timeoutMs) / (UNITS[unit] ?? 1));
     if (count < 1e8) return `${count}${unit}`;

@@ -1,6 +1,6 @@
-import { type FieldName, fieldName } from "./field-names.ts";
+import { classifyFieldName, type FieldName } from "./field-names.ts";
 import { HeaderTable } from "./header-table.ts";
-import { decodeHuffman, huffmanHasControlChars, isControlCode } from "./huffman.ts";
+import { decodeHuffman, huffmanHasControlChars, isControlChar } from "./huffman.ts";
 import { STATIC_FIELDS } from "./static-table.ts";
 
 /** The upper bound for a valid length or index. */
@@ -20,7 +20,7 @@ const HUFFMAN = 0x80;
 
 const CONTROLS = /[^\t -~\x80-\xff]/;
 
-const NO_NAME = fieldName("");
+const NO_NAME = classifyFieldName("");
 
 /** Known names by their encoded bytes, with and without Huffman coding. */
 const plainNames = new Map<string, FieldName>();
@@ -148,7 +148,7 @@ export class HeaderReader {
     }
     const text = isCoded ? decodeHuffman(this.#bytes, start, this.fieldEnd) : key;
     if (text === undefined) return false;
-    this.name = fieldName(text);
+    this.name = classifyFieldName(text);
     if (key.length > MAX_KNOWN_NAME_BYTES) return true;
     if (known.size >= MAX_KNOWN_NAMES) known.clear();
     known.set(key, this.name);
@@ -167,7 +167,7 @@ export class HeaderReader {
       return hasControls !== undefined;
     }
     for (let at = this.#valueStart; at < this.fieldEnd; at++)
-      if (isControlCode(bytes[at] ?? 0)) this.hasControls = true;
+      if (isControlChar(bytes[at] ?? 0)) this.hasControls = true;
     return true;
   }
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { fieldName } from "./field-names.ts";
+import { classifyFieldName } from "./field-names.ts";
 import { HeaderTable } from "./header-table.ts";
 
 /** Adds an entry of `size` bytes, including its one-byte name and the overhead. */
 function add(table: HeaderTable, name: string, size: number): void {
-  table.add(fieldName(name), "x".repeat(size - 33));
+  table.add(classifyFieldName(name), "x".repeat(size - 33));
 }
 
 function names(table: HeaderTable): string {

@@ -18,7 +18,7 @@ interface Block {
  * A queue of bytes, copied into blocks. Keeping each received buffer instead would cost hundreds of bytes of overhead,
  * and would retain whole read buffers. The buffers that it returns are valid only temporarily.
  */
-export class HeldBytes {
+export class ByteQueue {
   length = 0;
   readonly #budget: WindowBudget | undefined;
   readonly #isCleared: boolean;

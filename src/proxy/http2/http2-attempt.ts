@@ -16,19 +16,23 @@ import type { Http2EndpointConnection, Http2ResponseReceiver } from "./endpoint-
 import {
   CANCEL,
   ENHANCE_YOUR_CALM,
-  errorName,
+  http2ErrorName,
   INTERNAL_ERROR,
   NO_ERROR,
   PROTOCOL_ERROR,
   REFUSED_STREAM,
 } from "./frames.ts";
-import { grpcTimeoutText } from "./grpc-timeout.ts";
+import { formatGrpcTimeout } from "./grpc-timeout.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { KEEPALIVE_SILENCE_MS } from "./liveness.ts";
-import { appendHeaderBlockField, blockWithLoadReport, loadReportInBlock } from "./load-fields.ts";
-import type { ResponseBlock } from "./response-block.ts";
+import {
+  appendHeaderBlockField,
+  blockWithLoadReport,
+  readLoadReportInBlock,
+} from "./load-fields.ts";
+import type { ResponseHeaderBlock } from "./response-block.ts";
 import type { StreamAttempt, StreamExchange } from "./stream-attempt.ts";
-import { grpcCodeOfReset, grpcStatusTrailers, trailersOnly } from "./stream-refusal.ts";
+import { grpcCodeOfReset, grpcStatusTrailers, grpcTrailersOnlyBlock } from "./stream-refusal.ts";
 import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
@@ -137,7 +141,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     return replaceHeaderBlockValue(
       this.#block,
       "grpc-timeout",
-      grpcTimeoutText(request.timeoutMs - elapsedMs),
+      formatGrpcTimeout(request.timeoutMs - elapsedMs),
     );
   }
 
@@ -171,7 +175,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     if (this.#phase === "relaying" && this.#exchange.stream.isHolding) this.#moved();
   }
 
-  answered(block: ResponseBlock, isEnd: boolean): void {
+  answered(block: ResponseHeaderBlock, isEnd: boolean): void {
     const { stream, method, request, added } = this.#exchange;
     const fault = this.#order.headers(block, isEnd, method);
     if (fault !== "") {
@@ -196,14 +200,14 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   /** Whether a retry rule discards the response. The head has a gRPC status only if the call failed before any message. */
-  #isDropped({ status, grpcStatus, refusedBy }: ResponseBlock): boolean {
+  #isDropped({ status, grpcStatus, refusedBy }: ResponseHeaderBlock): boolean {
     if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
     const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
     return result >= 400 && this.#listener.dropsResponse?.(result) === true;
   }
 
-  #readReport(block: ResponseBlock): void {
-    const report = loadReportInBlock(block);
+  #readReport(block: ResponseHeaderBlock): void {
+    const report = readLoadReportInBlock(block);
     if (report !== undefined) this.#listener.reported(report);
   }
 
@@ -221,7 +225,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   reset(code: number): void {
     // The endpoint buffers too much for this connection's slow clients, so open new streams on another connection.
     if (code === ENHANCE_YOUR_CALM) this.#connection?.leave();
-    const detail = `it reset the stream with ${errorName(code)}`;
+    const detail = `it reset the stream with ${http2ErrorName(code)}`;
     if (code === REFUSED_STREAM) this.#fail("refused", "it refused the stream");
     else if (this.#exchange.traffic === "grpc") this.#endCall(code, detail);
     // Some clients would mistake a reset with NO_ERROR for a complete response.
@@ -237,7 +241,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     const message = `The endpoint at ${formatAddress(address, port)} ended the call: ${detail}.`;
     const hasHead = this.#phase === "relaying";
     stream.headers(
-      hasHead ? grpcStatusTrailers(status, message) : trailersOnly(status, "UR", message),
+      hasHead ? grpcStatusTrailers(status, message) : grpcTrailersOnlyBlock(status, "UR", message),
       true,
     );
     this.#grpcStatus = status;
@@ -315,7 +319,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     this.#breakOff(503, end, `nothing moved for ${this.#limits.idleTimeoutMs} ms`);
   }
 
-  #begin({ status, contentLength }: ResponseBlock, isEnd: boolean): void {
+  #begin({ status, contentLength }: ResponseHeaderBlock, isEnd: boolean): void {
     this.#exchange.hasLength = contentLength > 0 && Number.isFinite(contentLength);
     this.#phase = "relaying";
     this.#status = status;

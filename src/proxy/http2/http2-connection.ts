@@ -4,10 +4,10 @@ import {
   checkPriority,
   checkSetting,
   SETTING_BYTES,
-  windowTooLarge,
+  windowTooLargeFault,
 } from "./control-frames.ts";
 import { FrameOutput } from "./frame-output.ts";
-import { FrameReader, type FrameUser } from "./frame-reader.ts";
+import { type FrameHandler, FrameReader } from "./frame-reader.ts";
 import {
   ACK,
   COMPRESSION_ERROR,
@@ -15,10 +15,10 @@ import {
   DATA,
   DEFAULT_WINDOW,
   ENHANCE_YOUR_CALM,
-  errorName,
   FLOW_CONTROL_ERROR,
   GOAWAY,
   HEADER_TABLE_SIZE,
+  http2ErrorName,
   INITIAL_WINDOW_SIZE,
   MAX_WINDOW,
   NO_ERROR,
@@ -30,7 +30,7 @@ import {
   WINDOW_UPDATE,
 } from "./frames.ts";
 import { HeaderReader } from "./header-reader.ts";
-import type { Http2Stream, StreamCarrier } from "./http2-stream.ts";
+import type { Http2Stream, StreamConnection } from "./http2-stream.ts";
 import { Http2LinkStats } from "./receive-window.ts";
 import { StreamTable } from "./stream-table.ts";
 
@@ -45,7 +45,7 @@ const STREAMS_A_COST = 50;
 
 const NOTHING = Buffer.alloc(0);
 
-export abstract class Http2Connection implements FrameUser, StreamCarrier {
+export abstract class Http2Connection implements FrameHandler, StreamConnection {
   abstract readonly answers: boolean;
   readonly output: FrameOutput;
   readonly link = new Http2LinkStats();
@@ -218,7 +218,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     if (by === 0) throw new ConnectionFault(PROTOCOL_ERROR, "a window update is 0");
     this.sendWindow += by;
     this.#grantedBytes += by;
-    if (this.sendWindow > MAX_WINDOW) throw windowTooLarge();
+    if (this.sendWindow > MAX_WINDOW) throw windowTooLargeFault();
     this.flushBlocked();
   }
 
@@ -273,7 +273,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     this.streamWindow = size;
     for (const stream of streams) {
       stream.sendWindow += change;
-      if (stream.sendWindow > MAX_WINDOW) throw windowTooLarge();
+      if (stream.sendWindow > MAX_WINDOW) throw windowTooLargeFault();
       if (stream.isHolding) stream.flush();
     }
   }
@@ -282,7 +282,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     const code = bytes.readUInt32BE(from + 4);
     const text = bytes.toString("latin1", from + 8, Math.min(to, from + 200));
     const reason =
-      code === NO_ERROR ? "it closes the connection" : `${errorName(code)} ${text}`.trim();
+      code === NO_ERROR ? "it closes the connection" : `${http2ErrorName(code)} ${text}`.trim();
     this.peerLeaves(bytes.readUInt32BE(from) & MAX_WINDOW, reason);
   }
 }

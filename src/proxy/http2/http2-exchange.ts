@@ -1,7 +1,7 @@
 import type { Caller } from "../../identity/mesh-identity.ts";
 import type { ErrorPage } from "../../routing/core/error-pages.ts";
-import { type HeaderList, withDefaults } from "../../routing/core/message-changes.ts";
-import type { Traffic } from "../../routing/core/port-choice.ts";
+import { type HeaderList, withDefaultHeaders } from "../../routing/core/message-changes.ts";
+import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { grpcCodeOfStatus } from "../core/grpc-status.ts";
@@ -18,30 +18,36 @@ import type {
 } from "../exchange.ts";
 import { addDateIfPublic, type Refusal } from "../http1-parser/refusal.ts";
 import { type EndpointPools, speaksHttp2 } from "../relay/endpoint-pools.ts";
-import { reportFormat } from "../relay/report-format.ts";
+import { chooseReportFormat } from "../relay/report-format.ts";
 import { UploadRateMonitor } from "../relay/upload-pace.ts";
 import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
 import { isBodyLengthMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
-import { CANCEL, errorName, INTERNAL_ERROR, PROTOCOL_ERROR, REFUSED_STREAM } from "./frames.ts";
-import { HeldBytes } from "./held-bytes.ts";
+import {
+  CANCEL,
+  http2ErrorName,
+  INTERNAL_ERROR,
+  PROTOCOL_ERROR,
+  REFUSED_STREAM,
+} from "./frames.ts";
+import { ByteQueue } from "./held-bytes.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
-import type { Http2Stream, StreamUser } from "./http2-stream.ts";
-import type { RequestBlock } from "./request-block.ts";
-import type { StreamAttempt, StreamClient, StreamExchange } from "./stream-attempt.ts";
-import { grpcCodeOf, grpcStatusTrailers, refuseStream } from "./stream-refusal.ts";
+import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
+import type { RequestHeaderBlock } from "./request-block.ts";
+import type { Http2StreamClient, StreamAttempt, StreamExchange } from "./stream-attempt.ts";
+import { grpcCodeOfRefusal, grpcStatusTrailers, refuseStream } from "./stream-refusal.ts";
 
 /** The longest body that is kept for a retry. Most messages are smaller, and 10,000 such bodies fit in memory. */
 const MAX_REPLAYED_BYTES = 64 * 1024;
 
 const NOTHING = Buffer.alloc(0);
 
-export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
-  readonly traffic: Traffic;
+export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
+  readonly traffic: TrafficKind;
   readonly timeoutMs?: number;
   readonly method: string;
   readonly host: string;
   readonly path: string;
-  readonly client: StreamClient;
+  readonly client: Http2StreamClient;
   added: AddedHeader | undefined;
   grpcStatus: number | undefined;
   ownHeaders: HeaderList | undefined;
@@ -53,7 +59,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   canReplay = true;
   bytesRelayed = 0;
   readonly stream: Http2Stream;
-  readonly request: RequestBlock;
+  readonly request: RequestHeaderBlock;
   readonly #pools: EndpointPools;
   #attempt: StreamAttempt | undefined;
   /** The number of bytes still expected in a body whose length is known. */
@@ -62,7 +68,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   #maxBodyBytes = Number.POSITIVE_INFINITY;
   readonly pace = new UploadRateMonitor();
   /** The received part of the body, while it may be needed for a retry. */
-  readonly #kept = new HeldBytes();
+  readonly #kept = new ByteQueue();
   /** The callback passed to `copy`, which is called once the body is complete. */
   #useCopy: ((copy: RequestCopy) => void) | undefined;
   #trailers: Buffer | undefined;
@@ -77,9 +83,9 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   constructor(
     pools: EndpointPools,
     stream: Http2Stream,
-    request: RequestBlock,
+    request: RequestHeaderBlock,
     { host, path }: RequestTarget,
-    client: StreamClient,
+    client: Http2StreamClient,
   ) {
     this.#pools = pools;
     this.stream = stream;
@@ -165,11 +171,11 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   /** Returns the load report format to request. gRPC servers send their reports without being asked. */
   #reportFormatFor(listener: AttemptListener): string {
     const { reportFormat: ofClient, isGrpc } = this.request;
-    return isGrpc && ofClient === "" ? "" : reportFormat(ofClient, listener);
+    return isGrpc && ofClient === "" ? "" : chooseReportFormat(ofClient, listener);
   }
 
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void {
-    this.grpcStatus = grpcCodeOf(status);
+    this.grpcStatus = grpcCodeOfRefusal(status);
     if (seenAs === "not-sent") this.stream.reset(REFUSED_STREAM);
     // Do not reset a gRPC call: its client would report INTERNAL, but a broken connection should be UNAVAILABLE.
     else if (seenAs === "broken" && !this.request.isGrpc) this.stream.reset(INTERNAL_ERROR);
@@ -194,7 +200,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     const isComplete = this.isShed && refusal.reason === "UO" && !ownHeaders && !page;
     const whole = isComplete
       ? refusal
-      : { ...refusal, headers: withDefaults(refusal.headers ?? [], ownHeaders), page };
+      : { ...refusal, headers: withDefaultHeaders(refusal.headers ?? [], ownHeaders), page };
     const dated = addDateIfPublic(whole, this.client.isPublic);
     refuseStream(this.stream, this.request, dated, this.grpcStatus);
   }
@@ -221,9 +227,9 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   }
 
   breakOff(status: number, message: string, code: number): void {
-    this.grpcStatus = grpcCodeOf(status);
+    this.grpcStatus = grpcCodeOfRefusal(status);
     if (this.request.isGrpc)
-      this.stream.headers(grpcStatusTrailers(grpcCodeOf(status), message), true);
+      this.stream.headers(grpcStatusTrailers(grpcCodeOfRefusal(status), message), true);
     else this.stream.reset(code);
   }
 
@@ -292,7 +298,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   }
 
   reset(code: number): void {
-    this.#attempt?.clientLeft(code === CANCEL ? "it cancelled the request" : errorName(code));
+    this.#attempt?.clientLeft(code === CANCEL ? "it cancelled the request" : http2ErrorName(code));
   }
 
   lost(detail: string): void {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCarrier, FakeStreamUser } from "../../../test/support/proxy/fake-carrier.ts";
+import { FakeStreamConnection, FakeStreamUser } from "../../../test/support/proxy/fake-carrier.ts";
 import { MAX_FRAME_BYTES } from "./frames.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { WindowBudget } from "./window-budget.ts";
@@ -7,7 +7,7 @@ import { WindowBudget } from "./window-budget.ts";
 const TRAILERS = Buffer.from("trailers");
 
 function streamOf({ window = 100, connectionWindow = 1_000, answers = false } = {}) {
-  const carrier = new FakeCarrier(connectionWindow, answers);
+  const carrier = new FakeStreamConnection(connectionWindow, answers);
   const stream = new Http2Stream(1, carrier, window, new WindowBudget(0));
   const user = new FakeStreamUser();
   stream.user = user;

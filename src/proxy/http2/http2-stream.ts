@@ -9,12 +9,12 @@ import {
   RST_STREAM,
   WINDOW_UPDATE,
 } from "./frames.ts";
-import { HeldBytes } from "./held-bytes.ts";
+import { ByteQueue } from "./held-bytes.ts";
 import { type Http2LinkStats, ReceiveWindow } from "./receive-window.ts";
 import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-export interface StreamUser {
+export interface StreamHandler {
   /** @param bytes are borrowed: copy what you keep. */
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
   reset(code: number): void;
@@ -26,7 +26,7 @@ export interface StreamUser {
   overdue(): void;
 }
 
-export interface StreamCarrier {
+export interface StreamConnection {
   readonly output: FrameOutput;
   readonly link: Http2LinkStats;
   /** The peer's flow-control window for all streams together. */
@@ -52,7 +52,7 @@ const NOTHING = Buffer.alloc(0);
 /** One end of a stream. Sends as much as flow control allows, and queues the rest. */
 export class Http2Stream {
   readonly id: number;
-  user: StreamUser | undefined;
+  user: StreamHandler | undefined;
   /** The peer's flow-control window for this stream. */
   sendWindow: number;
   hasPeerEnded = false;
@@ -69,21 +69,21 @@ export class Http2Stream {
    * response. This avoids a reset, which makes some clients, such as curl 7.88, discard the response.
    */
   hasShortBody = false;
-  readonly #carrier: StreamCarrier;
+  readonly #carrier: StreamConnection;
   readonly #window: ReceiveWindow;
   /** Data that waits to be sent. The receive window of its source stream limits the amount. */
-  readonly #held: HeldBytes;
+  readonly #held: ByteQueue;
   /** What ends the stream after the queued data: trailers or an empty buffer. `undefined` until the end is known. */
   #last: Buffer | undefined;
   #hasEnded = false;
 
   /** @param budget the budget of the client whose request the stream carries. */
-  constructor(id: number, carrier: StreamCarrier, sendWindow: number, budget: WindowBudget) {
+  constructor(id: number, carrier: StreamConnection, sendWindow: number, budget: WindowBudget) {
     this.id = id;
     this.#carrier = carrier;
     this.sendWindow = sendWindow;
     this.#window = new ReceiveWindow(carrier.link, budget);
-    this.#held = new HeldBytes(budget);
+    this.#held = new ByteQueue(budget);
   }
 
   /** Whether data is queued because the peer does not read. */

@@ -83,7 +83,7 @@ function stepOf(root: Node, start: Node, halfByte: number): number {
       node = root;
     }
   }
-  const isControl = character > 0 && isControlCode(character - 1);
+  const isControl = character > 0 && isControlChar(character - 1);
   return (
     node.state |
     (node.isPadding ? MAY_END : 0) |
@@ -99,7 +99,7 @@ for (const node of nodes) {
 }
 
 /** Whether a character is forbidden in header values. Source: RFC 9110, 5.5. */
-export function isControlCode(code: number): boolean {
+export function isControlChar(code: number): boolean {
   return (code < 0x20 && code !== 0x09) || code === 0x7f;
 }
 

@@ -5,7 +5,7 @@ export const KEEPALIVE_SILENCE_MS = 5_000;
 export const PROBE_TIMEOUT_MS = 20_000;
 
 /** Distinguishes a frozen endpoint from an endpoint whose streams are only idle. */
-export class Liveness {
+export class LivenessMonitor {
   silentMs = 0;
   /** Value of `silentMs` when the probe was sent. */
   #probedAtMs: number | undefined;

@@ -4,16 +4,20 @@ import {
   GRPC_LOAD_REPORT_TRAILER,
 } from "../../balancing/binary-orca-report.ts";
 import type { LoadReport } from "../../balancing/core/load-report.ts";
-import { orcaReport, REPORT_HEADER, readOrcaReport } from "../../balancing/core/orca-report.ts";
+import {
+  formatOrcaReport,
+  REPORT_HEADER,
+  readOrcaReport,
+} from "../../balancing/core/orca-report.ts";
 import type { AttemptListener } from "../exchange.ts";
-import { literalField } from "./block-builder.ts";
-import type { RequestBlock } from "./request-block.ts";
-import type { ResponseBlock } from "./response-block.ts";
+import { encodeLiteralField } from "./block-builder.ts";
+import type { RequestHeaderBlock } from "./request-block.ts";
+import type { ResponseHeaderBlock } from "./response-block.ts";
 
-export function loadReportInBlock({
+export function readLoadReportInBlock({
   loadReport,
   grpcReport,
-}: ResponseBlock): LoadReport | undefined {
+}: ResponseHeaderBlock): LoadReport | undefined {
   if (grpcReport !== "") return decodeOrcaReport(Buffer.from(grpcReport, "base64"));
   return readOrcaReport(loadReport);
 }
@@ -24,10 +28,10 @@ export function loadReportInBlock({
  * @param status the response's status so far, as passed to `attemptEnded`
  */
 export function blockWithLoadReport(
-  block: ResponseBlock,
+  block: ResponseHeaderBlock,
   isEnd: boolean,
   status: number,
-  { isGrpc, reportFormat }: RequestBlock,
+  { isGrpc, reportFormat }: RequestHeaderBlock,
   { ownReport }: AttemptListener,
 ): Buffer {
   const { bytes, loadReport, grpcReport } = block;
@@ -42,7 +46,7 @@ export function blockWithLoadReport(
         : bytes;
     const isHead = reportFormat !== "" && block.status >= 200;
     return isHead
-      ? appendHeaderBlockField(bytes, REPORT_HEADER, orcaReport(ownReport(status)))
+      ? appendHeaderBlockField(bytes, REPORT_HEADER, formatOrcaReport(ownReport(status)))
       : bytes;
   }
   if (reportFormat === "")
@@ -63,5 +67,5 @@ function merged(own: Parameters<typeof encodeOrcaReport>[0], ofProgram: string):
 
 /** Appends a field to a header block, unless `value` is empty. */
 export function appendHeaderBlockField(bytes: Buffer, name: string, value: string): Buffer {
-  return value === "" ? bytes : Buffer.concat([bytes, literalField(name, value)]);
+  return value === "" ? bytes : Buffer.concat([bytes, encodeLiteralField(name, value)]);
 }

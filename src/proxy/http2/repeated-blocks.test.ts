@@ -1,18 +1,18 @@
 import { expect, test } from "vitest";
-import { literalField } from "./block-builder.ts";
+import { encodeLiteralField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { CachingRequestBlockReader } from "./repeated-blocks.ts";
 import { RequestOrigin } from "./request-origin.ts";
 
 const HEAD = [
-  literalField(":method", "GET"),
-  literalField(":scheme", "http"),
-  literalField(":authority", "orders.weir"),
+  encodeLiteralField(":method", "GET"),
+  encodeLiteralField(":scheme", "http"),
+  encodeLiteralField(":authority", "orders.weir"),
 ];
 
 /** A field that is added to the dynamic table. */
 function remembered(name: string, value: string): Buffer {
-  const field = literalField(name, value);
+  const field = encodeLiteralField(name, value);
   field[0] = 0x40;
   return field;
 }
@@ -33,11 +33,11 @@ const NEWEST = Buffer.from([0xbe]);
 
 test("a repeated block is decoded once", () => {
   const read = newBlocks();
-  const first = read(literalField(":path", "/a"));
+  const first = read(encodeLiteralField(":path", "/a"));
   expect(first?.target).toBe("/a");
-  expect(read(literalField(":path", "/a"))).toBe(first);
-  expect(read(literalField(":path", "/b"))?.target).toBe("/b");
-  expect(read(literalField(":path", "/a"))?.target).toBe("/a");
+  expect(read(encodeLiteralField(":path", "/a"))).toBe(first);
+  expect(read(encodeLiteralField(":path", "/b"))?.target).toBe("/b");
+  expect(read(encodeLiteralField(":path", "/a"))?.target).toBe("/a");
 });
 
 test("identical header bytes are decoded again after the dynamic table changes", () => {
@@ -60,8 +60,8 @@ test("a block that adds to the dynamic table is decoded each time", () => {
 
 test("an undecodable block is not answered from the cache of the previous block", () => {
   const read = newBlocks();
-  expect(read(literalField(":path", "/a"))).toBeDefined();
+  expect(read(encodeLiteralField(":path", "/a"))).toBeDefined();
   expect(read(NEWEST)).toBeUndefined();
   expect(read(NEWEST)).toBeUndefined();
-  expect(read(literalField(":path", "/a"))?.target).toBe("/a");
+  expect(read(encodeLiteralField(":path", "/a"))?.target).toBe("/a");
 });

@@ -1,6 +1,6 @@
 import { startsWithBytes } from "./copy-bytes.ts";
 import type { HeaderReader } from "./header-reader.ts";
-import { RequestBlock } from "./request-block.ts";
+import { RequestHeaderBlock } from "./request-block.ts";
 import type { RequestOrigin } from "./request-origin.ts";
 
 /** The size limit for a cached block. Longer blocks are rare, and seldom repeated. */
@@ -11,7 +11,7 @@ export class CachingRequestBlockReader {
   readonly #reader: HeaderReader;
   readonly #origin: RequestOrigin;
   #last: Buffer | undefined;
-  #block: RequestBlock | undefined;
+  #block: RequestHeaderBlock | undefined;
   #tableChangeCount = 0;
 
   constructor(reader: HeaderReader, origin: RequestOrigin) {
@@ -19,7 +19,7 @@ export class CachingRequestBlockReader {
     this.#origin = origin;
   }
 
-  read(bytes: Buffer, from: number, to: number): RequestBlock | undefined {
+  read(bytes: Buffer, from: number, to: number): RequestHeaderBlock | undefined {
     const reader = this.#reader;
     const before = reader.tableChangeCount;
     if (
@@ -28,7 +28,7 @@ export class CachingRequestBlockReader {
       this.#isLast(bytes, from, to)
     )
       return this.#block;
-    const block = RequestBlock.read(reader, bytes, from, to, this.#origin);
+    const block = RequestHeaderBlock.read(reader, bytes, from, to, this.#origin);
     const isLasting = before === reader.tableChangeCount && to - from <= MAX_KEPT_BYTES;
     if (block !== undefined && isLasting) {
       this.#block = block;

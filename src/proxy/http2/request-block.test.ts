@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { literalField } from "./block-builder.ts";
+import { encodeLiteralField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
-import { RequestBlock } from "./request-block.ts";
+import { RequestHeaderBlock } from "./request-block.ts";
 import { RequestOrigin } from "./request-origin.ts";
 
 type Field = readonly [name: string, value: string];
@@ -15,14 +15,14 @@ const HEAD: readonly Field[] = [
   [":authority", "orders.weir"],
 ];
 
-function readBytes(bytes: Buffer, reader = new HeaderReader()): RequestBlock {
-  const block = RequestBlock.read(reader, bytes, 0, bytes.length, ORIGIN);
+function readBytes(bytes: Buffer, reader = new HeaderReader()): RequestHeaderBlock {
+  const block = RequestHeaderBlock.read(reader, bytes, 0, bytes.length, ORIGIN);
   if (block === undefined) throw new Error(reader.fault);
   return block;
 }
 
-function read(fields: readonly Field[]): RequestBlock {
-  return readBytes(Buffer.concat(fields.map(([name, value]) => literalField(name, value))));
+function read(fields: readonly Field[]): RequestHeaderBlock {
+  return readBytes(Buffer.concat(fields.map(([name, value]) => encodeLiteralField(name, value))));
 }
 
 function without(name: string): readonly Field[] {
@@ -204,7 +204,7 @@ test("a prefix that a route strips from the path is sent to the service in a hea
 test("fields from the dynamic table are forwarded as literal fields", () => {
   const reader = new HeaderReader();
   const remembered = HEAD.map(([name, value]) => {
-    const field = literalField(name, value);
+    const field = encodeLiteralField(name, value);
     field[0] = 0x40;
     return field;
   });

@@ -1,15 +1,23 @@
 import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
 import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { RoutedPath } from "../exchange.ts";
-import type { AdmittedHead } from "../http1/admission.ts";
+import type { HeadForAdmission } from "../http1/admission.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import type { HeadFault } from "../http1-parser/request-head.ts";
 import { isRemovedAtEdge } from "../relay/forwarding-headers.ts";
-import { HEADERS_TOO_LARGE_MESSAGE, literalField, sharedBlockBuilder } from "./block-builder.ts";
-import { applyHeaderBlockChanges, fieldsIn, replaceHeaderBlockValue } from "./block-fields.ts";
-import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
-import { INVALID_NAME } from "./field-names.ts";
-import { grpcTimeoutMs } from "./grpc-timeout.ts";
+import {
+  encodeLiteralField,
+  HEADERS_TOO_LARGE_MESSAGE,
+  sharedBlockBuilder,
+} from "./block-builder.ts";
+import {
+  applyHeaderBlockChanges,
+  headerBlockFields,
+  replaceHeaderBlockValue,
+} from "./block-fields.ts";
+import { INVALID_LENGTH_MESSAGE, parseContentLength, UNKNOWN_LENGTH } from "./body-length.ts";
+import { INVALID_NAME_MESSAGE } from "./field-names.ts";
+import { parseGrpcTimeout } from "./grpc-timeout.ts";
 import { HeaderReader } from "./header-reader.ts";
 import type { RequestOrigin } from "./request-origin.ts";
 
@@ -26,10 +34,10 @@ const METHOD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
 const SCHEME = /^[A-Za-z][A-Za-z0-9+\-.]*$/;
 
 /** The content type of gRPC calls, without gRPC-Web. */
-export const GRPC_TYPE = /^application\/grpc(?:$|[+;])/i;
+export const GRPC_CONTENT_TYPE = /^application\/grpc(?:$|[+;])/i;
 
 /** A request's header block: the fields that the relay uses, and the block for endpoints. */
-export class RequestBlock implements AdmittedHead {
+export class RequestHeaderBlock implements HeadForAdmission {
   method = "";
   /** The requested host in the client's spelling; `""` without one. */
   host = "";
@@ -75,8 +83,8 @@ export class RequestBlock implements AdmittedHead {
     from: number,
     to: number,
     origin: RequestOrigin,
-  ): RequestBlock | undefined {
-    const block = new RequestBlock();
+  ): RequestHeaderBlock | undefined {
+    const block = new RequestHeaderBlock();
     sharedBlockBuilder.begin(source);
     reader.begin(source, from, to);
     while (reader.next()) {
@@ -95,9 +103,9 @@ export class RequestBlock implements AdmittedHead {
   }
 
   /** Creates a minimal copy with another path, only for rejecting the request. Returns `undefined` for an invalid path. */
-  outlineFor(target: string): RequestBlock | undefined {
+  outlineFor(target: string): RequestHeaderBlock | undefined {
     if (!PATH.test(target)) return undefined;
-    const outline = new RequestBlock();
+    const outline = new RequestHeaderBlock();
     outline.target = target;
     outline.method = this.method;
     outline.host = this.host;
@@ -119,7 +127,7 @@ export class RequestBlock implements AdmittedHead {
 
   /** All fields that are sent to endpoints. */
   fields(): Generator<readonly [name: string, value: string]> {
-    return fieldsIn(this.bytes);
+    return headerBlockFields(this.bytes);
   }
 
   /** The traceparent header, decoded on demand; `""` if absent. Repeated values are joined, which makes them invalid. */
@@ -151,23 +159,26 @@ export class RequestBlock implements AdmittedHead {
     if (prefix === "" && path === this.target) return bytes;
     return Buffer.concat([
       bytes.subarray(0, this.#pathStart),
-      literalField(":path", path),
+      encodeLiteralField(":path", path),
       bytes.subarray(this.#pathEnd),
-      prefix === "" ? NOTHING : literalField("x-forwarded-prefix", prefix),
+      prefix === "" ? NOTHING : encodeLiteralField("x-forwarded-prefix", prefix),
     ]);
   }
 
   #traced(bytes: Buffer, traceparent: string): Buffer {
     return Buffer.concat([
       bytes.subarray(0, this.#traceStart),
-      literalField("traceparent", traceparent),
+      encodeLiteralField("traceparent", traceparent),
       bytes.subarray(this.#traceEnd),
     ]);
   }
 
   #askingFor(format: string): Buffer {
     if (this.#asking?.format !== format) {
-      const bytes = Buffer.concat([this.bytes, literalField(REPORT_FORMAT_HEADER.name, format)]);
+      const bytes = Buffer.concat([
+        this.bytes,
+        encodeLiteralField(REPORT_FORMAT_HEADER.name, format),
+      ]);
       this.#asking = { format, bytes };
     }
     return this.#asking.bytes;
@@ -185,14 +196,14 @@ export class RequestBlock implements AdmittedHead {
     this.#hasFields = true;
     switch (kind) {
       case "content-length":
-        this.contentLength = contentLength(reader.value, this.contentLength);
-        if (Number.isNaN(this.contentLength)) this.#refuse(WRONG_LENGTH);
+        this.contentLength = parseContentLength(reader.value, this.contentLength);
+        if (Number.isNaN(this.contentLength)) this.#refuse(INVALID_LENGTH_MESSAGE);
         return true;
       case "content-type":
-        this.isGrpc = GRPC_TYPE.test(reader.value);
+        this.isGrpc = GRPC_CONTENT_TYPE.test(reader.value);
         return true;
       case "grpc-timeout":
-        this.timeoutMs = grpcTimeoutMs(reader.value);
+        this.timeoutMs = parseGrpcTimeout(reader.value);
         return true;
       case "host":
         // `:authority` takes precedence over Host.
@@ -211,7 +222,7 @@ export class RequestBlock implements AdmittedHead {
       case "caller":
         return false;
       case "invalid":
-        this.#refuse(INVALID_NAME);
+        this.#refuse(INVALID_NAME_MESSAGE);
         return false;
       case "hop":
         this.#refuse(`the header ${reader.name.text} does not exist in HTTP/2`);
@@ -304,5 +315,5 @@ export class RequestBlock implements AdmittedHead {
 /** Returns the size in bytes of the reader's current field in the forwarded block. */
 function lengthOf(reader: HeaderReader): number {
   if (reader.isPortable) return reader.fieldEnd - reader.fieldStart;
-  return literalField(reader.name.text, reader.value).length;
+  return encodeLiteralField(reader.name.text, reader.value).length;
 }

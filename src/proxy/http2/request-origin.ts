@@ -1,13 +1,13 @@
 import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
 import { PUBLIC_HEADER } from "../core/public-request.ts";
-import { literalField } from "./block-builder.ts";
+import { encodeLiteralField } from "./block-builder.ts";
 
 const NOTHING = Buffer.alloc(0);
 
-const PUBLIC_FIELD = literalField(PUBLIC_HEADER, "1");
+const PUBLIC_FIELD = encodeLiteralField(PUBLIC_HEADER, "1");
 
 /** Values of the X-Forwarded headers from earlier proxies; `""` for missing ones. */
-export interface Forwarded {
+export interface ForwardedHeaders {
   readonly for: string;
   readonly proto: string;
   readonly host: string;
@@ -28,7 +28,7 @@ export class RequestOrigin {
 
   /** @param address the client's IP address; `""` on a unix socket. @param scheme of the client's connection. */
   constructor(address: string, scheme: "http" | "https", callerId = "") {
-    this.#callerField = callerId === "" ? NOTHING : literalField(CALLER_HEADER, callerId);
+    this.#callerField = callerId === "" ? NOTHING : encodeLiteralField(CALLER_HEADER, callerId);
     this.#address = address;
     this.#scheme = scheme;
   }
@@ -43,13 +43,13 @@ export class RequestOrigin {
   }
 
   /** Returns the encoded headers for a request from another proxy, extending that proxy's values. */
-  fieldsBehind(last: Forwarded, host: string): Buffer {
+  fieldsBehind(last: ForwardedHeaders, host: string): Buffer {
     const clients = [last.for, this.#address].filter((text) => text !== "").join(", ");
     const outerHost = last.host || host;
     return Buffer.concat([
-      clients === "" ? NOTHING : literalField("x-forwarded-for", clients),
-      literalField("x-forwarded-proto", last.proto || this.#scheme),
-      outerHost === "" ? NOTHING : literalField("x-forwarded-host", outerHost),
+      clients === "" ? NOTHING : encodeLiteralField("x-forwarded-for", clients),
+      encodeLiteralField("x-forwarded-proto", last.proto || this.#scheme),
+      outerHost === "" ? NOTHING : encodeLiteralField("x-forwarded-host", outerHost),
       this.#callerField,
       this.isPublic ? PUBLIC_FIELD : NOTHING,
     ]);

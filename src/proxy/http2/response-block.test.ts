@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
 import { HeaderReader } from "./header-reader.ts";
-import { ResponseBlock, responseBlock } from "./response-block.ts";
+import { encodeResponseBlock, ResponseHeaderBlock } from "./response-block.ts";
 
 type Field = readonly [name: string, value: string];
 
-function read(fields: readonly Field[]): ResponseBlock {
-  const bytes = responseBlock(fields);
-  const block = ResponseBlock.read(new HeaderReader(), bytes, 0, bytes.length);
+function read(fields: readonly Field[]): ResponseHeaderBlock {
+  const bytes = encodeResponseBlock(fields);
+  const block = ResponseHeaderBlock.read(new HeaderReader(), bytes, 0, bytes.length);
   if (block === undefined) throw new Error("the block cannot be decoded");
   return block;
 }
 
-function fieldsOf({ bytes }: ResponseBlock): Field[] {
+function fieldsOf({ bytes }: ResponseHeaderBlock): Field[] {
   const reader = new HeaderReader();
   const fields: Field[] = [];
   reader.begin(bytes, 0, bytes.length);

@@ -1,6 +1,10 @@
-import { HEADERS_TOO_LARGE_MESSAGE, literalField, sharedBlockBuilder } from "./block-builder.ts";
-import { contentLength, UNKNOWN_LENGTH, WRONG_LENGTH } from "./body-length.ts";
-import { INVALID_NAME } from "./field-names.ts";
+import {
+  encodeLiteralField,
+  HEADERS_TOO_LARGE_MESSAGE,
+  sharedBlockBuilder,
+} from "./block-builder.ts";
+import { INVALID_LENGTH_MESSAGE, parseContentLength, UNKNOWN_LENGTH } from "./body-length.ts";
+import { INVALID_NAME_MESSAGE } from "./field-names.ts";
 import type { HeaderReader } from "./header-reader.ts";
 
 const NOTHING = Buffer.alloc(0);
@@ -9,7 +13,7 @@ const NOTHING = Buffer.alloc(0);
 const STATUS = /^(?!101)[1-9][0-9]{2}$/;
 
 /** The header block of a response or its trailers: the fields that the relay uses, and the block for the client. */
-export class ResponseBlock {
+export class ResponseHeaderBlock {
   /** The HTTP status; 0 in trailers. */
   status = 0;
   /** The gRPC status; `undefined` if the block has none. */
@@ -35,8 +39,8 @@ export class ResponseBlock {
     source: Buffer,
     from: number,
     to: number,
-  ): ResponseBlock | undefined {
-    const block = new ResponseBlock();
+  ): ResponseHeaderBlock | undefined {
+    const block = new ResponseHeaderBlock();
     sharedBlockBuilder.begin(source);
     reader.begin(source, from, to);
     while (reader.next()) {
@@ -64,8 +68,8 @@ export class ResponseBlock {
         this.grpcStatus = Number(reader.value);
         return true;
       case "content-length":
-        this.contentLength = contentLength(reader.value, this.contentLength);
-        if (Number.isNaN(this.contentLength)) this.fault = WRONG_LENGTH;
+        this.contentLength = parseContentLength(reader.value, this.contentLength);
+        if (Number.isNaN(this.contentLength)) this.fault = INVALID_LENGTH_MESSAGE;
         return true;
       case "endpoint-load-metrics":
         this.loadReport = reader.value;
@@ -77,7 +81,7 @@ export class ResponseBlock {
         this.refusedBy = reader.value;
         return false;
       case "invalid":
-        this.fault = INVALID_NAME;
+        this.fault = INVALID_NAME_MESSAGE;
         return false;
       case "x-weir-reason":
       case "proxy":
@@ -98,6 +102,8 @@ export class ResponseBlock {
   }
 }
 
-export function responseBlock(fields: readonly (readonly [name: string, value: string])[]): Buffer {
-  return Buffer.concat(fields.map(([name, value]) => literalField(name, value)));
+export function encodeResponseBlock(
+  fields: readonly (readonly [name: string, value: string])[],
+): Buffer {
+  return Buffer.concat(fields.map(([name, value]) => encodeLiteralField(name, value)));
 }

@@ -2,7 +2,7 @@ import type { AdmissionQueue } from "../../shared/core/admission-queue.ts";
 import { isShedOnArrival } from "../relay/start-request.ts";
 import { startsWithBytes } from "./copy-bytes.ts";
 import { HeaderReader } from "./header-reader.ts";
-import { RequestBlock } from "./request-block.ts";
+import { RequestHeaderBlock } from "./request-block.ts";
 import type { RequestOrigin } from "./request-origin.ts";
 
 const MAX_OUTLINES = 16;
@@ -21,7 +21,7 @@ interface Pattern {
   readonly all: Buffer;
   readonly beforePath: Buffer;
   readonly afterPath: Buffer;
-  readonly outline: RequestBlock;
+  readonly outline: RequestHeaderBlock;
 }
 
 /**
@@ -29,7 +29,7 @@ interface Pattern {
  * Such a request gets a cached outline: a partial request block that may only be rejected, never forwarded. The path
  * may differ, except for gRPC calls, whose deadlines depend on their method.
  */
-export class ShedOutlines {
+export class ShedRequestCache {
   readonly #reader: HeaderReader;
   readonly #origin: RequestOrigin;
   readonly #streams: AdmissionQueue;
@@ -43,7 +43,7 @@ export class ShedOutlines {
   }
 
   /** Returns a cached partial block if the request must be shed, or `undefined` if the block needs parsing. */
-  find(bytes: Buffer, from: number, to: number): RequestBlock | undefined {
+  find(bytes: Buffer, from: number, to: number): RequestHeaderBlock | undefined {
     if (this.#known.length === 0 || this.#reader.hasTable) return undefined;
     for (const { all, beforePath, afterPath, outline } of this.#known) {
       if (!isShedOnArrival(this.#streams, outline)) continue;
@@ -71,7 +71,7 @@ export class ShedOutlines {
     }
     if (prefixBytes > MAX_PREFIX_BYTES) return;
     const block = Buffer.concat([bytes.subarray(from, from + prefixBytes), ...kept]);
-    const outline = RequestBlock.read(scanner, block, 0, block.length, this.#origin);
+    const outline = RequestHeaderBlock.read(scanner, block, 0, block.length, this.#origin);
     // Without `:authority`, the pseudo-headers do not identify the service.
     if (!outline?.host) return;
     const all = block.subarray(0, prefixBytes);

@@ -1,4 +1,4 @@
-import { type FieldName, fieldName } from "./field-names.ts";
+import { classifyFieldName, type FieldName } from "./field-names.ts";
 
 /** Names and values, starting at index 1. Source: RFC 7541, appendix A. */
 const TEXT = `
@@ -72,7 +72,7 @@ export interface StaticField {
 
 function staticField(line: string): StaticField {
   const [name = "", ...value] = line.split(" ");
-  return { name: fieldName(name), value: value.join(" ") };
+  return { name: classifyFieldName(name), value: value.join(" ") };
 }
 
 /** The HPACK static table. Its indexes start at 1. */

@@ -1,32 +1,32 @@
 import type { Caller } from "../../identity/mesh-identity.ts";
-import type { Traffic } from "../../routing/core/port-choice.ts";
-import type { Admission } from "../../shared/listener/admission.ts";
+import type { TrafficKind } from "../../routing/core/port-choice.ts";
+import type { ProgramAdmission } from "../../shared/listener/admission.ts";
 import type { AddedHeader } from "../exchange.ts";
 import type { UploadRateMonitor } from "../relay/upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import type { ClientKeepalive } from "./liveness.ts";
-import type { RequestBlock } from "./request-block.ts";
+import type { RequestHeaderBlock } from "./request-block.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-export interface StreamClient {
+export interface Http2StreamClient {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   readonly caller?: Caller | undefined;
   readonly isPublic: boolean;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   readonly budget: WindowBudget;
   readonly keepalive: ClientKeepalive;
 }
 
 /** The state that all attempts for one client stream share. */
 export interface StreamExchange {
-  readonly traffic: Traffic;
+  readonly traffic: TrafficKind;
   readonly method: string;
   readonly host: string;
   readonly path: string;
-  readonly client: StreamClient;
+  readonly client: Http2StreamClient;
   readonly stream: Http2Stream;
-  readonly request: RequestBlock;
+  readonly request: RequestHeaderBlock;
   readonly added: AddedHeader | undefined;
   grpcStatus: number | undefined;
   isDelayed: boolean;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCarrier } from "../../../test/support/proxy/fake-carrier.ts";
+import { FakeStreamConnection } from "../../../test/support/proxy/fake-carrier.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { Http2Stream } from "./http2-stream.ts";
@@ -38,7 +38,7 @@ test("a long gRPC status message is truncated without breaking its percent-encod
 
 /** Refuses a stream with `status`. @returns the header fields and the body that were sent */
 function refuse(asked: { readonly method: string; readonly isGrpc: boolean }, status: number) {
-  const carrier = new FakeCarrier(1_000, true);
+  const carrier = new FakeStreamConnection(1_000, true);
   const stream = new Http2Stream(1, carrier, 1_000, new WindowBudget(0));
   stream.hasPeerEnded = true;
   const blocks: Buffer[] = [];

@@ -12,13 +12,13 @@ import type { ReasonFlag } from "../exchange.ts";
 import { type Refusal, refusalHeadersAndBody } from "../http1-parser/refusal.ts";
 import { CANCEL, ENHANCE_YOUR_CALM, INADEQUATE_SECURITY } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
-import { responseBlock } from "./response-block.ts";
+import { encodeResponseBlock } from "./response-block.ts";
 
 /** Limits messages, because parts of them come from the client. gRPC clients accept 8 KiB of trailers. */
 const MAX_MESSAGE_LENGTH = 1_000;
 
 /** The gRPC code for an error of the agent itself. Most are UNAVAILABLE, because the call may succeed later. */
-export function grpcCodeOf(status: number): number {
+export function grpcCodeOfRefusal(status: number): number {
   if (status === 504) return GRPC_DEADLINE_EXCEEDED;
   if (status === 401 || status === 407) return GRPC_UNAUTHENTICATED;
   if (status === 413) return GRPC_RESOURCE_EXHAUSTED;
@@ -34,15 +34,15 @@ export function grpcCodeOfReset(code: number): number {
 }
 
 export function grpcStatusTrailers(code: number, message: string): Buffer {
-  return responseBlock([
+  return encodeResponseBlock([
     ["grpc-status", String(code)],
     ["grpc-message", percentEncoded(message)],
   ]);
 }
 
 /** The whole response of a gRPC call that ends before its first message. */
-export function trailersOnly(code: number, reason: ReasonFlag, message: string): Buffer {
-  const head = responseBlock([
+export function grpcTrailersOnlyBlock(code: number, reason: ReasonFlag, message: string): Buffer {
+  const head = encodeResponseBlock([
     [":status", "200"],
     ["content-type", "application/grpc"],
     ["x-weir-reason", reason],
@@ -70,7 +70,7 @@ export function refuseStream(
   stream: Http2Stream,
   asked: Asked,
   refusal: Refusal,
-  grpcCode = grpcCodeOf(refusal.status),
+  grpcCode = grpcCodeOfRefusal(refusal.status),
 ): void {
   const form = asked.isGrpc ? grpcCode : undefined;
   if (last === undefined || last.grpcCode !== form || !isSame(last.refusal, refusal))
@@ -84,12 +84,12 @@ export function refuseStream(
 function encoded(refusal: Refusal, grpcCode: number | undefined): Encoded {
   const { status, reason, message, headers = [] } = refusal;
   if (grpcCode !== undefined) {
-    const trailers = trailersOnly(grpcCode, reason, message);
+    const trailers = grpcTrailersOnlyBlock(grpcCode, reason, message);
     const fields = headers.filter(([name]) => !name.startsWith("content-"));
-    return { head: Buffer.concat([trailers, responseBlock(fields)]), body: Buffer.alloc(0) };
+    return { head: Buffer.concat([trailers, encodeResponseBlock(fields)]), body: Buffer.alloc(0) };
   }
   const { headers: fields, body } = refusalHeadersAndBody(refusal);
-  const head = responseBlock([[":status", String(status)], ...fields]);
+  const head = encodeResponseBlock([[":status", String(status)], ...fields]);
   return { head, body: Buffer.from(body.buffer, body.byteOffset, body.length) };
 }
 

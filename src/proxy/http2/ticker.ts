@@ -1,7 +1,7 @@
 /** Resolution of timeouts. A timer per stream would cost more than the rest of the stream. */
 export const TICK_MS = 25;
 
-export interface TickUser {
+export interface TickListener {
   /** @returns `false` to get no more ticks. */
   ticked(tick: number): boolean;
 }
@@ -9,7 +9,7 @@ export interface TickUser {
 /** One timer for all streams of a process. Runs only while there are streams. */
 class Ticker {
   now = 0;
-  readonly #users = new Set<TickUser>();
+  readonly #users = new Set<TickListener>();
   #timer: NodeJS.Timeout | undefined;
 
   /** The first tick at which `delayMs` have certainly passed. */
@@ -17,7 +17,7 @@ class Ticker {
     return this.now + Math.ceil(delayMs / TICK_MS) + 1;
   }
 
-  add(user: TickUser): void {
+  add(user: TickListener): void {
     this.#users.add(user);
     this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
   }

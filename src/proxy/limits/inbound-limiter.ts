@@ -3,10 +3,10 @@ import type { Clock } from "../../shared/timing/clock.ts";
 import type { Exchange, OwnResponse } from "../exchange.ts";
 import type { AdmittedRequest } from "../request/access-gate.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
-import type { RequestOrigins, ServiceLimits } from "./service-limits.ts";
+import type { RequestOriginResolver, ServiceLimits } from "./service-limits.ts";
 
 /** Describes request origins at an inbound listener, which identifies callers only by their certificates. */
-function originsOf(trusted: (() => TrustedProxies) | undefined): RequestOrigins {
+function originsOf(trusted: (() => TrustedProxies) | undefined): RequestOriginResolver {
   return {
     place: "instances",
     callerOf: ({ caller }) => parseSpiffeId(caller?.id ?? "")?.name ?? "",
@@ -15,7 +15,7 @@ function originsOf(trusted: (() => TrustedProxies) | undefined): RequestOrigins 
   };
 }
 
-export interface LimitedProgram {
+export interface LimitedInstance {
   readonly inFlight: number;
   send(exchange: Exchange, admitted: AdmittedRequest | undefined): void;
   refuse(exchange: Exchange, response: OwnResponse, admitted: AdmittedRequest | undefined): void;
@@ -24,16 +24,16 @@ export interface LimitedProgram {
 /** Applies a service's rate limits and concurrency limit at one inbound listener. */
 export class InboundLimiter {
   readonly #limitsOf: () => ServiceLimits | undefined;
-  readonly #program: LimitedProgram;
+  readonly #program: LimitedInstance;
   readonly #clock: Clock;
-  readonly #origins: RequestOrigins;
+  readonly #origins: RequestOriginResolver;
   /** The waiting requests, oldest first, each with the function that sends it. */
   readonly #queue = new Map<Exchange, () => void>();
   #isSending = false;
 
   constructor(
     limitsOf: () => ServiceLimits | undefined,
-    program: LimitedProgram,
+    program: LimitedInstance,
     clock: Clock,
     trusted?: () => TrustedProxies,
   ) {

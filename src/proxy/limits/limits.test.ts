@@ -4,10 +4,10 @@ import type { LimitsSpec } from "../../routing/core/limits/limit-spec.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Exchange } from "../exchange.ts";
 import { InboundLimiter } from "./inbound-limiter.ts";
-import { type RequestOrigins, readLimits, type ServiceLimits } from "./service-limits.ts";
+import { type RequestOriginResolver, readLimits, type ServiceLimits } from "./service-limits.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
-const CALLERS: RequestOrigins = {
+const CALLERS: RequestOriginResolver = {
   place: "callers",
   callerOf: () => "",
   addressOf: () => "192.0.2.1",

@@ -5,9 +5,9 @@ import {
   type LimitsSpec,
   type RateSpec,
 } from "../../routing/core/limits/limit-spec.ts";
-import { type Allowance, RateLimiter } from "../../routing/core/limits/rate-limiter.ts";
+import { type KeyAllowance, RateLimiter } from "../../routing/core/limits/rate-limiter.ts";
 import { MatchIndex } from "../../routing/core/match-index.ts";
-import { compileMatch, fieldOf } from "../../routing/core/request-match.ts";
+import { compileMatch, headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
 import { normalMatch } from "../../routing/core/rule-path.ts";
 import { limitsSchema } from "../../routing/schema/limits-schema.ts";
@@ -22,13 +22,13 @@ import type { Exchange, OwnResponse } from "../exchange.ts";
 /** The default queue wait: long enough for a slot to free up in a burst, and short compared with a caller's timeout. */
 const DEFAULT_WAIT_MS = 500;
 
-export interface Concurrency {
+export interface ConcurrencySettings {
   readonly max: number;
   readonly queue: number;
   readonly waitMs: number;
 }
 
-export interface RequestOrigins {
+export interface RequestOriginResolver {
   readonly place: LimitPlace;
   /** Returns the calling service as `NAMESPACE/SERVICE`; `""` if it is unknown. */
   callerOf(exchange: Exchange): string;
@@ -44,7 +44,7 @@ interface Rate {
 export class ServiceLimits {
   readonly json: string;
   readonly rates: readonly Rate[];
-  readonly concurrency: Concurrency | undefined;
+  readonly concurrency: ConcurrencySettings | undefined;
   /** The number of requests that the concurrency limit rejected. */
   overflowCount: number;
   readonly #service: ServiceKey;
@@ -70,11 +70,11 @@ export class ServiceLimits {
   refusal(
     exchange: Exchange,
     target: string,
-    origins: RequestOrigins,
+    origins: RequestOriginResolver,
     nowMs: number,
     claims?: Claims,
   ): OwnResponse | undefined {
-    const asked: { limiter: RateLimiter; allowance: Allowance; waitMs: number }[] = [];
+    const asked: { limiter: RateLimiter; allowance: KeyAllowance; waitMs: number }[] = [];
     for (const rate of this.rates) {
       const { limiter } = rate;
       const key = keyFor(rate, exchange, target, origins, claims);
@@ -151,7 +151,7 @@ function keyFor(
   { limiter, index, claim }: Rate,
   exchange: Exchange,
   target: string,
-  origins: RequestOrigins,
+  origins: RequestOriginResolver,
   claims: Claims | undefined,
 ): string | undefined {
   const { at = "callers", per } = limiter.spec;
@@ -167,7 +167,7 @@ function isMatched(
   index: MatchIndex<true>,
   exchange: Exchange,
   target: string,
-  origins: RequestOrigins,
+  origins: RequestOriginResolver,
 ): boolean {
   if (exchange.traffic === "tcp") return false;
   const path = withoutQuery(target);
@@ -177,15 +177,20 @@ function isMatched(
   return index.find(exchange, normal + target.slice(path.length), caller) !== undefined;
 }
 
-function keyOf(per: string, exchange: Exchange, target: string, origins: RequestOrigins): string {
+function keyOf(
+  per: string,
+  exchange: Exchange,
+  target: string,
+  origins: RequestOriginResolver,
+): string {
   if (per === "path") return normalPath(withoutQuery(target)) ?? "";
   if (per === "ip") return addressKey(exchange, origins);
-  if (per !== "caller") return fieldOf(exchange, per);
+  if (per !== "caller") return headerOrCookieValue(exchange, per);
   return origins.callerOf(exchange) || addressKey(exchange, origins);
 }
 
 /** Keys a gateway's IPv6 clients by network. Mesh clients are keyed by address, because many of them share one /64. */
-function addressKey(exchange: Exchange, origins: RequestOrigins): string {
+function addressKey(exchange: Exchange, origins: RequestOriginResolver): string {
   const address = origins.addressOf(exchange);
   const isSubscriber =
     address.includes(":") && exchange.header(PUBLIC_HEADER) !== "" && isIPv6(address);

@@ -1,6 +1,6 @@
 import { Duplex } from "node:stream";
 import type { FrameOutput } from "../http2/frame-output.ts";
-import { HeldBytes } from "../http2/held-bytes.ts";
+import { ByteQueue } from "../http2/held-bytes.ts";
 import {
   CLOSE,
   CREDIT,
@@ -52,7 +52,7 @@ export class MuxStream extends Duplex {
   #runBytes = 0;
   #waiting: { readonly bytes: Buffer; readonly done: () => void } | undefined;
   /** Data received while paused. Node's own buffer would use malloc, which retains the memory after a burst. */
-  readonly #held = new HeldBytes(undefined, true);
+  readonly #held = new ByteQueue(undefined, true);
   #hasPeerEnded = false;
   #farewell = CLOSE;
 

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { HeldBytes } from "../http2/held-bytes.ts";
+import { ByteQueue } from "../http2/held-bytes.ts";
 import { WindowBudget } from "../http2/window-budget.ts";
 import { BLOCK_BYTES, BlockPool } from "./block-pool.ts";
 
@@ -29,7 +29,7 @@ test("idle blocks are freed, and a block in use is kept", async () => {
 
 test("queues that share the block pool do not corrupt each other's bytes", async () => {
   const budget = new WindowBudget(0);
-  const queues = [1, 2, 3].map((value) => ({ value, held: new HeldBytes(budget), length: 0 }));
+  const queues = [1, 2, 3].map((value) => ({ value, held: new ByteQueue(budget), length: 0 }));
   for (let round = 1; round <= 60; round++) {
     for (const queue of queues) {
       const size = (round * 7_919 * queue.value) % 90_000;

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { Authenticator, type Grant } from "../../shared/listener/authenticator.ts";
+import { Authenticator, type RevocableActivity } from "../../shared/listener/authenticator.ts";
 import { bearerOrBasicToken } from "../../shared/listener/credentials.ts";
 import type { BearerTokens } from "../../shared/tls/bearer-tokens.ts";
 
@@ -10,7 +10,7 @@ const ANY_PEER = { certificateName: undefined };
 export class ClientTokens {
   readonly #authenticator: Authenticator;
   /** Grants by connection and token, because a downstream proxy may send several clients' requests on one connection. */
-  readonly #grants = new WeakMap<Socket, Map<string | undefined, Grant>>();
+  readonly #grants = new WeakMap<Socket, Map<string | undefined, RevocableActivity>>();
 
   constructor(tokens: BearerTokens) {
     this.#authenticator = new Authenticator(tokens);
@@ -30,8 +30,8 @@ export class ClientTokens {
     return true;
   }
 
-  #opened(socket: Socket): Map<string | undefined, Grant> {
-    const grants = new Map<string | undefined, Grant>();
+  #opened(socket: Socket): Map<string | undefined, RevocableActivity> {
+    const grants = new Map<string | undefined, RevocableActivity>();
     this.#grants.set(socket, grants);
     socket.once("close", () => {
       for (const grant of grants.values()) this.#authenticator.release(grant);

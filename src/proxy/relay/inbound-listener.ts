@@ -3,11 +3,11 @@ import type { MeshIdentity } from "../../identity/mesh-identity.ts";
 import { MeshPort } from "../../identity/tls/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../../identity/tls/renewal-protocol.ts";
 import { MESH_TCP_PROTOCOL } from "../../shared/core/mesh-tls.ts";
-import type { Admission } from "../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../shared/listener/admission.ts";
 import { type ListenOptions, listen } from "../../shared/listener/listen.ts";
 import type { BindOptions, OpenListener } from "../../shared/listener/listener.ts";
 import { MESH_SERVER_TLS } from "../../shared/listener/tls-options.ts";
-import type { TlsOrPlaintext } from "../../shared/listener/tls-or-plaintext.ts";
+import type { TlsDetectionOptions } from "../../shared/listener/tls-or-plaintext.ts";
 import { resetSocket } from "../connections/reset-socket.ts";
 import type { InboundListenerSpec } from "../inbound-listener-spec.ts";
 import { TcpExchange } from "../tcp/tcp-exchange.ts";
@@ -33,13 +33,13 @@ const NOTHING = Buffer.alloc(0);
 
 export interface InboundListenerOptions extends BindOptions {
   readonly pools: EndpointPools;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   /** Adds mutual TLS to the port. */
   readonly identity?: MeshIdentity | undefined;
 }
 
 /** @throws MeshError */
-export async function openInbound(
+export async function openInboundListener(
   spec: InboundListenerSpec,
   { pools, admission, identity, ...bind }: InboundListenerOptions,
 ): Promise<OpenListener> {
@@ -72,8 +72,8 @@ export async function openInbound(
 
 function meshTlsListenOptions(
   mesh: MeshPort | undefined,
-  admission: Admission,
-  alsoPlaintext: TlsOrPlaintext,
+  admission: ProgramAdmission,
+  alsoPlaintext: TlsDetectionOptions,
 ): Partial<ListenOptions> {
   return mesh
     ? { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext, admission }

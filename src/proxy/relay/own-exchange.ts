@@ -2,12 +2,12 @@ import { type HeaderList, headerLines } from "../../routing/core/message-changes
 import { peerTimeout } from "../../shared/core/peer-timeout.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import type { Exchange } from "../exchange.ts";
-import type { CallResult, FilterHttpRequest } from "../filters/filter-dependencies.ts";
-import type { ExchangeClient } from "../http1/exchange-client.ts";
+import type { FilterCallResult, FilterHttpRequest } from "../filters/filter-dependencies.ts";
+import type { Http1ExchangeClient } from "../http1/exchange-client.ts";
 import { Http1Exchange } from "../http1/http1-exchange.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import { RequestHead } from "../http1-parser/request-head.ts";
-import { fieldsIn } from "../http2/block-fields.ts";
+import { headerBlockFields } from "../http2/block-fields.ts";
 import {
   Http1ResponseTranslator,
   type TranslatedResponseSink,
@@ -24,7 +24,7 @@ const FRAMING: ReadonlySet<string> = new Set([":status", "content-length", "trai
 export function createInternalExchange(
   pools: EndpointPools,
   call: FilterHttpRequest,
-  done: (result: CallResult) => void,
+  done: (result: FilterCallResult) => void,
 ): Exchange | undefined {
   const { host, path, headers } = call;
   const head = RequestHead.read(
@@ -41,7 +41,7 @@ class OwnExchange extends Http1Exchange {
 }
 
 /** Stands in for the client connection when the proxy sends its own request, and collects the response. */
-class OwnClient implements ExchangeClient, TranslatedResponseSink {
+class OwnClient implements Http1ExchangeClient, TranslatedResponseSink {
   readonly exchange: OwnExchange;
   readonly address = "";
   readonly scheme = "http";
@@ -56,7 +56,7 @@ class OwnClient implements ExchangeClient, TranslatedResponseSink {
   );
   readonly #cancelDeadline: () => void;
   readonly #maxBodyBytes: number;
-  readonly #done: (result: CallResult) => void;
+  readonly #done: (result: FilterCallResult) => void;
   readonly #parts: Buffer[] = [];
   #bodyBytes = 0;
   #status = 0;
@@ -66,7 +66,7 @@ class OwnClient implements ExchangeClient, TranslatedResponseSink {
     pools: EndpointPools,
     head: RequestHead,
     call: FilterHttpRequest,
-    done: (result: CallResult) => void,
+    done: (result: FilterCallResult) => void,
   ) {
     const { host, path, timeoutMs, maxBodyBytes } = call;
     this.exchange = new OwnExchange(pools, this, head, { host, path });
@@ -85,7 +85,7 @@ class OwnClient implements ExchangeClient, TranslatedResponseSink {
 
   headers(block: Buffer): void {
     if (this.#status >= 200) return;
-    const fields = [...fieldsIn(block)];
+    const fields = [...headerBlockFields(block)];
     this.#status = Number(fields[0]?.[1]);
     this.#headers = fields.filter(([name]) => !FRAMING.has(name));
   }
@@ -131,7 +131,7 @@ class OwnClient implements ExchangeClient, TranslatedResponseSink {
     queueMicrotask(() => this.exchange.clientClosed());
   }
 
-  #end(result: CallResult): void {
+  #end(result: FilterCallResult): void {
     if (this.isGone) return;
     this.isGone = true;
     this.#cancelDeadline();

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import type { Caller } from "../../identity/mesh-identity.ts";
 import type { MeshPort } from "../../identity/tls/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../../identity/tls/renewal-protocol.ts";
-import type { Admission } from "../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../shared/listener/admission.ts";
 import { blockDialing, unblockDialing } from "../../shared/listener/dial.ts";
 import {
   type Listener,
@@ -14,7 +14,7 @@ import type { BindOptions } from "../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../shared/listener/listener-security.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { ExchangeHandler } from "../exchange.ts";
-import { CLIENT_IDLE_TIMEOUT_MS, ClientConnection } from "../http1/client-connection.ts";
+import { CLIENT_IDLE_TIMEOUT_MS, Http1ClientConnection } from "../http1/client-connection.ts";
 import { Http2ClientConnection } from "../http2/client-connection.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxServer } from "../mux/mux-server.ts";
@@ -34,7 +34,7 @@ export interface UpstreamPort {
 export interface ProxyListenerOptions {
   readonly handler: ExchangeHandler;
   readonly pools: EndpointPools;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   /** How long a client may take to send a request's head. Default: 15 s. */
   readonly headTimeoutMs?: number;
   /** TLS and tokens. Default: plaintext, and no token is required. */
@@ -195,14 +195,14 @@ export class ProxyListener {
 
   #serve(socket: Socket, caller: Caller | undefined): void {
     socket.once("close", () => this.#relays.delete(socket));
-    this.#relays.set(socket, new ClientConnection(this.#context, socket, caller));
+    this.#relays.set(socket, new Http1ClientConnection(this.#context, socket, caller));
   }
 
   #openTunnel(socket: Socket, host: string, bytes?: Buffer, refused?: Tunnel["refused"]): void {
     const speakHttp = () => {
       const context = this.#contextVia(host);
       this.#tunnels.set(socket, { host, context });
-      this.#relays.set(socket, new ClientConnection(context, socket));
+      this.#relays.set(socket, new Http1ClientConnection(context, socket));
     };
     const tunnel = new TunnelConnection(this.#context, socket, { host, speakHttp, refused }, bytes);
     this.#relays.set(socket, tunnel);

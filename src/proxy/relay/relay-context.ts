@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Caller } from "../../identity/mesh-identity.ts";
-import type { Admission } from "../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../shared/listener/admission.ts";
 import type { ExchangeHandler } from "../exchange.ts";
 import type { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
@@ -9,7 +9,7 @@ import type { EndpointPools } from "./endpoint-pools.ts";
 export interface RelayContext {
   readonly handler: ExchangeHandler;
   readonly pools: EndpointPools;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   /** What clients use to connect to this listener, for X-Forwarded-Proto. */
   readonly scheme: "http" | "https";
   /** Tokens that clients must present; `undefined` accepts all clients. */

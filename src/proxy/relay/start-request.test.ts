@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { Admission } from "../../shared/listener/admission.ts";
+import { ProgramAdmission } from "../../shared/listener/admission.ts";
 import type { Exchange } from "../exchange.ts";
 import { isShedOnArrival, startRequest } from "./start-request.ts";
 
@@ -9,16 +9,21 @@ test.each([
   [{ seemsAbandoned: true }, 1_000, { isShed: true }],
   [{ timeoutMs: 1_000 }, 400, { isDelayed: true }],
   [{ timeoutMs: 1_000 }, 600, { isShed: true }],
-])("a queued request %o that has waited for %d ms gets the flags %o", (request, waitedMs, marks) => {
-  const { requests } = new Admission();
-  vi.spyOn(requests, "tryStart").mockReturnValue(false);
-  const enqueue = vi.spyOn(requests, "enqueue").mockReturnValue();
-  const handle = vi.fn();
-  startRequest(requests, { handle, protocolOf: async () => undefined }, { ...request } as Exchange);
-  const usesQuota = enqueue.mock.calls[0]?.[0].start(waitedMs);
-  expect(handle.mock.calls).toEqual([[{ ...request, ...marks }]]);
-  expect(usesQuota).toBe(!("isShed" in marks));
-});
+])(
+  "a queued request %o that has waited for %d ms gets the flags %o",
+  (request, waitedMs, marks) => {
+    const { requests } = new ProgramAdmission();
+    vi.spyOn(requests, "tryStart").mockReturnValue(false);
+    const enqueue = vi.spyOn(requests, "enqueue").mockReturnValue();
+    const handle = vi.fn();
+    startRequest(requests, { handle, protocolOf: async () => undefined }, {
+      ...request,
+    } as Exchange);
+    const usesQuota = enqueue.mock.calls[0]?.[0].start(waitedMs);
+    expect(handle.mock.calls).toEqual([[{ ...request, ...marks }]]);
+    expect(usesQuota).toBe(!("isShed" in marks));
+  },
+);
 
 test.each([
   [Number.POSITIVE_INFINITY, 900, false],
@@ -27,7 +32,7 @@ test.each([
 ])(
   "with a timeout of %d ms and a backlog of %d ms, isShedOnArrival returns %s",
   (timeoutMs, backlogMs, isShed) => {
-    const { streams } = new Admission();
+    const { streams } = new ProgramAdmission();
     streams.enqueue({ start: () => true, reject() {} });
     vi.spyOn(streams, "backlogMs", "get").mockReturnValue(backlogMs);
     expect(isShedOnArrival(streams, { timeoutMs })).toBe(isShed);

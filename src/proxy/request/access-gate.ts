@@ -7,7 +7,7 @@ import {
   ACCESS_KIND,
   type AccessRule,
   type AccessSpec,
-  allowedTarget,
+  matchAccessRules,
   readAccessSpec,
   rulesFor,
 } from "../../identity/core/access-rules.ts";
@@ -18,7 +18,7 @@ import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import {
   type CallerTraffic,
-  SERVED_NOTHING,
+  EMPTY_INBOUND,
   type ServiceTraffic,
 } from "../../telemetry/core/traffic-report.ts";
 import type { Exchange } from "../exchange.ts";
@@ -182,7 +182,7 @@ export class AccessGate {
     const callers = Array.from(this.#rows.values(), ({ rules: _, ...counts }) => counts);
     if (callers.length === 0) return [];
     this.#rows = new Map();
-    return [{ ...splitServiceKey(this.service), ...SERVED_NOTHING, callers }];
+    return [{ ...splitServiceKey(this.service), ...EMPTY_INBOUND, callers }];
   }
 
   #judge(
@@ -196,7 +196,7 @@ export class AccessGate {
       return { refusal: whyStrictRefuses(this.#described(exchange), mode !== undefined) };
     if (allow === undefined) return exchange.path;
     row.rules ??= rulesFor(allow, row.id, this.service);
-    const target = allowedTarget(row.rules, exchange.method, exchange.path);
+    const target = matchAccessRules(row.rules, exchange.method, exchange.path);
     if (target !== undefined) return target;
     return { refusal: whyRulesRefuse(this.#described(exchange), allow, row.rules), isAudit };
   }

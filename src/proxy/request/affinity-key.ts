@@ -1,5 +1,5 @@
 import type { HashOn } from "../../balancing/core/balancing.ts";
-import { fieldOf } from "../../routing/core/request-match.ts";
+import { headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
 import { hash32 } from "../../shared/core/hash.ts";
 import { isThisMachine } from "../../shared/core/loopback.ts";
@@ -24,7 +24,7 @@ export class AffinityKeys {
 
   /** @returns `""` for a request without the header, cookie or path */
   keyOf(exchange: Exchange, hashOn: HashOn = "ip"): string {
-    if (hashOn !== "ip") return keyInRequest(exchange, hashOn);
+    if (hashOn !== "ip") return affinityKeyInRequest(exchange, hashOn);
     const client = clientAddressOf(exchange, this.#sources.trustedProxies);
     return client === "" || isThisMachine(client) ? this.machineAddress : client;
   }
@@ -35,8 +35,11 @@ export class AffinityKeys {
 }
 
 /** @param field `path`, `header:NAME` or `cookie:NAME`. @returns `""` if the request lacks it */
-export function keyInRequest(request: Pick<Exchange, "header" | "path">, field: string): string {
-  return field === "path" ? withoutQuery(request.path) : fieldOf(request, field);
+export function affinityKeyInRequest(
+  request: Pick<Exchange, "header" | "path">,
+  field: string,
+): string {
+  return field === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, field);
 }
 
 /** An empty key gets a random hash, which spreads such requests by weight. */

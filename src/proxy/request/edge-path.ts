@@ -3,13 +3,13 @@ import { ACME_PREFIX, withoutQuery } from "../../routing/core/request-target.ts"
 import { withoutPort } from "../../shared/core/host-port.ts";
 import { normalPathWithSlashes } from "../../shared/core/normal-path.ts";
 import type { Exchange, OwnResponse } from "../exchange.ts";
-import type { Edge, ExposedRoute } from "../gateway.ts";
+import type { ExposedRouteRef, GatewayEdge } from "../gateway.ts";
 import type { RequestPath } from "./request-path.ts";
 
 const MESH_HOST = new RegExp(`\\.${MESH_DOMAIN}\\.?$`, "i");
 
 /** Creates a gateway's request handlers. Each public port applies only the rules of one Route. */
-export function createEdge(path: RequestPath): Edge {
+export function createGatewayEdge(path: RequestPath): GatewayEdge {
   return {
     trusts: (address) => address !== "" && path.trustedProxies.trusts(address),
     handler: (route, httpsPort) => ({
@@ -30,7 +30,7 @@ export function createEdge(path: RequestPath): Edge {
 
 function decideAtEdge(
   exchange: Exchange,
-  route: ExposedRoute,
+  route: ExposedRouteRef,
   httpsPort: number | undefined,
 ): RouteMatch | OwnResponse {
   const { traffic, isForAnyHost, path: target } = exchange;

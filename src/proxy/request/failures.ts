@@ -18,7 +18,7 @@ export const MAX_DESCRIBED_ATTEMPTS = 11;
 export const MAX_SILENCE_MS = 2_000;
 
 /** Methods that are safe to repeat. Source: RFC 9110, 9.2.2. */
-export const IDEMPOTENT: ReadonlySet<string> = new Set([
+export const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
   "GET",
   "HEAD",
   "OPTIONS",
@@ -28,7 +28,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set([
 ]);
 
 /** Attempt results that guarantee that the endpoint has not started to process the request. */
-export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set([
+export const NOT_PROCESSED_ENDS: ReadonlySet<AttemptEnd> = new Set([
   "connect-failed",
   "pool-full",
   "no-socket",
@@ -36,14 +36,14 @@ export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set([
 ]);
 
 /** Attempt results that may mean the endpoint's machine is down, or merely slower than the client's timeout. */
-export const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([
+export const MAYBE_DEAD_ENDS: ReadonlySet<AttemptEnd> = new Set([
   "connect-failed",
   "pool-full",
   "timed-out",
   "client-gone",
 ]);
 
-export type FailedEnd = Exclude<AttemptEnd, "responded">;
+export type FailedAttemptEnd = Exclude<AttemptEnd, "responded">;
 
 interface Failure {
   /** Status of the error response; 0 when the client has left or already got a response. */
@@ -53,7 +53,7 @@ interface Failure {
   readonly advice: string;
 }
 
-export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
+export const FAILURE_RESPONSES: Readonly<Record<FailedAttemptEnd, Failure>> = {
   "connect-failed": {
     status: 502,
     reason: "UF",
@@ -133,24 +133,24 @@ interface AttemptHistory {
 }
 
 export function describeFailedRequest(
-  end: FailedEnd,
+  end: FailedAttemptEnd,
   { attempts, history, outside }: AttemptHistory,
   decision: Decision | undefined,
 ): string {
-  const { status, what } = FAILURES[end];
+  const { status, what } = FAILURE_RESPONSES[end];
   const tried = attempts === 1 ? "" : ` after ${attempts} attempts`;
   const advice =
     outside !== undefined && end === "connect-failed"
       ? `The host is outside the mesh. ${upstreamAdvice(outside)}`
-      : adviceFor(end, decision);
+      : failureAdvice(end, decision);
   return `${status}: ${what}${tried}: ${history}. ${advice}`;
 }
 
 /** For a timeout, names the rule that overrode the service's timeout, if any. */
-export function adviceFor(end: FailedEnd, decision: Decision | undefined): string {
-  if (end !== "timed-out" || decision === undefined) return FAILURES[end].advice;
+export function failureAdvice(end: FailedAttemptEnd, decision: Decision | undefined): string {
+  if (end !== "timed-out" || decision === undefined) return FAILURE_RESPONSES[end].advice;
   const { name, handling } = decision.rule;
   if ((handling.timeoutMs ?? handling.attemptTimeoutMs) === undefined)
-    return adviceFor(end, decision.earlier);
+    return failureAdvice(end, decision.earlier);
   return `Look at the instance, or raise the timeout of the rule ${name} in the Route of ${decision.rules.service}.`;
 }

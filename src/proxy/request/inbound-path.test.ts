@@ -4,7 +4,7 @@ import { anInstance } from "../../../test/support/registry/builders.ts";
 import type { AttemptEnd } from "../core/outcome.ts";
 import type { AttemptListener, Exchange } from "../exchange.ts";
 import { AccessLog } from "../telemetry/access-log.ts";
-import { InboundPath } from "./inbound-path.ts";
+import { InboundRequestHandler } from "./inbound-path.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
 const port = { name: "http", port: 8080, protocol: "http1" } as const;
@@ -17,7 +17,7 @@ function anInboundPath() {
   const instance = anInstance({ service: "orders", id: "o-1", ports: [port] });
   const local = { key: "default/orders/o-1", instance, defaults: undefined, probe: undefined };
   const log = { debug() {}, info() {}, warn: keep, error() {} };
-  const path = new InboundPath(local, { clock, log, accessLog, connectTimeoutMs: 1_000 });
+  const path = new InboundRequestHandler(local, { clock, log, accessLog, connectTimeoutMs: 1_000 });
   /** Starts a request, which stays in flight until the test ends it. */
   const send = (isShed = false) => {
     const asked: { listener?: AttemptListener; timeoutMs?: number } = {};
@@ -85,7 +85,7 @@ test("the inbound path sets no timeout, and counts each request as in flight unt
   ]);
 });
 
-test("inbound requests above the in-flight limit get a 503 marked \"not-sent\" until a slot is free", () => {
+test('inbound requests above the in-flight limit get a 503 marked "not-sent" until a slot is free', () => {
   const { send } = anInboundPath();
   const requests = Array.from({ length: DEFAULT_MAX_IN_FLIGHT }, () => send());
   expect(send().rejections).toEqual([[503, "UO", "not-sent"]]);

@@ -1,17 +1,17 @@
 import { isIP } from "node:net";
-import type { ServedReport } from "../../balancing/core/load-report.ts";
-import { ServedLoad, type ServedRequest } from "../../balancing/core/served-load.ts";
+import type { ServerLoadReport } from "../../balancing/core/load-report.ts";
+import { type ServedRequest, ServerLoadMeter } from "../../balancing/core/served-load.ts";
 import { LOOPBACK } from "../../client/own-address.ts";
 import { operationOf } from "../../routing/core/operation.ts";
-import { protocolToUse, type Traffic } from "../../routing/core/port-choice.ts";
+import { protocolToUse, type TrafficKind } from "../../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
-import { REFUSED_BY, type RequestResult } from "../../shared/core/request-outcome.ts";
+import { REFUSED_BY_HEADER, type RequestResult } from "../../shared/core/request-outcome.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
-import { ServedCounter } from "../../telemetry/core/served-counter.ts";
+import { InboundCounter } from "../../telemetry/core/served-counter.ts";
 import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../core/outcome.ts";
 import type {
   AttemptLimits,
@@ -33,7 +33,7 @@ import { classifyRequestResult } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
 import type { TrustedProxies } from "./client-address.ts";
-import { FAILURES } from "./failures.ts";
+import { FAILURE_RESPONSES } from "./failures.ts";
 import { inboundErrorMessage } from "./refusals.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
@@ -76,7 +76,7 @@ const SHED: OwnResponse = {
   reason: "UO",
   // The message names no internals, because it may reach a gateway's public clients.
   message: "503: the instance is overloaded. Retry later.",
-  headers: [[REFUSED_BY, "overload"]],
+  headers: [[REFUSED_BY_HEADER, "overload"]],
   by: "overload",
 };
 
@@ -91,21 +91,21 @@ interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
  * Forwards requests from other machines to one local instance, and reports the instance's total load, which no single
  * client knows. The callers' agents handle timeouts, retries and failover.
  */
-export class InboundPath implements ExchangeHandler {
+export class InboundRequestHandler implements ExchangeHandler {
   readonly program: InboundInstance;
   limits: AttemptLimits;
   readonly clock: Clock;
   readonly accessLog: AccessLog;
-  readonly served: ServedLoad;
+  readonly served: ServerLoadMeter;
   /** Traffic counters that are reported to the control plane. */
-  readonly counter = new ServedCounter();
+  readonly counter = new InboundCounter();
   readonly tracing: Tracer | undefined;
   readonly invalidResponses: InvalidResponses;
   readonly #gate: AccessGate | undefined;
   readonly #limiter: InboundLimiter;
   #targets: ProgramTargets;
   #inFlight = 0;
-  #lastReport: ServedReport | undefined;
+  #lastReport: ServerLoadReport | undefined;
   #reportedAtMs = 0;
 
   /**
@@ -127,7 +127,7 @@ export class InboundPath implements ExchangeHandler {
     this.invalidResponses = new InvalidResponses(options.log);
     this.accessLog = accessLog;
     this.tracing = tracing;
-    this.served = new ServedLoad(clock.nowMs());
+    this.served = new ServerLoadMeter(clock.nowMs());
     this.limits = {
       connectTimeoutMs,
       idleTimeoutMs: IDLE_TIMEOUT_MS,
@@ -191,7 +191,11 @@ export class InboundPath implements ExchangeHandler {
     const { headers, by = "" } = response;
     const message = inboundErrorMessage(exchange, response);
     if (admitted !== undefined) this.#gate?.ended(admitted);
-    this.#respond(exchange, { ...response, message, headers: [...headers, [REFUSED_BY, by]] });
+    this.#respond(exchange, {
+      ...response,
+      message,
+      headers: [...headers, [REFUSED_BY_HEADER, by]],
+    });
   }
 
   #respond(exchange: Exchange, response: OwnResponse): void {
@@ -253,7 +257,7 @@ export class InboundPath implements ExchangeHandler {
   }
 
   /** Returns the instance's load report. An arrow function, so that all requests can share it. */
-  readonly report = (status: number): ServedReport => {
+  readonly report = (status: number): ServerLoadReport => {
     const nowMs = this.clock.nowMs();
     const last = this.#lastReport;
     const isBusy = last !== undefined && last.requestsPerSecond >= BUSY_PER_SECOND;
@@ -264,7 +268,7 @@ export class InboundPath implements ExchangeHandler {
   };
 }
 
-type ProgramTargets = Readonly<Record<Traffic, AttemptTarget>>;
+type ProgramTargets = Readonly<Record<TrafficKind, AttemptTarget>>;
 
 function targetsOf(program: InboundInstance, host: string): ProgramTargets {
   const [port] = program.instance.ports;
@@ -285,8 +289,8 @@ function targetsOf(program: InboundInstance, host: string): ProgramTargets {
 
 class InboundRequest implements AttemptListener {
   readonly wantsReport = false;
-  readonly ownReport: (status: number) => ServedReport;
-  readonly #path: InboundPath;
+  readonly ownReport: (status: number) => ServerLoadReport;
+  readonly #path: InboundRequestHandler;
   readonly #exchange: Exchange;
   readonly #admitted: AdmittedRequest | undefined;
   readonly #served: ServedRequest;
@@ -294,7 +298,11 @@ class InboundRequest implements AttemptListener {
   #respondedAtMs: number | undefined;
   #connection: MeteredConnection | undefined;
 
-  constructor(path: InboundPath, exchange: Exchange, admitted: AdmittedRequest | undefined) {
+  constructor(
+    path: InboundRequestHandler,
+    exchange: Exchange,
+    admitted: AdmittedRequest | undefined,
+  ) {
     this.#admitted = admitted;
     this.#path = path;
     this.#exchange = exchange;
@@ -351,7 +359,7 @@ class InboundRequest implements AttemptListener {
       const { namespace, service, id } = this.#path.program.instance;
       this.#path.invalidResponses.report(serviceKey(namespace, service), id, detail, nowMs);
     }
-    const failure = FAILURES[end];
+    const failure = FAILURE_RESPONSES[end];
     if (failure.status > 0) {
       const { key } = this.#path.program;
       const message = `${failure.status}: ${failure.what}: ${key}: ${detail}. ${failure.advice}`;

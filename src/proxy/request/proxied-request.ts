@@ -22,9 +22,9 @@ import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../exch
 import type { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import {
+  type AttemptVerdict,
   mayBeDeadlineMiss,
   TIMER_JITTER_MS,
-  type Verdict,
   verdictOnAbandoned,
   verdictOnConnection,
   verdictOnFailure,
@@ -38,19 +38,19 @@ import { whyNoEndpoint } from "../upstream/why-empty.ts";
 import type { AffinityKeys } from "./affinity-key.ts";
 import {
   describeFailedRequest,
-  FAILURES,
-  type FailedEnd,
+  FAILURE_RESPONSES,
+  type FailedAttemptEnd,
   MAX_DESCRIBED_ATTEMPTS,
   MAX_SILENCE_MS,
-  MAYBE_DEAD,
+  MAYBE_DEAD_ENDS,
 } from "./failures.ts";
-import { recordSentRequest, type SentContext } from "./record-sent.ts";
+import { recordSentRequest, type SentRequestContext } from "./record-sent.ts";
 import type { RequestRouting } from "./request-routing.ts";
 import { type RetrySituation, staysInQueue, tryAcquireRetry } from "./retry-decision.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** The dependencies that all requests of an agent share. */
-export interface ProxiedRequestContext extends SentContext {
+export interface ProxiedRequestContext extends SentRequestContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly ejections: Ejections;
@@ -272,7 +272,7 @@ export class ProxiedRequest implements AttemptListener {
     service: UpstreamService,
     load: EndpointLoad,
     outcome: AttemptOutcome,
-    verdict: Verdict | undefined,
+    verdict: AttemptVerdict | undefined,
     nowMs: number,
   ): void {
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
@@ -408,7 +408,7 @@ export class ProxiedRequest implements AttemptListener {
     status: number,
     outcome: AttemptOutcome,
     nowMs: number,
-  ): Verdict | undefined {
+  ): AttemptVerdict | undefined {
     const { traffic, isUploaded, isDelayed } = this.#exchange;
     const beganAtMs = this.#attemptAtMs;
     if (this.#wasCut) return undefined;
@@ -482,7 +482,7 @@ export class ProxiedRequest implements AttemptListener {
   /** Ejects or probes an endpoint after a failure that suggests its machine is down. */
   #judge(
     suspect: SuspectEndpoint,
-    end: FailedEnd,
+    end: FailedAttemptEnd,
     outcome: AttemptOutcome,
     detail: string,
     nowMs: number,
@@ -490,7 +490,7 @@ export class ProxiedRequest implements AttemptListener {
     const { ejections } = this.#context;
     const hadTime = nowMs + TIMER_JITTER_MS < this.#attemptEndsAtMs;
     if (end === "connect-failed" && hadTime) ejections.connectFailed(suspect, detail);
-    else if (outcome === "failure" && MAYBE_DEAD.has(end)) ejections.suspected(suspect);
+    else if (outcome === "failure" && MAYBE_DEAD_ENDS.has(end)) ejections.suspected(suspect);
   }
 
   #note(load: EndpointLoad, service: UpstreamService, detail: string): void {
@@ -503,8 +503,8 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   /** @param refusal set if the endpoint's agent refused, which a TCP client sees as a failed connection */
-  #giveUp(end: FailedEnd, status: number, nowMs: number, refusal?: RequestResult): void {
-    const failure = FAILURES[end];
+  #giveUp(end: FailedAttemptEnd, status: number, nowMs: number, refusal?: RequestResult): void {
+    const failure = FAILURE_RESPONSES[end];
     // A connection that this agent closed on purpose counts as a success.
     const wasCut = this.#connection !== undefined && this.#wasCut;
     if (failure.status === 0)

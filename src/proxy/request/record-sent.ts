@@ -11,7 +11,7 @@ import { classifyRequestResult } from "../telemetry/request-result.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { TrustedProxies } from "./client-address.ts";
 
-export interface SentContext {
+export interface SentRequestContext {
   readonly accessLog: AccessLog;
   readonly trustedProxies: TrustedProxies;
   /** Returns the service name under which this process makes calls, or `""` if unknown. */
@@ -37,7 +37,7 @@ interface SentRequest {
 }
 
 export function recordSentRequest(
-  context: SentContext,
+  context: SentRequestContext,
   exchange: Exchange,
   sent: SentRequest,
 ): void {

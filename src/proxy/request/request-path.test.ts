@@ -18,7 +18,7 @@ import { AccessLog } from "../telemetry/access-log.ts";
 import { Ejections } from "../upstream/ejections.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 import { TrustedProxies } from "./client-address.ts";
-import { createEdge } from "./edge-path.ts";
+import { createGatewayEdge } from "./edge-path.ts";
 import { OutsideHosts } from "./outside-hosts.ts";
 import { RequestPath, type RequestPathOptions } from "./request-path.ts";
 
@@ -356,7 +356,7 @@ test("a timeout caused by an overloaded caller does not count against the instan
 });
 
 test("a gateway rejects a shed request instead of redirecting it to HTTPS", () => {
-  const handler = createEdge(pathTo(1).path).handler(
+  const handler = createGatewayEdge(pathTo(1).path).handler(
     { namespace: "default", service: "orders" },
     443,
   );

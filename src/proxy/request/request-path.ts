@@ -3,7 +3,7 @@ import {
   matchHost,
   matchName,
   matchRoute,
-  matchVia,
+  matchViaConnection,
   type RouteMatch,
   type RouteTable,
 } from "../../routing/core/match.ts";
@@ -16,7 +16,7 @@ import type { Clock } from "../../shared/timing/clock.ts";
 import type { Exchange, ExchangeHandler, OwnResponse, RejectedRequest } from "../exchange.ts";
 import type { FilterRuntime } from "../filters/filter.ts";
 import { FilterChain } from "../filters/filter-chain.ts";
-import type { RequestOrigins } from "../limits/service-limits.ts";
+import type { RequestOriginResolver } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { Tracer } from "../telemetry/request-trace.ts";
@@ -34,7 +34,7 @@ import {
   unroutedResponse,
 } from "./refusals.ts";
 import { type RoutedServices, Router } from "./router.ts";
-import { type RuledContext, RuledRequests } from "./ruled-requests.ts";
+import { RuleApplier, type RuleApplierContext } from "./ruled-requests.ts";
 import type { Sessions } from "./sessions.ts";
 import type { UndeclaredNames } from "./undeclared-names.ts";
 
@@ -89,7 +89,7 @@ const THIS_MACHINE = new TrustedProxies(["127.0.0.0/8", "::1/128"]);
  * The entry point for outbound requests: finds the route and service, and enforces the in-flight limit.
  * `ProxiedRequest` then picks an endpoint, sends, records the outcome and retries.
  */
-export class RequestPath implements ExchangeHandler, ProxiedRequestContext, RuledContext {
+export class RequestPath implements ExchangeHandler, ProxiedRequestContext, RuleApplierContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly accessLog: AccessLog;
@@ -99,10 +99,10 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   readonly tracing: Tracer | undefined;
   readonly invalidResponses: InvalidResponses;
   readonly caller: () => string;
-  readonly origins: RequestOrigins;
+  readonly origins: RequestOriginResolver;
   readonly keys = new AffinityKeys(this);
   readonly #table: ServiceLookup;
-  readonly #ruled: RuledRequests;
+  readonly #ruled: RuleApplier;
   #routes: RouteTable;
   readonly #maxInFlight: number;
   readonly #outside: OutsideHosts | undefined;
@@ -130,7 +130,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const appliesFilters = filters && (({ isOwn }: Exchange) => isOwn !== true);
     const takesCookies = ({ traffic, isOwn }: Exchange): boolean => traffic === "http" && !isOwn;
     const router = new Router({ table, random, caller, stickyKey, appliesFilters, takesCookies });
-    this.#ruled = new RuledRequests(this, router, filters);
+    this.#ruled = new RuleApplier(this, router, filters);
     const addressOf = (exchange: Exchange): string =>
       clientAddressOf(exchange, this.trustedProxies);
     this.origins = { place: "callers", callerOf: caller, addressOf };
@@ -153,7 +153,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     this.#inFlight += 1;
     const { traffic, host, path, isForAnyHost } = exchange;
     const routes = this.#routes;
-    if (via !== undefined) this.#route(exchange, matchVia(routes, via, host, path), true);
+    if (via !== undefined) this.#route(exchange, matchViaConnection(routes, via, host, path), true);
     else if (isForAnyHost === true && this.#mayLeave(exchange)) {
       const isService = this.#undeclared?.isService(host) ?? false;
       if (typeof isService === "boolean") this.#leave(exchange, isService);

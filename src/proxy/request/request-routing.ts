@@ -5,7 +5,7 @@ import { combineMessageChanges, type MessageChanges } from "../../routing/core/m
 import type { RouteRequest } from "../../routing/core/request-match.ts";
 import type { RoutedTarget } from "../../routing/core/rule-choice.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
-import { selectsWithoutRollout } from "../../routing/core/split.ts";
+import { isSelectedByRoute } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { Router } from "./router.ts";
@@ -117,7 +117,7 @@ export class RequestRouting<Request extends RouteRequest> {
       backend === undefined &&
       this.service?.replacedSessions?.keepsSessions(endpoint.id, nowMs)
     ) {
-      const successor = own.find((one) => selectsWithoutRollout(one, endpoint.metadata));
+      const successor = own.find((one) => isSelectedByRoute(one, endpoint.metadata));
       // Retries use the new version's backend. It is renamed so that this request does not count for the new version.
       backend = successor && { ...successor, name: rules.whole.name };
     }

@@ -2,7 +2,7 @@ import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { AttemptEnd } from "../core/outcome.ts";
 import type { Exchange } from "../exchange.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import { IDEMPOTENT, MAX_CONNECT_ATTEMPTS, NOT_PROCESSED } from "./failures.ts";
+import { IDEMPOTENT_METHODS, MAX_CONNECT_ATTEMPTS, NOT_PROCESSED_ENDS } from "./failures.ts";
 import type { RequestRouting } from "./request-routing.ts";
 
 /** The state of a request whose latest attempt failed or found no free connection. */
@@ -33,7 +33,7 @@ export function tryAcquireRetry(
   if (!hasAttempts(situation, end, nowMs)) return false;
   // Retries of unprocessed requests add no load, so they cost no budget. Otherwise one dead instance out of three would
   // exhaust the budget.
-  if (!NOT_PROCESSED.has(end) && !service.retryBudget.tryWithdraw(nowMs)) {
+  if (!NOT_PROCESSED_ENDS.has(end) && !service.retryBudget.tryWithdraw(nowMs)) {
     service.stats.retriesRefused += 1;
     return false;
   }
@@ -52,8 +52,8 @@ export function staysInQueue(situation: RetrySituation, load: EndpointLoad): boo
 
 function isSafeAfter(situation: RetrySituation, end: AttemptEnd): boolean {
   const { exchange, routing, attemptEndsAtMs, deadlineAtMs } = situation;
-  if (end === "responded" || NOT_PROCESSED.has(end)) return true;
-  const isIdempotent = IDEMPOTENT.has(exchange.method);
+  if (end === "responded" || NOT_PROCESSED_ENDS.has(end)) return true;
+  const isIdempotent = IDEMPOTENT_METHODS.has(exchange.method);
   if (end !== "timed-out" || attemptEndsAtMs === deadlineAtMs)
     return end === "reset" && isIdempotent;
   return isIdempotent || routing?.decision.handling.retries?.on?.includes(504) === true;

@@ -6,7 +6,7 @@ import {
   type RoutingFacts,
 } from "../../routing/core/decide.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
-import { fieldOf } from "../../routing/core/request-match.ts";
+import { headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
 import type { RoutedTarget } from "../../routing/core/rule-choice.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
@@ -14,7 +14,7 @@ import type { Backend } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
-import { REDIRECTED } from "../telemetry/route-stats.ts";
+import { REDIRECT_BACKEND } from "../telemetry/route-stats.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 export interface RoutedServices {
@@ -34,7 +34,7 @@ export interface RouterOptions<Request> {
 }
 
 /** A request that a program sends directly, without a proxy. */
-export interface OwnRequest extends RouteRequest {
+export interface InProcessRequest extends RouteRequest {
   readonly path: string;
   /** If set, overrides every sticky key. */
   readonly key?: string | undefined;
@@ -42,12 +42,12 @@ export interface OwnRequest extends RouteRequest {
 
 /** Creates a router for a program's own requests. @param identity replaces the client address in sticky keys */
 export function createInProcessRouter(
-  options: Omit<RouterOptions<OwnRequest>, "stickyKey" | "appliesFilters">,
+  options: Omit<RouterOptions<InProcessRequest>, "stickyKey" | "appliesFilters">,
   identity: string,
-): Router<OwnRequest> {
-  const stickyKey = (request: OwnRequest, field: string): string => {
+): Router<InProcessRequest> {
+  const stickyKey = (request: InProcessRequest, field: string): string => {
     if (field === "path") return request.key ?? withoutQuery(request.path);
-    return request.key ?? (field === "ip" ? identity : fieldOf(request, field));
+    return request.key ?? (field === "ip" ? identity : headerOrCookieValue(request, field));
   };
   return new Router({ ...options, stickyKey });
 }
@@ -135,7 +135,7 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
     latencyMs: number,
   ): void {
     for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
-      const backend = step.redirect === undefined ? step.backend.name : REDIRECTED;
+      const backend = step.redirect === undefined ? step.backend.name : REDIRECT_BACKEND;
       const stats = this.serviceOf(step.rules.service, called)?.stats.routes;
       stats?.of(step.rule.name, backend).add(outcome, latencyMs);
     }

@@ -7,7 +7,7 @@ import type { Claims } from "../core/token-claims.ts";
 import type { Exchange, OwnResponse } from "../exchange.ts";
 import { FilterContext } from "../filters/filter.ts";
 import type { FilterChain } from "../filters/filter-chain.ts";
-import type { RequestOrigins } from "../limits/service-limits.ts";
+import type { RequestOriginResolver } from "../limits/service-limits.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { TrustedProxies } from "./client-address.ts";
 import type { ProxiedRequest } from "./proxied-request.ts";
@@ -17,7 +17,7 @@ import { directResponseOfRule, isUnmatched } from "./rule-responses.ts";
 import { ShadowCopies } from "./shadow-copies.ts";
 
 /** A request whose service is known. */
-export interface CalledRequest {
+export interface ServiceRequest {
   readonly request: ProxiedRequest;
   readonly exchange: Exchange;
   readonly route: RouteMatch;
@@ -27,10 +27,10 @@ export interface CalledRequest {
 }
 
 /** Shared by all requests of a process. */
-export interface RuledContext {
+export interface RuleApplierContext {
   readonly clock: Clock;
   readonly trustedProxies: TrustedProxies;
-  readonly origins: RequestOrigins;
+  readonly origins: RequestOriginResolver;
   /** Waits for a service's endpoints and calls `start`. Fails the request on timeout. */
   wait(request: ProxiedRequest, named: NamedService, start: () => void): void;
   /** Returns an error message if the service has reached its in-flight limit, otherwise `undefined`. */
@@ -38,20 +38,24 @@ export interface RuledContext {
 }
 
 /** Applies a service's rules to a request: selects a backend, runs the filters and checks the backend's limits. */
-export class RuledRequests {
-  readonly #context: RuledContext;
+export class RuleApplier {
+  readonly #context: RuleApplierContext;
   readonly #router: Router<Exchange>;
   readonly #filters: FilterChain | undefined;
   readonly #copies: ShadowCopies;
 
-  constructor(context: RuledContext, router: Router<Exchange>, filters: FilterChain | undefined) {
+  constructor(
+    context: RuleApplierContext,
+    router: Router<Exchange>,
+    filters: FilterChain | undefined,
+  ) {
     this.#context = context;
     this.#router = router;
     this.#filters = filters;
     this.#copies = new ShadowCopies(router, context.clock);
   }
 
-  start(asked: CalledRequest, nowMs: number): void {
+  start(asked: ServiceRequest, nowMs: number): void {
     const { request, exchange, route, called, refusal } = asked;
     const { rules } = called;
     if (rules === undefined) {
@@ -75,7 +79,7 @@ export class RuledRequests {
     else this.#send(asked, routing, undefined, nowMs);
   }
 
-  #filter(asked: CalledRequest, routing: RequestRouting<Exchange>, isRefused: boolean): void {
+  #filter(asked: ServiceRequest, routing: RequestRouting<Exchange>, isRefused: boolean): void {
     const { request, exchange, route, called } = asked;
     const { clock, origins, trustedProxies } = this.#context;
     const { changes, handling, backend } = routing.decision;
@@ -99,7 +103,7 @@ export class RuledRequests {
   }
 
   #send(
-    asked: CalledRequest,
+    asked: ServiceRequest,
     routing: RequestRouting<Exchange>,
     claims: Claims | undefined,
     nowMs: number,
@@ -124,7 +128,7 @@ export class RuledRequests {
 
   /** Checks the in-flight and rate limits of a backend in another service. Rejects the request if one is exceeded. */
   #enters(
-    { request, exchange }: CalledRequest,
+    { request, exchange }: ServiceRequest,
     service: UpstreamService,
     path: string,
     claims: Claims | undefined,
@@ -145,7 +149,7 @@ export class RuledRequests {
 }
 
 /** Rejects a request that exceeds a limit, or that arrived on a public port and matches no rule. */
-function refuse({ request, refusal }: CalledRequest): void {
+function refuse({ request, refusal }: ServiceRequest): void {
   if (refusal === undefined) request.fail(404, "NR", "");
   else request.respond(refusal);
 }

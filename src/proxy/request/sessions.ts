@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import { fieldOf } from "../../routing/core/request-match.ts";
+import { headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { serviceCookie } from "../../routing/core/session-cookie.ts";
 import type { Exchange } from "../exchange.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
@@ -41,15 +41,15 @@ export class Sessions {
     service: UpstreamService,
     field: string,
   ): EndpointLoad | undefined {
-    const shared = fieldOf(exchange, field);
+    const shared = headerOrCookieValue(exchange, field);
     // The shared cookie takes precedence, because an older agent that moves a session updates only that cookie.
     const load = this.#homeOf(service, shared);
     if (!field.startsWith("cookie:")) return load;
-    const own = fieldOf(exchange, serviceCookie(field, service.key));
+    const own = headerOrCookieValue(exchange, serviceCookie(field, service.key));
     const home =
       load ??
       this.#homeOf(service, own) ??
-      this.#homeOf(service, fieldOf(exchange, displaced(field)));
+      this.#homeOf(service, headerOrCookieValue(exchange, displaced(field)));
     if (home !== undefined && this.#tokenOf(service, home.endpoint.id) !== own) {
       this.begin(exchange, service, field, home);
     }
@@ -65,7 +65,7 @@ export class Sessions {
       return;
     }
     const cookies = [`${name}=${token}`, `${serviceCookie(name, service.key)}=${token}`];
-    const former = fieldOf(exchange, field);
+    const former = headerOrCookieValue(exchange, field);
     if (this.#mayBeOnlyCopy(exchange, service, former))
       cookies.push(`${displaced(name)}=${former}`);
     exchange.addHeader(

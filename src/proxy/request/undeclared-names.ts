@@ -1,7 +1,7 @@
 import { hostName } from "../../routing/core/request-match.ts";
 import { type NamedService, serviceOfName } from "../../routing/core/upstream.ts";
 import { portOf } from "../../shared/core/host-port.ts";
-import { CONDITION_KEY, UNSELECTED } from "../../shared/core/kubernetes-metadata.ts";
+import { CONDITION_KEY, UNSELECTED_CONDITION } from "../../shared/core/kubernetes-metadata.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { NameResolver } from "../../shared/network/name-resolver.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
@@ -84,7 +84,7 @@ export class UndeclaredNames {
     const service = this.#options.isInPod ? this.#options.known(named) : undefined;
     if (service === undefined || service.rules !== undefined) return false;
     for (const { endpoint } of service.loads)
-      if (endpoint.metadata.get(CONDITION_KEY) !== UNSELECTED) return false;
+      if (endpoint.metadata.get(CONDITION_KEY) !== UNSELECTED_CONDITION) return false;
     return true;
   }
 

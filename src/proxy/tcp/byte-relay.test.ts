@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { tcpService } from "../../../test/support/proxy/tcp-service.ts";
+import { startTcpService } from "../../../test/support/proxy/tcp-service.ts";
 import { EndpointConnection } from "../connections/endpoint-connection.ts";
 import { ByteRelay } from "./byte-relay.ts";
 
@@ -10,7 +10,7 @@ class DeafClient extends Socket {
 }
 
 test("a client that does not read its remaining data is disconnected after the idle timeout", async () => {
-  const { port } = await tcpService((socket) => socket.end("the rest").resume());
+  const { port } = await startTcpService((socket) => socket.end("the rest").resume());
   const client = new DeafClient();
   onTestFinished(() => void client.destroy());
   const end = await new Promise<string>((resolve, reject) => {

@@ -5,7 +5,7 @@ import type { ConnectionUser, EndpointConnection } from "../connections/endpoint
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
 import { isDisconnected, resetSocket } from "../connections/reset-socket.ts";
 import { readTunnel } from "../connections/socket-reader.ts";
-import { isFull, writeBorrowedBytes } from "../connections/socket-writer.ts";
+import { mustAwaitDrain, writeBorrowedBytes } from "../connections/socket-writer.ts";
 import type { AttemptEnd } from "../core/outcome.ts";
 
 /** How long an endpoint has to read the remaining data after the client has closed gracefully. */
@@ -56,7 +56,7 @@ export class ByteRelay implements ConnectionUser {
     // A TLS client that has closed its sending side receives nothing more.
     if (!this.#client.writable) return true;
     writeBorrowedBytes(this.#client, "", bytes);
-    return !isFull(this.#client);
+    return !mustAwaitDrain(this.#client);
   }
 
   drained(): void {

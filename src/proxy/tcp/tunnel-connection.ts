@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { resetSocket } from "../connections/reset-socket.ts";
-import { addDateIfPublic, type Refusal, refusalBytes } from "../http1-parser/refusal.ts";
+import { addDateIfPublic, encodeHttp1Refusal, type Refusal } from "../http1-parser/refusal.ts";
 import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
 import { detectClientProtocol } from "./detect-protocol.ts";
 import { TcpExchange } from "./tcp-exchange.ts";
@@ -148,7 +148,7 @@ export class TunnelConnection implements ClientRelay {
   #refuse(refusal: Refusal): void {
     this.#phase = "refused";
     const dated = addDateIfPublic(refusal, this.#context.trusts !== undefined);
-    this.#socket.end(refusalBytes(dated, "connection: close\r\n\r\n", false));
+    this.#socket.end(encodeHttp1Refusal(dated, "connection: close\r\n\r\n", false));
     // Bytes that stay unread would reset the connection, and the client would lose this response.
     this.#socket.resume();
   }

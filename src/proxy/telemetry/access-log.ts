@@ -2,7 +2,7 @@ import { withoutQuery } from "../../routing/core/request-target.ts";
 import type { Log, RequestFields } from "../../shared/log/log.ts";
 import { readTraceparent } from "../../telemetry/core/traceparent.ts";
 import type { ReasonFlag, RejectedRequest } from "../exchange.ts";
-import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
+import { type AccessRecord, accessLogFlags, hasFailed } from "./access-record.ts";
 import type { RequestTap } from "./request-tap.ts";
 
 /** Which requests are logged. `errors` are those with a flag or a 5xx status. */
@@ -72,7 +72,7 @@ export class AccessLog {
     const { method, host, service, endpoint, status, bytes, attempts } = entry;
     const path = withoutQuery(entry.path);
     const ms = Math.round(entry.durationMs * 1_000) / 1_000;
-    const flags = flagsOf(entry);
+    const flags = accessLogFlags(entry);
     const { traceId, spanId } = readTraceparent(entry.traceparent) ?? {};
     const about = { method, host, path, service, endpoint, status, bytes, ms, attempts, flags };
     const { clientAddress: client, caller, userAgent, requestId } = entry;

@@ -63,7 +63,7 @@ export function accessRecordFields(exchange: Exchange, { outcome, cause }: Reque
 const RETRIED = "RX";
 
 /** Returns the flags separated by commas; `""` if there are none. */
-export function flagsOf({ reason, attempts }: AccessRecord): string {
+export function accessLogFlags({ reason, attempts }: AccessRecord): string {
   const flags = reason === undefined ? [] : [reason as string];
   if (attempts > 1) flags.push(RETRIED);
   return flags.join(",");

@@ -3,13 +3,13 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { isAnswered } from "../../shared/core/request-outcome.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { TAP_ENDS_AFTER_MS } from "../../telemetry/core/tap/tap.ts";
+import { TAP_IDLE_TIMEOUT_MS } from "../../telemetry/core/tap/tap.ts";
 import {
   detailsOf,
   type TappedRequest,
   type TappedRequests,
 } from "../../telemetry/core/tap/tapped-requests.ts";
-import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
+import { type AccessRecord, accessLogFlags, hasFailed } from "./access-record.ts";
 
 /** The size of each of the two buffers (failed and other requests). More than a person can read between two polls. */
 const MAX_KEPT = 100;
@@ -71,7 +71,7 @@ export class RequestTap {
   #forgetSilent(): void {
     const nowMs = this.#clock.nowMs();
     for (const [key, { lookedAtMs }] of this.#watched) {
-      if (nowMs - lookedAtMs > TAP_ENDS_AFTER_MS) this.#watched.delete(key);
+      if (nowMs - lookedAtMs > TAP_IDLE_TIMEOUT_MS) this.#watched.delete(key);
     }
   }
 }
@@ -127,7 +127,7 @@ function tappedRequest(entry: AccessRecord, isFailed: boolean, atMs: number): Ta
     status,
     durationMs,
     attempts,
-    flags: flagsOf(entry),
+    flags: accessLogFlags(entry),
     isFailed,
     ...detailsOf(entry),
   };

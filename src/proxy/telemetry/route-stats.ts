@@ -2,7 +2,7 @@ import type { Rule, ServiceRules } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { RouteTraffic } from "../../telemetry/core/traffic-report.ts";
 
-export const REDIRECTED = "redirect";
+export const REDIRECT_BACKEND = "redirect";
 
 /** Counts the finished attempts of one rule and backend. Has no histogram, because a service may have thousands. */
 export class RouteCounts implements RouteTraffic {
@@ -69,7 +69,7 @@ export class RouteStats {
 }
 
 function has(rule: Rule | undefined, backend: string): boolean {
-  if (rule?.spec.redirect !== undefined) return backend === REDIRECTED;
+  if (rule?.spec.redirect !== undefined) return backend === REDIRECT_BACKEND;
   if (backend === `mirror ${rule?.handling.mirror?.backend.name}`) return true;
   return rule?.split.backends.some(({ name }) => name === backend) === true;
 }

@@ -4,10 +4,10 @@ import { splitServiceKey } from "../../shared/core/names.ts";
 import { AttemptCounter } from "../../telemetry/core/attempt-counter.ts";
 import { type ConnectionCounts, connectionsSince } from "../../telemetry/core/connection-counts.ts";
 import { RequestRows } from "../../telemetry/core/request-rows.ts";
-import type { ServedCounter } from "../../telemetry/core/served-counter.ts";
+import type { InboundCounter } from "../../telemetry/core/served-counter.ts";
 import {
+  EMPTY_INBOUND,
   type EndpointTraffic,
-  SERVED_NOTHING,
   type ServiceTraffic,
 } from "../../telemetry/core/traffic-report.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
@@ -93,13 +93,13 @@ export class TrafficReporter {
 /** Returns the traffic that a local instance served since the last call, as zero or one report. */
 export function servedTraffic(
   { instance }: LocalInstance,
-  counter: ServedCounter,
+  counter: InboundCounter,
 ): ServiceTraffic[] {
   const { namespace, service, id } = instance;
   const served = counter.take(id);
   const requests = counter.requests.take().map((row) => ({ ...row, endpoint: id }));
   if (served === undefined && requests.length === 0) return [];
-  return [{ ...SERVED_NOTHING, namespace, service, endpoints: served ? [served] : [], requests }];
+  return [{ ...EMPTY_INBOUND, namespace, service, endpoints: served ? [served] : [], requests }];
 }
 
 /** Used when the `operations` setting is off. */

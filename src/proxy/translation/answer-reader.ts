@@ -1,9 +1,9 @@
 import { invariant } from "../../shared/core/invariant.ts";
-import { type AnsweredRequest, ResponseHead } from "../http1/response-head.ts";
+import { ResponseHead, type ResponseRequestInfo } from "../http1/response-head.ts";
 import type { BodyFraming } from "../http1-parser/body-framing.ts";
-import { HeadFields } from "../http1-parser/head-fields.ts";
-import { HEAD_END } from "../http1-parser/request-head.ts";
-import { responseBlock } from "../http2/response-block.ts";
+import { HeadFieldReader } from "../http1-parser/head-fields.ts";
+import { HEAD_TERMINATOR } from "../http1-parser/request-head.ts";
+import { encodeResponseBlock } from "../http2/response-block.ts";
 
 /** Receives a response in the form of HTTP/2. */
 export interface TranslatedResponseSink {
@@ -16,11 +16,11 @@ const NOTHING = Buffer.alloc(0);
 
 export class Http1ResponseTranslator {
   isDone = false;
-  readonly #request: AnsweredRequest;
+  readonly #request: ResponseRequestInfo;
   readonly #user: TranslatedResponseSink;
   #body: BodyFraming | undefined;
 
-  constructor(request: AnsweredRequest, user: TranslatedResponseSink) {
+  constructor(request: ResponseRequestInfo, user: TranslatedResponseSink) {
     this.#request = request;
     this.#user = user;
   }
@@ -37,10 +37,10 @@ export class Http1ResponseTranslator {
   }
 
   #readHead(bytes: Buffer, at: number): number {
-    const end = bytes.indexOf(HEAD_END, at);
+    const end = bytes.indexOf(HEAD_TERMINATOR, at);
     // The relay has already checked the head's size limit, before adding its own header lines.
     invariant(end !== -1, "an answer's head is written as a whole");
-    const text = bytes.toString("latin1", at, end + HEAD_END.length);
+    const text = bytes.toString("latin1", at, end + HEAD_TERMINATOR.length);
     const head = new ResponseHead(text, this.#request);
     const isInterim = head.status < 200;
     if (!isInterim) this.#body = head.newBody();
@@ -62,7 +62,7 @@ export class Http1ResponseTranslator {
     }
     if (endsHere && runs.length === 0) this.#user.data(NOTHING, 0, 0, true);
     if (this.isDone && !endsHere)
-      this.#user.headers(responseBlock(parseEndToEndHeaders(trailers)), true);
+      this.#user.headers(encodeResponseBlock(parseEndToEndHeaders(trailers)), true);
     return end;
   }
 }
@@ -75,7 +75,7 @@ const HOP: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
-const reader = new HeadFields();
+const reader = new HeadFieldReader();
 
 /** @param lines complete header lines. @returns names in lower case, with their values. */
 export function parseEndToEndHeaders(lines: string): [name: string, value: string][] {
@@ -90,5 +90,5 @@ export function parseEndToEndHeaders(lines: string): [name: string, value: strin
 
 function blockOf(status: string, head: string): Buffer {
   const lines = head.slice(head.indexOf("\r\n") + 2, -2);
-  return responseBlock([[":status", status], ...parseEndToEndHeaders(lines)]);
+  return encodeResponseBlock([[":status", status], ...parseEndToEndHeaders(lines)]);
 }

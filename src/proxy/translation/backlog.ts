@@ -1,4 +1,4 @@
-import { HeldBytes } from "../http2/held-bytes.ts";
+import { ByteQueue } from "../http2/held-bytes.ts";
 import type { WindowBudget } from "../http2/window-budget.ts";
 
 /** The HTTP/1.1 side of a translated message. */
@@ -14,7 +14,7 @@ export interface BodySink {
  * here, where it counts against the budget, and not in the socket's buffer.
  */
 export class StreamBodyBuffer {
-  readonly #held: HeldBytes;
+  readonly #held: ByteQueue;
   readonly #sink: BodySink;
   #isPaused = false;
   /** The size of the last written part, whose flow-control credit is withheld until the sink resumes. */
@@ -22,7 +22,7 @@ export class StreamBodyBuffer {
   #finish: (() => void) | undefined;
 
   constructor(budget: WindowBudget, sink: BodySink) {
-    this.#held = new HeldBytes(budget);
+    this.#held = new ByteQueue(budget);
     this.#sink = sink;
   }
 

@@ -1,11 +1,11 @@
-import { fieldsIn } from "../http2/block-fields.ts";
+import { headerBlockFields } from "../http2/block-fields.ts";
 
 const LINE_END = Buffer.from("\r\n");
 
 /** Formats a self-contained HPACK block as HTTP/1.1 header lines. @param without the name of a field to omit. */
 export function headerBlockToLines(block: Buffer, without = ""): string {
   let lines = "";
-  for (const [name, value] of fieldsIn(block)) {
+  for (const [name, value] of headerBlockFields(block)) {
     if (name !== ":status" && name !== without) lines += `${name}: ${value}\r\n`;
   }
   return lines;

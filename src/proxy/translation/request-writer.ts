@@ -1,6 +1,6 @@
 import { BodyFraming, CONTENT_LENGTH_PATTERN } from "../http1-parser/body-framing.ts";
-import { literalField } from "../http2/block-builder.ts";
-import { GRPC_TYPE } from "../http2/request-block.ts";
+import { encodeLiteralField } from "../http2/block-builder.ts";
+import { GRPC_CONTENT_TYPE } from "../http2/request-block.ts";
 import { parseEndToEndHeaders } from "./answer-reader.ts";
 
 export interface TranslatedRequest {
@@ -24,21 +24,21 @@ export function translateRequest(head: string): TranslatedRequest {
   const field = (wanted: string): string => fields.find(([name]) => name === wanted)?.[1] ?? "";
   const isWebSocket = /^upgrade: websocket\r$/im.test(lines);
   const blocks = [
-    literalField(":method", isWebSocket ? "CONNECT" : method),
-    literalField(":scheme", "http"),
-    literalField(":path", path),
-    literalField(":authority", field("host")),
+    encodeLiteralField(":method", isWebSocket ? "CONNECT" : method),
+    encodeLiteralField(":scheme", "http"),
+    encodeLiteralField(":path", path),
+    encodeLiteralField(":authority", field("host")),
   ];
-  if (isWebSocket) blocks.push(literalField(":protocol", "websocket"));
+  if (isWebSocket) blocks.push(encodeLiteralField(":protocol", "websocket"));
   for (const [name, value] of fields) {
     const isHandshake = isWebSocket && (name === WEB_SOCKET_KEY || name === "content-length");
-    if (name !== "host" && !isHandshake) blocks.push(literalField(name, value));
+    if (name !== "host" && !isHandshake) blocks.push(encodeLiteralField(name, value));
   }
   return {
     method,
     block: Buffer.concat(blocks),
     body: isWebSocket ? new BodyFraming("until-close") : bodyOf(lines, field("content-length")),
-    isGrpc: GRPC_TYPE.test(field("content-type")),
+    isGrpc: GRPC_CONTENT_TYPE.test(field("content-type")),
     webSocketKey: isWebSocket ? field(WEB_SOCKET_KEY) : undefined,
   };
 }

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { REPORT_HEADER } from "../../balancing/core/orca-report.ts";
 import { STATUS_CODES } from "../../shared/http/node-http.ts";
 import { UNKNOWN_LENGTH } from "../http2/body-length.ts";
-import type { ResponseBlock } from "../http2/response-block.ts";
+import type { ResponseHeaderBlock } from "../http2/response-block.ts";
 import { headerBlockToLines } from "./http1-text.ts";
 
 export interface TranslatedHead {
@@ -18,7 +18,7 @@ const WEB_SOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
  * @param isEnd whether the stream ends with this head.
  */
 export function translateHead(
-  { status, contentLength, bytes, loadReport }: ResponseBlock,
+  { status, contentLength, bytes, loadReport }: ResponseHeaderBlock,
   mayHaveBody: boolean,
   isEnd: boolean,
 ): TranslatedHead {
@@ -33,7 +33,7 @@ export function translateHead(
   return { bytes: headOf(status, lines), isChunked };
 }
 
-export function webSocketUpgradeHead({ bytes }: ResponseBlock, key: string): Buffer {
+export function webSocketUpgradeHead({ bytes }: ResponseHeaderBlock, key: string): Buffer {
   const accept = createHash("sha1").update(`${key}${WEB_SOCKET_GUID}`).digest("base64");
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: ${accept}\r\n`;
   return headOf(101, headerBlockToLines(bytes, "sec-websocket-accept") + upgrade);

@@ -8,9 +8,9 @@ import type {
   Http2EndpointConnection,
   Http2ResponseReceiver,
 } from "../http2/endpoint-connection.ts";
-import { CANCEL, ENHANCE_YOUR_CALM, errorName, REFUSED_STREAM } from "../http2/frames.ts";
+import { CANCEL, ENHANCE_YOUR_CALM, http2ErrorName, REFUSED_STREAM } from "../http2/frames.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
-import { type ResponseBlock, responseBlock } from "../http2/response-block.ts";
+import { encodeResponseBlock, type ResponseHeaderBlock } from "../http2/response-block.ts";
 import { agentBudget } from "../http2/window-budget.ts";
 import { parseEndToEndHeaders } from "./answer-reader.ts";
 import { StreamBodyBuffer } from "./backlog.ts";
@@ -91,7 +91,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
     this.#stream?.abandon(CANCEL);
   }
 
-  answered(block: ResponseBlock, isEnd: boolean): void {
+  answered(block: ResponseHeaderBlock, isEnd: boolean): void {
     const isHead = !this.#order.hasHead;
     if (!this.#accepts(this.#order.headers(block, isEnd, this.#request?.method ?? ""), isEnd))
       return;
@@ -108,7 +108,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
   reset(code: number): void {
     // The endpoint buffers too much for slow clients on this connection, so the next request uses another one.
     if (code === ENHANCE_YOUR_CALM) this.#connection.leave();
-    this.lost(`it reset the stream with ${errorName(code)}`, code === REFUSED_STREAM);
+    this.lost(`it reset the stream with ${http2ErrorName(code)}`, code === REFUSED_STREAM);
   }
 
   lost(detail: string, isRefused: boolean): void {
@@ -152,7 +152,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
     }
     if (endsWithData && runs.length === 0) this.#stream?.data(NOTHING, 0, 0, true);
     if (hasTrailers)
-      this.#stream?.headers(responseBlock(parseEndToEndHeaders(body.trailers)), true);
+      this.#stream?.headers(encodeResponseBlock(parseEndToEndHeaders(body.trailers)), true);
   }
 
   /** Closes the carrier and returns `false` if the latest response part has a protocol error. @param fault `""` if none */
@@ -162,7 +162,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
     return fault === "";
   }
 
-  #passHead(block: ResponseBlock): void {
+  #passHead(block: ResponseHeaderBlock): void {
     const { hasHead, isWhole } = this.#order;
     const key = this.#request?.webSocketKey;
     if (key !== undefined && hasHead && block.status < 300) {

@@ -2,9 +2,9 @@ import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
 import type { Caller } from "../../identity/mesh-identity.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { AttemptLimits, AttemptListener, RequestCopy, RoutedPath } from "../exchange.ts";
-import type { ExchangeClient } from "../http1/exchange-client.ts";
+import type { Http1ExchangeClient } from "../http1/exchange-client.ts";
 import { Http1Exchange } from "../http1/http1-exchange.ts";
-import { ShadowCopy } from "../http1/shadow-copy.ts";
+import { MirroredRequest } from "../http1/shadow-copy.ts";
 import { RequestHead } from "../http1-parser/request-head.ts";
 import { INTERNAL_ERROR } from "../http2/frames.ts";
 import type { StreamAttempt, StreamExchange } from "../http2/stream-attempt.ts";
@@ -23,7 +23,7 @@ const WITH_CONTENT: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
  * One attempt to relay an HTTP/2 client's request to an HTTP/1.1 endpoint. Presents the stream to the HTTP/1.1 relay as
  * a client connection.
  */
-export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
+export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
   /** Empty, because X-Forwarded-For already contains the client's address. */
   readonly address = "";
   readonly scheme = "http";
@@ -187,8 +187,8 @@ export function copyOfStream(
   if (!(head instanceof RequestHead)) return undefined;
   const chunks = body.length === 0 ? [] : [encodeBodyChunk(body)];
   const framed = head.isChunked ? Buffer.concat([...chunks, lastChunk(undefined)]) : body;
-  const open = (client: ExchangeClient) => new Http1Exchange(pools, client, head, exchange);
-  return new ShadowCopy({ address: "", scheme: "http" }, open, framed);
+  const open = (client: Http1ExchangeClient) => new Http1Exchange(pools, client, head, exchange);
+  return new MirroredRequest({ address: "", scheme: "http" }, open, framed);
 }
 
 function headText({ method, path, host, request, hasBody }: StreamExchange): string {

@@ -1,4 +1,4 @@
-import { choosePort, protocolToUse, type Traffic } from "../../routing/core/port-choice.ts";
+import { choosePort, protocolToUse, type TrafficKind } from "../../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
@@ -19,7 +19,7 @@ type CachedTarget = AttemptTarget & {
 };
 
 /** Cached targets. A changed endpoint is a new object, so only an entry's TLS settings can become stale. */
-const targets: Readonly<Record<Traffic, WeakMap<Endpoint, CachedTarget>>> = {
+const targets: Readonly<Record<TrafficKind, WeakMap<Endpoint, CachedTarget>>> = {
   http: new WeakMap(),
   grpc: new WeakMap(),
   tcp: new WeakMap(),
@@ -33,7 +33,7 @@ export function targetOf(
   service: ServiceKey,
   endpoint: Endpoint,
   portName: string | undefined,
-  traffic: Traffic,
+  traffic: TrafficKind,
   transport: Transport,
 ): AttemptTarget | undefined {
   const known = targets[traffic].get(endpoint);

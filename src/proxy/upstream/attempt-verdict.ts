@@ -13,7 +13,7 @@ import type { AttemptEnd } from "../core/outcome.ts";
  * - `silent`: the application sent no response before the connection closed. Counts as a failure.
  * - `unknown`: the attempt did not test the application.
  */
-export type Verdict = "serving" | "slow" | "silent" | "unknown";
+export type AttemptVerdict = "serving" | "slow" | "silent" | "unknown";
 
 /** The minimum wait before an endpoint counts as silent. A client that leaves sooner may just be impatient. */
 const MIN_SILENCE_MS = 1_000;
@@ -47,7 +47,7 @@ export function mayBeDeadlineMiss(end: AttemptEnd, status: number): boolean {
 
 export function scoredOutcome(
   outcome: AttemptOutcome,
-  verdict: Verdict | undefined,
+  verdict: AttemptVerdict | undefined,
 ): AttemptOutcome {
   if (verdict === "silent") return "failure";
   if (verdict === "unknown") return "cancelled";
@@ -60,7 +60,7 @@ export function verdictOnAbandoned(
   { respondedAtMs, failedAtMs, failuresInARow }: EndpointLoad,
   beganAtMs: number,
   nowMs: number,
-): Verdict | undefined {
+): AttemptVerdict | undefined {
   const isSilent =
     nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
   // Requests abandoned together must not complete a run of consecutive failures.
@@ -73,7 +73,7 @@ export function verdictOnConnection(
   connection: MeteredConnection,
   durationMs: number,
   hasReplies: boolean,
-): Verdict | undefined {
+): AttemptVerdict | undefined {
   // A database may reset all connections of a pool at once, which must not move its clients to a standby.
   if (connection.isAnswered) return "serving";
   const { isAsked, closeEvent } = connection;
@@ -90,7 +90,7 @@ export function verdictOnFailure(
   attempt: FailedAttempt,
   load: EndpointLoad,
   timeouts: ConnectTimeouts,
-): Verdict | undefined {
+): AttemptVerdict | undefined {
   const { end, status, refusedBy, beganAtMs, nowMs } = attempt;
   if (refusedBy === "overload") {
     load.shedAtMs = nowMs;

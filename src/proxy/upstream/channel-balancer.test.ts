@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
+import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { ChannelMesh } from "../../../test/support/mesh/channel-mesh.ts";
 import { LONGEST_RESPONSE_MS } from "../../balancing/core/endpoint-load.ts";
 import type { PolicyName } from "../../balancing/core/policy.ts";
-import { FIRST_ANSWER_MS } from "./channel-balancer.ts";
+import { FIRST_UPDATE_WAIT_MS } from "./channel-balancer.ts";
 import type { ChannelEndpoint, ChannelService } from "./channel-balancing.ts";
 
 function opened(policy: PolicyName = "round_robin") {
@@ -35,10 +35,10 @@ test("a channel's service is waiting at first, overdue after 5 s, and known once
   const { clock, mesh, service, changeCount } = opened();
   expect(mesh.asked).toEqual(["default/orders"]);
   expect(service.state).toBe("waiting");
-  clock.advance(FIRST_ANSWER_MS);
+  clock.advance(FIRST_UPDATE_WAIT_MS);
   expect(service.state).toBe("overdue");
   expect(changeCount()).toBe(1);
-  mesh.setEndpoints([endpoint("a")]);
+  mesh.setEndpoints([anEndpoint("a")]);
   expect(service.state).toBe("known");
   expect(changeCount()).toBe(2);
   expect(ids(service.endpoints())).toEqual(["a"]);
@@ -46,7 +46,7 @@ test("a channel's service is waiting at first, overdue after 5 s, and known once
 
 test("a service that another channel uses is known immediately, and starts no timer", () => {
   const { clock, mesh } = opened();
-  mesh.setEndpoints([endpoint("a")]);
+  mesh.setEndpoints([anEndpoint("a")]);
   const second = mesh.services.open("default", "orders");
   expect(second?.state).toBe("known");
   expect(ids(second?.endpoints() ?? [])).toEqual(["a"]);
@@ -54,7 +54,7 @@ test("a service that another channel uses is known immediately, and starts no ti
   second?.subscribe(() => {
     changes += 1;
   });
-  clock.advance(2 * FIRST_ANSWER_MS);
+  clock.advance(2 * FIRST_UPDATE_WAIT_MS);
   expect(changes).toBe(0);
 });
 
@@ -64,30 +64,30 @@ test("opening a channel service with an invalid name returns undefined", () => {
 
 test("a channel endpoint object is reused while its process and address stay the same", () => {
   const { mesh, service } = opened();
-  mesh.setEndpoints([endpoint("a")]);
+  mesh.setEndpoints([anEndpoint("a")]);
   const first = only(service);
-  mesh.setEndpoints([endpoint("a", { weight: 7 }), endpoint("b")]);
+  mesh.setEndpoints([anEndpoint("a", { weight: 7 }), anEndpoint("b")]);
   expect(only(service)).toBe(first);
-  mesh.setEndpoints([endpoint("a", { port: 81 })]);
+  mesh.setEndpoints([anEndpoint("a", { port: 81 })]);
   expect(only(service)).not.toBe(first);
   expect(first.isLeaving).toBe(true);
   const second = only(service);
-  mesh.setEndpoints([endpoint("a", { port: 81, process: "a-2" })]);
+  mesh.setEndpoints([anEndpoint("a", { port: 81, process: "a-2" })]);
   expect(only(service)).not.toBe(second);
   expect(second.isLeaving).toBe(true);
 });
 
 test("a draining endpoint gets no calls unless it is the only one left", () => {
   const { mesh, service } = opened();
-  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+  mesh.setEndpoints([anEndpoint("a"), anEndpoint("b")]);
   const [a] = service.endpoints();
-  mesh.setEndpoints([endpoint("a", DRAINING), endpoint("b")]);
+  mesh.setEndpoints([anEndpoint("a", DRAINING), anEndpoint("b")]);
   expect(a).toMatchObject({ isLeaving: true, isWanted: false });
   expect(service.pick([])?.id).toBe("b");
-  mesh.setEndpoints([endpoint("a", DRAINING)]);
+  mesh.setEndpoints([anEndpoint("a", DRAINING)]);
   expect(a).toMatchObject({ isLeaving: false, isWanted: true });
   expect(service.pick([])).toBe(a);
-  mesh.setEndpoints([endpoint("a", { ...DRAINING, revision: 2, state: "unhealthy" })]);
+  mesh.setEndpoints([anEndpoint("a", { ...DRAINING, revision: 2, state: "unhealthy" })]);
   expect(a).toMatchObject({ isLeaving: false, isWanted: false });
   expect(service.pick([])).toBeUndefined();
   expect(service.whyEmpty()).toMatch(/1 unhealthy/);
@@ -95,7 +95,7 @@ test("a draining endpoint gets no calls unless it is the only one left", () => {
 
 test("an unreachable endpoint is picked only when there is no other", () => {
   const { mesh, service } = opened();
-  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+  mesh.setEndpoints([anEndpoint("a"), anEndpoint("b")]);
   const [a, b] = [...service.endpoints()];
   const unreachable = a === undefined ? [] : [a];
   for (let i = 0; i < 10; i++) expect(service.pick(unreachable)).toBe(b);
@@ -104,7 +104,7 @@ test("an unreachable endpoint is picked only when there is no other", () => {
 
 test("a hashing policy sends all channels of a process to one endpoint", () => {
   const { mesh, service } = opened("source_hash");
-  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => anEndpoint(id)));
   const other = mesh.services.open(undefined, "orders");
   const picked = [service, other, service, other].map((channel) => channel?.pick([])?.id);
   expect(new Set(picked).size).toBe(1);
@@ -112,7 +112,7 @@ test("a hashing policy sends all channels of a process to one endpoint", () => {
 
 test("source_hash on a header follows the call's metadata, and spreads calls without it", () => {
   const { mesh, service } = opened("source_hash");
-  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  mesh.setEndpoints(["a", "b", "c", "d"].map((id) => anEndpoint(id)));
   for (const upstream of mesh.table.upstreams())
     upstream.setSettings({ ...upstream.settings, hashOn: "header:x-user" });
   const reached = (userOf: (i: number) => string) => {
@@ -152,7 +152,7 @@ test.each([
   "the latency recorded for $what is $observedMs ms",
   ({ respondsMs, endsMs, outcome, observedMs }) => {
     const { clock, mesh, service } = opened("peak_ewma");
-    mesh.setEndpoints([endpoint("a")]);
+    mesh.setEndpoints([anEndpoint("a")]);
     clock.advance(1_000);
     const a = only(service);
     const beganAtMs = a.begin();
@@ -167,12 +167,12 @@ test.each([
 
 test("a closed channel gets no updates, but its open calls can still finish", () => {
   const { clock, mesh, service, changeCount } = opened();
-  mesh.setEndpoints([endpoint("a")]);
+  mesh.setEndpoints([anEndpoint("a")]);
   const a = only(service);
   const beganAtMs = a.begin();
   service.close();
-  mesh.setEndpoints([endpoint("b")]);
-  clock.advance(2 * FIRST_ANSWER_MS);
+  mesh.setEndpoints([anEndpoint("b")]);
+  clock.advance(2 * FIRST_UPDATE_WAIT_MS);
   expect(changeCount()).toBe(1);
   a.end("success", beganAtMs, undefined);
   expect(mesh.idle).toEqual(["a"]);
@@ -185,7 +185,7 @@ test.each([
   "after repeated call failures with the cause %s, the endpoints %o are not ejected",
   (cause, inUse) => {
     const { mesh, service } = opened();
-    mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+    mesh.setEndpoints([anEndpoint("a"), anEndpoint("b")]);
     const first = only(service);
     for (let i = 0; i < 6; i++) {
       const beganAtMs = first.begin();

@@ -6,9 +6,9 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import { peerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { hashOfKey, keyInRequest } from "../request/affinity-key.ts";
+import { affinityKeyInRequest, hashOfKey } from "../request/affinity-key.ts";
 import { RequestRouting } from "../request/request-routing.ts";
-import { createInProcessRouter, type OwnRequest, type Router } from "../request/router.ts";
+import { createInProcessRouter, type InProcessRequest, type Router } from "../request/router.ts";
 import { countRequest } from "../telemetry/count-request.ts";
 import type {
   CallRequest,
@@ -20,13 +20,13 @@ import type {
   EndedCall,
 } from "./channel-balancing.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
-import { type CalledService, RoutedCall } from "./routed-call.ts";
+import { RoutedCall, type RoutedCallContext } from "./routed-call.ts";
 import { RoutedEntries } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
 /** The timeout for a service's first update. A running control plane needs milliseconds, a starting one seconds. */
-export const FIRST_ANSWER_MS = 5_000;
+export const FIRST_UPDATE_WAIT_MS = 5_000;
 
 export interface ChannelBalancerOptions {
   readonly table: ServiceTable;
@@ -59,13 +59,13 @@ export class ChannelBalancer implements ChannelServices {
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
 /** One channel's view of a service. Load and policy are shared by the whole process. */
-class BalancedService implements ChannelService, CalledService {
+class BalancedService implements ChannelService, RoutedCallContext {
   readonly key: ServiceKey;
   readonly #entry: ServiceEntry;
   readonly clock: Clock;
   readonly random: Random;
   readonly #clientKey: number;
-  readonly #router: Router<OwnRequest>;
+  readonly #router: Router<InProcessRequest>;
   readonly #listeners = new Set<() => void>();
   readonly #entries: RoutedEntries;
   readonly #cancelTimer: () => void;
@@ -81,7 +81,7 @@ class BalancedService implements ChannelService, CalledService {
     this.#clientKey = clientKey;
     this.#router = createInProcessRouter({ table, random, caller }, String(clientKey));
     this.#entries = new RoutedEntries(table, entry, () => this.#changed());
-    this.#cancelTimer = peerTimeout(clock, FIRST_ANSWER_MS, () => this.#overdue());
+    this.#cancelTimer = peerTimeout(clock, FIRST_UPDATE_WAIT_MS, () => this.#overdue());
     if (this.state === "known") this.#cancelTimer();
     this.#refresh();
   }
@@ -131,7 +131,7 @@ class BalancedService implements ChannelService, CalledService {
   hashOf({ isHashing, settings }: UpstreamService, request: CallRequest | undefined): number {
     const { hashOn = "ip" } = settings;
     if (!isHashing || hashOn === "ip" || request === undefined) return this.#clientKey;
-    return hashOfKey(keyInRequest(request, hashOn), this.random);
+    return hashOfKey(affinityKeyInRequest(request, hashOn), this.random);
   }
 
   callEnded({ path, ...ended }: EndedCall, route: CallRoute | undefined): void {

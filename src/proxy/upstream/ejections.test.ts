@@ -7,7 +7,7 @@ import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
 import { SOURCE_LABEL } from "../../shared/core/agent-labels.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { ProbeResult } from "../../shared/probe/prober.ts";
-import { Ejections, HEALTH_PROOF_MS } from "./ejections.ts";
+import { Ejections, TRIAL_WAIT_MS } from "./ejections.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
 /** Creates a service with one endpoint per letter of `ids`. The test controls which endpoints accept connections. */
@@ -192,7 +192,7 @@ test("without a trial request, a passing health check restores an endpoint, once
   const failAndWait = async () => {
     ejections.connectFailed(suspect("a"), "refused");
     await pass(2_000);
-    await pass(HEALTH_PROOF_MS - 2_001);
+    await pass(TRIAL_WAIT_MS - 2_001);
     expect(load.isUnproven).toBe(true);
     await pass(2_001);
     return load.isUnproven;

@@ -1,6 +1,6 @@
 import { countConsecutiveFailures, ejectionMs } from "../../balancing/core/ejection-time.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { Traffic } from "../../routing/core/port-choice.ts";
+import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import { isBehindAgent } from "../../shared/core/agent-labels.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type {
@@ -17,7 +17,7 @@ import type { UpstreamService } from "./upstream-service.ts";
 const SUSPICION_INTERVAL_MS = 5_000;
 
 /** How long to wait for a trial request. Long enough for three health checks, 15 s apart, to detect a dead application. */
-export const HEALTH_PROOF_MS = 60_000;
+export const TRIAL_WAIT_MS = 60_000;
 
 export interface EjectionsDependencies {
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export interface EjectionsDependencies {
 export interface SuspectEndpoint {
   readonly service: UpstreamService;
   readonly load: EndpointLoad;
-  readonly traffic: Traffic;
+  readonly traffic: TrafficKind;
 }
 
 interface History {
@@ -200,7 +200,7 @@ export class Ejections {
     const offeredAtMs = clock.nowMs();
     service.offerTrial(load);
     this.#awaitedTrials.get(load)?.();
-    const cancel = clock.after(HEALTH_PROOF_MS, () => {
+    const cancel = clock.after(TRIAL_WAIT_MS, () => {
       this.#awaitedTrials.delete(load);
       const isUntried = load.isOnTrial && load.failedAtMs <= offeredAtMs;
       const wasRefuted = history.trustedAtMs > Math.max(load.answeredAtMs, load.respondedAtMs);

@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import {
+  anEndpoint,
+  aSnapshot,
   EMPTY_SNAPSHOT,
   EPOCH,
-  endpoint,
-  snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { FakeLog } from "../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { CloseOccasion } from "../../balancing/core/unwanted-connections.ts";
 import type { Endpoint, RemovalReason } from "../../shared/core/endpoint.ts";
-import { LongConnections, REQUEST_GRACE_MS } from "./long-connections.ts";
+import { LongConnectionCloser, REQUEST_GRACE_MS } from "./long-connections.ts";
 import { ServiceTable } from "./service-table.ts";
 
-const MASTER = endpoint("master");
-const BACKUP = { ...endpoint("backup", { port: 2 }), priority: 1 };
+const MASTER = anEndpoint("master");
+const BACKUP = { ...anEndpoint("backup", { port: 2 }), priority: 1 };
 const changed = (from: Endpoint, to: object): Endpoint => ({
   ...from,
   ...to,
@@ -42,14 +42,14 @@ function database(closeConnectionsOn: readonly CloseOccasion[], endpoints: Endpo
       maxConnectionsPerEndpoint: 1,
       closeConnectionsOn,
     }),
-    longConnections: new LongConnections({ clock, log, cutPool }),
+    longConnections: new LongConnectionCloser({ clock, log, cutPool }),
   });
   let version = 0;
   const has = (now: Endpoint[], removed?: Endpoint, reason: RemovalReason = "evicted") => {
     const removals = removed
       ? [{ id: removed.id, registrationId: removed.registrationId, reason }]
       : [];
-    table.apply({ ...snapshot(now), removals, version: ++version }, EPOCH);
+    table.apply({ ...aSnapshot(now), removals, version: ++version }, EPOCH);
   };
   has(endpoints);
   const service = table.lookup(EMPTY_SNAPSHOT.namespace, EMPTY_SNAPSHOT.service);
@@ -106,7 +106,7 @@ test.each([
 );
 
 test("a backup keeps its connections while too few masters are healthy", () => {
-  const second = endpoint("second", { port: 3 });
+  const second = anEndpoint("second", { port: 3 });
   const db = database(BOTH, [SICK, changed(second, { state: "unhealthy" }), BACKUP]);
   db.has([SICK, second, BACKUP]);
   expect(db.cut).toEqual([]);

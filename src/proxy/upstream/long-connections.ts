@@ -1,5 +1,8 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import { FAILBACK, reasonToCloseConnections } from "../../balancing/core/unwanted-connections.ts";
+import {
+  FAILBACK_REASON,
+  reasonToCloseConnections,
+} from "../../balancing/core/unwanted-connections.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { poolKey } from "./attempt-target.ts";
@@ -21,7 +24,7 @@ export interface LongConnectionsDependencies {
 }
 
 /** Closes long-lived connections and streams to instances that should not serve their clients any more. */
-export class LongConnections {
+export class LongConnectionCloser {
   readonly #deps: LongConnectionsDependencies;
   /** Why each endpoint's connections were closed. Kept while the reason applies, as sessions may send new requests. */
   readonly #unwanted = new WeakMap<EndpointLoad, string>();
@@ -63,15 +66,20 @@ export class LongConnections {
     const former = this.#unwanted.get(load);
     this.#unwanted.set(load, why);
     // Close the connections only once. A failback spares pinned connections, so a later reason closes those as well.
-    if (former !== undefined && (former !== FAILBACK || why === FAILBACK)) return;
+    if (former !== undefined && (former !== FAILBACK_REASON || why === FAILBACK_REASON)) return;
     if (load.inFlight === 0) return;
     const { clock, log, cutPool } = this.#deps;
     const { id, registrationId } = load.endpoint;
     const fields = { service: service.key, instance: id, open: load.inFlight, reason: why };
     log.info(fields, "closing the connections and streams to an instance");
     load.cutAtMs = clock.nowMs();
-    if (why !== FAILBACK) load.pinnedCutAtMs = load.cutAtMs;
-    cutPool(poolKey(service.key, id, registrationId), why, REQUEST_GRACE_MS, why === FAILBACK);
+    if (why !== FAILBACK_REASON) load.pinnedCutAtMs = load.cutAtMs;
+    cutPool(
+      poolKey(service.key, id, registrationId),
+      why,
+      REQUEST_GRACE_MS,
+      why === FAILBACK_REASON,
+    );
     const calls = [...(load.calls ?? [])];
     if (calls.length === 0) return;
     const cancel = clock.after(REQUEST_GRACE_MS, () => {

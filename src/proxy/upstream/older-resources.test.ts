@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { A, EPOCH, snapshot } from "../../../test/support/client/endpoint-updates.ts";
+import { aSnapshot, ENDPOINT_A, EPOCH } from "../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch } from "../../../test/support/client/watching.ts";
 import { decodeService, encodeService } from "../../client/endpoint-file/saved-service.ts";
 import type { ServiceUpdate } from "../../discovery/core/update.ts";
-import { HOLD_MS } from "./older-resources.ts";
+import { ROLLBACK_DELAY_MS } from "./older-resources.ts";
 
 const OTHER = EPOCH + 1;
 
@@ -26,13 +26,13 @@ const { resourcesPosition: _, ...WITHOUT_POSITION } = record(6);
 function anAgent() {
   const { table, clock } = startOrdersWatch();
   table.apply(record(5), EPOCH);
-  table.apply(snapshot([A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
   return { table, clock, revision: () => table.saved()[0]?.resources?.[0]?.revision };
 }
 
 test.each([
   ["keeps its own when the next replica has an older one", record(4), OTHER, 5],
-  ["keeps its own when the next replica has never had one", snapshot([A]), OTHER, 5],
+  ["keeps its own when the next replica has never had one", aSnapshot([ENDPOINT_A]), OTHER, 5],
   [
     "keeps its own when the next replica has an older deletion",
     record(4, { isDeleted: true }),
@@ -53,7 +53,7 @@ test.each([
 test("an agent accepts an older resource revision if the replica does not catch up within two minutes", () => {
   const { table, clock, revision } = anAgent();
   table.apply(record(3), OTHER);
-  clock.advance(HOLD_MS - 1);
+  clock.advance(ROLLBACK_DELAY_MS - 1);
   table.apply(record(4), OTHER);
   table.applyHeld();
   expect(revision()).toBe(5);

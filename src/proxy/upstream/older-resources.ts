@@ -5,9 +5,9 @@ import type { RecordContent, ServiceRecord } from "./service-record.ts";
  * How long older resources are held back. A replica catches up with JetStream within seconds after a partition. If it
  * is still behind after this time, the store may have been restored from a backup.
  */
-export const HOLD_MS = 120_000;
+export const ROLLBACK_DELAY_MS = 120_000;
 
-export interface HeldRecord {
+export interface DeferredRecord {
   readonly content: RecordContent;
   readonly epoch: number;
   readonly untilMs: number;
@@ -15,13 +15,13 @@ export interface HeldRecord {
 
 /** Prevents an agent that switches to a lagging replica from reverting a change, such as a new Access. */
 export class ResourceRollbackGuard<Entry extends ServiceRecord> {
-  readonly #held = new Map<Entry, HeldRecord>();
+  readonly #held = new Map<Entry, DeferredRecord>();
   /** The epoch of the replica that sent the active resources. An older revision from that epoch is deliberate. */
   readonly #sources = new WeakMap<Entry, number>();
 
   /** @returns whether the record's resources should be applied. If so, stores their position in the entry. */
   admit(entry: Entry, content: RecordContent, epoch: number, nowMs: number): boolean {
-    const untilMs = this.#held.get(entry)?.untilMs ?? nowMs + HOLD_MS;
+    const untilMs = this.#held.get(entry)?.untilMs ?? nowMs + ROLLBACK_DELAY_MS;
     const isBack = isOlder(content, entry.resourcesPosition);
     if (isBack && this.#sources.get(entry) !== epoch && nowMs < untilMs) {
       this.#held.set(entry, { content, epoch, untilMs });
@@ -33,7 +33,7 @@ export class ResourceRollbackGuard<Entry extends ServiceRecord> {
     return true;
   }
 
-  due(nowMs: number): [Entry, HeldRecord][] {
+  due(nowMs: number): [Entry, DeferredRecord][] {
     return [...this.#held].filter(([, { untilMs }]) => untilMs <= nowMs);
   }
 }

@@ -6,9 +6,9 @@ import {
 import type { Ejection, EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import {
   type AlternativeFailureRates,
-  alternativesAmong,
   failsUnusually,
   isEjectionHarmful,
+  meanFailureRates,
   OUTLIER_FAILURES,
 } from "../../balancing/core/outlier-evidence.ts";
 
@@ -182,7 +182,7 @@ export class Outliers {
 
   #alternatives(nowMs: number, except?: EndpointLoad): AlternativeFailureRates | undefined {
     const { usable, fallback } = this.#service;
-    return alternativesAmong(fallback ? joined(usable, fallback()) : usable, nowMs, except);
+    return meanFailureRates(fallback ? joined(usable, fallback()) : usable, nowMs, except);
   }
 
   #endedIfHarmful(nowMs: number): boolean {

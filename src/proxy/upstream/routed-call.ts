@@ -6,13 +6,13 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { RequestRouting } from "../request/request-routing.ts";
-import type { OwnRequest } from "../request/router.ts";
+import type { InProcessRequest } from "../request/router.ts";
 import type { CallRequest, CallRoute, ChannelEndpoint } from "./channel-balancing.ts";
 import type { BalancedEndpoint } from "./channel-endpoint.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 import { whyNoEndpoint } from "./why-empty.ts";
 
-export interface CalledService {
+export interface RoutedCallContext {
   readonly clock: Clock;
   readonly random: Random;
   hashOf(service: UpstreamService, request: CallRequest): number;
@@ -20,15 +20,15 @@ export interface CalledService {
 }
 
 export class RoutedCall implements CallRoute {
-  readonly #decide: () => RequestRouting<OwnRequest>;
+  readonly #decide: () => RequestRouting<InProcessRequest>;
   #isUndecided: boolean;
-  #routing: RequestRouting<OwnRequest>;
-  readonly #called: CalledService;
+  #routing: RequestRouting<InProcessRequest>;
+  readonly #called: RoutedCallContext;
   readonly #request: CallRequest;
 
   constructor(
-    decide: () => RequestRouting<OwnRequest>,
-    called: CalledService,
+    decide: () => RequestRouting<InProcessRequest>,
+    called: RoutedCallContext,
     request: CallRequest,
   ) {
     this.#request = request;

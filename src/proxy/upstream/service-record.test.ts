@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import {
-  A,
   A_DRAINING,
-  B,
+  aSnapshot,
+  ENDPOINT_A,
+  ENDPOINT_B,
   EPOCH,
-  snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../test/support/client/watching.ts";
 
@@ -18,7 +18,7 @@ test("an agent reports an unreadable Route, and keeps the previous Route in memo
       EPOCH,
     );
   };
-  table.apply(snapshot([A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
   expect(apply({ rules: [{ name: "good" }] }, 1)).toBeUndefined();
   expect(apply({ rules: [{ ofALaterRelease: 1 }] }, 2)?.rejected).toEqual([
     { id: "routes", reason: expect.stringContaining("ofALaterRelease") },
@@ -29,7 +29,10 @@ test("an agent reports an unreadable Route, and keeps the previous Route in memo
 
 test("a draining endpoint gets no requests even if it is the last one in its subset", () => {
   const { table } = startOrdersWatch();
-  table.apply(snapshot([{ ...A_DRAINING, metadata: new Map([["version", "v2"]]) }, B]), EPOCH);
+  table.apply(
+    aSnapshot([{ ...A_DRAINING, metadata: new Map([["version", "v2"]]) }, ENDPOINT_B]),
+    EPOCH,
+  );
   const subset = { labels: { version: "v2" }, without: [] };
   expect(upstreamOf(table).choiceOf(subset).candidates).toEqual([]);
 });

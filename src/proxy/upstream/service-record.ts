@@ -1,4 +1,4 @@
-import { readBalancing } from "../../balancing/core/balancing.ts";
+import { parseBalancing } from "../../balancing/core/balancing.ts";
 import type { ApplyResult } from "../../discovery/core/apply-result.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "../../discovery/core/update.ts";
 import { LIMITS_KIND } from "../../routing/core/limits/limit-spec.ts";
@@ -51,7 +51,7 @@ export function applyServiceDefaults(
   log: Log,
 ): string {
   const wanted = record.defaults?.policy ?? "";
-  const balancing = wanted === "" ? own : readBalancing(wanted);
+  const balancing = wanted === "" ? own : parseBalancing(wanted);
   const former = record.unknownPolicy;
   if ("policy" in balancing) {
     record.unknownPolicy = "";

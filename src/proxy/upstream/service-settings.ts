@@ -36,7 +36,7 @@ export interface ServiceSettings extends Balancing {
  */
 const QUICK_CONNECT_SHARE = 0.25;
 
-export function quickLimitsOf(settings: ServiceSettings) {
+export function withQuickConnect(settings: ServiceSettings) {
   return {
     ...settings,
     handshakeTimeoutMs: Math.ceil(settings.connectTimeoutMs * QUICK_CONNECT_SHARE),

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import {
-  A,
-  B,
-  digestOf,
+  anEndpoint,
+  aSnapshot,
   EMPTY_SNAPSHOT,
+  ENDPOINT_A,
+  ENDPOINT_B,
   EPOCH,
-  endpoint,
-  snapshot,
+  endpointsDigestOf,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { FakeLog } from "../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
@@ -69,7 +69,7 @@ test("concurrent lookups of an unknown service share one subscription and one re
   ];
   expect(asked).toEqual(["default/orders"]);
   expect(table.lookup("default", "orders")).toBeUndefined();
-  table.apply(snapshot([A, B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
   const [first, second] = await Promise.all(waits);
   expect(first?.endpointCount).toBe(2);
   expect(second).toBe(first);
@@ -82,12 +82,12 @@ test("a service record is dropped when a new replica sends settled endpoints wit
   const resources = [{ kind: "Access", revision: 1, spec: '{"allow":[]}' }];
   table.subscribe("default", "orders");
   table.apply({ ...record("round_robin"), resources }, EPOCH);
-  table.apply(snapshot([A]), EPOCH);
-  table.apply({ ...snapshot([A]), settled: false }, EPOCH + 1);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
+  table.apply({ ...aSnapshot([ENDPOINT_A]), settled: false }, EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults, resources });
   table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults, resources });
-  table.apply(snapshot([A]), EPOCH + 1);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
 });
 
@@ -133,7 +133,7 @@ test("the table evicts the least recently requested nonexistent service first", 
     table.apply({ ...EMPTY_SNAPSHOT, service, kind: "absent", exists: false }, EPOCH);
   }
   table.lookup("default", "s1");
-  table.apply(snapshot([A], { service: "s2" }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A], { service: "s2" }), EPOCH);
   for (const service of ["x", "y", "z"]) table.subscribe("default", service);
   expect(forgotten).toEqual(["s3", "s4", "s1"]);
 });
@@ -143,11 +143,11 @@ test("with `*`, names that the server never lists are evicted to make room for r
   const answers = Array.from({ length: MAX_SERVICES }, (_, i) =>
     table.waitFor("default", `guess-${i}`, 1_000),
   );
-  table.apply(snapshot([A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
   expect(table.lookup("default", "orders")).toBeUndefined();
   clock.advance(1_000);
   await Promise.all(answers);
-  table.apply(snapshot([A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
 });
 
@@ -185,7 +185,7 @@ test("saved services are used at startup, provide a resume token, and are replac
   const first = tableWith();
   first.table.subscribe("default", "orders");
   first.table.apply(record("peak_ewma"), EPOCH);
-  first.table.apply(snapshot([A, B], { version: 4 }), EPOCH);
+  first.table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 4 }), EPOCH);
   const services = first.table.saved();
   expect(first.changeCount()).toBe(2);
 
@@ -196,17 +196,17 @@ test("saved services are used at startup, provide a resume token, and are replac
   expect(table.entry(KEY)?.set.resumeToken()).toEqual({
     epoch: EPOCH,
     version: 4,
-    digest: digestOf([A, B]),
+    digest: endpointsDigestOf([ENDPOINT_A, ENDPOINT_B]),
   });
-  table.apply(snapshot([A], { version: 9 }), EPOCH + 1);
+  table.apply(aSnapshot([ENDPOINT_A], { version: 9 }), EPOCH + 1);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
   expect(table.entry(KEY)?.origin).toBe("live");
 });
 
 test("an unsettled server removes no saved endpoints", () => {
   const { table } = tableWith();
-  const resume = { epoch: 1, version: 4, digest: digestOf([A]) };
-  const saved = { namespace: "default", service: "orders", endpoints: [A], resume };
+  const resume = { epoch: 1, version: 4, digest: endpointsDigestOf([ENDPOINT_A]) };
+  const saved = { namespace: "default", service: "orders", endpoints: [ENDPOINT_A], resume };
   table.restore([saved]);
   table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, settled: false }, EPOCH);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
@@ -225,9 +225,9 @@ test("services that have no update yet or no endpoints are not saved", () => {
 test("an update without changes leaves the balancing state alone", () => {
   const { table } = tableWith();
   table.subscribe("default", "orders");
-  table.apply(snapshot([A, B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
   const before = table.lookup("default", "orders")?.candidates;
-  table.apply(snapshot([endpoint("a"), endpoint("b")], { version: 2 }), EPOCH);
+  table.apply(aSnapshot([anEndpoint("a"), anEndpoint("b")], { version: 2 }), EPOCH);
   expect(table.lookup("default", "orders")?.candidates).toBe(before);
 });
 
@@ -245,12 +245,12 @@ test("a service listener is called on the first update and on each change, until
   table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
   expect(heard).toEqual([]);
   table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
-  table.apply(snapshot([A, B], { version: 2 }), EPOCH);
-  table.apply(snapshot([A, B], { version: 3 }), EPOCH);
-  table.apply(snapshot([A], { version: 4 }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 2 }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 3 }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A], { version: 4 }), EPOCH);
   expect(heard).toEqual([0, 2, 1]);
   stop();
-  table.apply(snapshot([A, B], { version: 5 }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 5 }), EPOCH);
   expect(heard).toHaveLength(3);
 });
 
@@ -265,7 +265,13 @@ test("a service with listeners is not dropped to make room", () => {
 });
 
 function absent(service: string, exists: boolean) {
-  return { ...EMPTY_SNAPSHOT, service, kind: "absent", exists, digest: digestOf([]) } as const;
+  return {
+    ...EMPTY_SNAPSHOT,
+    service,
+    kind: "absent",
+    exists,
+    digest: endpointsDigestOf([]),
+  } as const;
 }
 
 test("a service that the server has forgotten is dropped, unless it is configured or followed", () => {
@@ -296,7 +302,7 @@ test("a service name that never existed is dropped ten minutes after its last re
 test("in a full table, a service without instances makes room for a new one", () => {
   const { table, forgotten } = tableWith({ wantsAll: true });
   for (let i = 0; i < MAX_SERVICES; i++) table.apply(absent(`preview-${i}`, true), EPOCH);
-  table.apply(snapshot([A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
   expect(forgotten).toEqual(["preview-0"]);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
 });

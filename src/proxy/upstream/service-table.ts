@@ -12,7 +12,7 @@ import type { SecurityMode } from "../../shared/core/trust.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
-import type { LongConnections } from "./long-connections.ts";
+import type { LongConnectionCloser } from "./long-connections.ts";
 import { ResourceRollbackGuard } from "./older-resources.ts";
 import { savedService } from "./saved-services.ts";
 import {
@@ -58,7 +58,7 @@ export interface ServiceTableOptions {
   /** Keeps sessions on draining endpoints. Default: sessions move immediately. */
   readonly sessionDrains?: SessionDrains | undefined;
   /** Default: connections stay open whatever happens to their endpoints. */
-  readonly longConnections?: LongConnections;
+  readonly longConnections?: LongConnectionCloser;
   /** Whether the configuration sets this service's policy, which overrides the service's own default. */
   readonly isPolicyFixed: (key: ServiceKey) => boolean;
   /** Whether the configuration subscribes to this service, which is then never evicted. Default: false. */

@@ -8,7 +8,7 @@ import { PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
 import { Scorekeeper } from "../../balancing/core/scorekeeper.ts";
 import type { Subset } from "../../balancing/core/subset.ts";
 import { isInSubset, type LabelSubset } from "../../routing/core/label-subset.ts";
-import type { Traffic } from "../../routing/core/port-choice.ts";
+import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import type { ReplacedSessions } from "../../routing/core/replaced-sessions.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
@@ -24,10 +24,10 @@ import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
-import { scoredOutcome, type Verdict } from "./attempt-verdict.ts";
+import { type AttemptVerdict, scoredOutcome } from "./attempt-verdict.ts";
 import { EndpointChoice } from "./endpoint-choice.ts";
 import { Outliers } from "./outliers.ts";
-import { isBalancedAlike, quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
+import { isBalancedAlike, type ServiceSettings, withQuickConnect } from "./service-settings.ts";
 import { Transport } from "./transport.ts";
 import { whyEmpty } from "./why-empty.ts";
 
@@ -53,7 +53,7 @@ export class UpstreamService {
   /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
   hasReplies = false;
   #settings: ServiceSettings;
-  #quickLimits: ReturnType<typeof quickLimitsOf>;
+  #quickLimits: ReturnType<typeof withQuickConnect>;
   #whole: EndpointChoice;
   #subsets = new WeakMap<LabelSubset, EndpointChoice>();
   readonly #byId = new Map<string, EndpointLoad>();
@@ -71,7 +71,7 @@ export class UpstreamService {
     this.transport = new Transport(key);
     this.#settings = settings;
     this.#sockets = sockets;
-    this.#quickLimits = quickLimitsOf(settings);
+    this.#quickLimits = withQuickConnect(settings);
     this.#whole = this.#newChoice();
     this.retryBudget = new RetryBudget(settings.retryBudget);
   }
@@ -232,7 +232,7 @@ export class UpstreamService {
   setSettings(settings: ServiceSettings): void {
     const former = this.#settings;
     this.#settings = settings;
-    this.#quickLimits = quickLimitsOf(settings);
+    this.#quickLimits = withQuickConnect(settings);
     if (settings.retryBudget !== undefined) this.retryBudget.setOptions(settings.retryBudget);
     if (isBalancedAlike(former, settings)) return;
     this.#whole = this.#newChoice();
@@ -266,7 +266,7 @@ export class UpstreamService {
    */
   targetOf(
     endpoint: Endpoint,
-    traffic: Traffic,
+    traffic: TrafficKind,
     port = this.#settings.port,
   ): AttemptTarget | undefined {
     if (!this.allows(endpoint)) return undefined;
@@ -309,7 +309,7 @@ export class UpstreamService {
     respondedAtMs = nowMs,
     firstByteAtMs = respondedAtMs,
     choice = this.#whole,
-    verdict?: Verdict,
+    verdict?: AttemptVerdict,
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;

@@ -27,7 +27,7 @@ export function confirmedClosedPortRecords(
  * Finds silent registrations whose address a later process has taken. Registrations that were live at the same time do
  * not count, because one process may serve two services on one port.
  */
-export function replacedAtAddress(
+export function findReplacedAtAddress(
   registry: Registry,
   due: readonly RecordLeases[],
   { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },

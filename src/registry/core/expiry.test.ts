@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aLease, anInstance } from "../../../test/support/registry/builders.ts";
+import { aLeaseKey, anInstance } from "../../../test/support/registry/builders.ts";
 import { aRegistry } from "../../../test/support/registry/registry.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
-import { expireDue, rearmAll, wasPaused } from "./expiry.ts";
+import { expireDue, restartAllLeases, wasPaused } from "./expiry.ts";
 import { LeaseGroup } from "./lease.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 import type { Registry } from "./registry.ts";
-import { DEFAULT_PRESERVATION, SelfPreservation } from "./self-preservation.ts";
+import { DEFAULT_PRESERVATION_LIMITS, SelfPreservation } from "./self-preservation.ts";
 
 let registry: Registry;
 let guard: SelfPreservation;
@@ -44,7 +44,7 @@ function run(fromMs: number, untilMs: number, silentCount: number): void {
 
 const stateOf = (i: number, service = "default/svc-0") =>
   registry.find({
-    ...aLease(`i${i}`),
+    ...aLeaseKey(`i${i}`),
     service: service as never,
     instanceId: `i${i}` as InstanceId,
   })?.endpoint.state;
@@ -179,14 +179,14 @@ describe("expiry", () => {
     run(0, 40_000, 1);
     expect(removed).toEqual([]);
     expect(stateOf(0)).toBe("suspect");
-    const lateMs = 40_000 + DEFAULT_PRESERVATION.lastEndpointMs;
+    const lateMs = 40_000 + DEFAULT_PRESERVATION_LIMITS.lastEndpointMs;
     run(lateMs, lateMs + 16_000, 1);
     expect(removed).toEqual(["i0"]);
   });
 
   test("after ten minutes of frozen expiry, one silent instance is removed every ten seconds", () => {
     fleet(100, 50);
-    const thawMs = 15_000 + DEFAULT_PRESERVATION.thawAfterMs;
+    const thawMs = 15_000 + DEFAULT_PRESERVATION_LIMITS.thawAfterMs;
     run(0, thawMs - 2_000, 30);
     expect(removed).toEqual([]);
     run(thawMs - 1_000, thawMs + 60_000, 30);
@@ -209,7 +209,7 @@ describe("a pause of this process", () => {
 
   test("restarting the leases after a pause gives every instance a full lease", () => {
     run(0, 5_000, 100);
-    rearmAll(registry, 500_000);
+    restartAllLeases(registry, 500_000);
     expireDue(registry, guard, { nowMs: 514_000, wallMs: 0 });
     expect(removed).toEqual([]);
     expect(guard.frozenScopes()).toEqual([]);

@@ -1,6 +1,6 @@
 import { CLUSTER_KEY } from "../../shared/core/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { confirmedClosedPortRecords, replacedAtAddress } from "./death-evidence.ts";
+import { confirmedClosedPortRecords, findReplacedAtAddress } from "./death-evidence.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 import type { Registry } from "./registry.ts";
 import type { ScopeCount, SelfPreservation } from "./self-preservation.ts";
@@ -14,7 +14,7 @@ const MAX_GAP_MS = 3 * EXPIRY_INTERVAL_MS;
 const IMPORTED_KEPT_MS = 86_400_000;
 
 /** Suspends the expiry of silent clients' leases while a replica is unreachable, as they may be connected there. */
-export interface ExpiryHold {
+export interface ExpirySuspension {
   /** Whether the Attach session is still open at this replica. */
   readonly isAttached: (sessionId: string) => boolean;
 }
@@ -44,7 +44,7 @@ export function wasPaused(last: RoundTime, now: RoundTime): boolean {
 }
 
 /** Restarts every lease from now, and discards the probe results of unowned registrations. */
-export function rearmAll(registry: Registry, nowMs: number): void {
+export function restartAllLeases(registry: Registry, nowMs: number): void {
   registry.unowned.forgetEvidence();
   for (const group of registry.leases.groups()) group.heardAtMs = nowMs;
 }
@@ -58,12 +58,12 @@ export function expireDue(
   registry: Registry,
   guard: SelfPreservation,
   time: RoundTime,
-  hold?: ExpiryHold,
+  hold?: ExpirySuspension,
 ): ExpiryCounts {
   registry.unowned.beginRound(time.nowMs);
   const due = registry.leases.takeDue(time.nowMs);
   const expired = { silent: 0, refused: 0, replaced: 0 };
-  for (const record of replacedAtAddress(registry, due, time)) {
+  for (const record of findReplacedAtAddress(registry, due, time)) {
     registry.remove(record, "expired", time.wallMs);
     expired.replaced++;
   }
@@ -102,7 +102,7 @@ export function expireDue(
 function suspend(
   registry: Registry,
   record: InstanceRecord,
-  { isAttached }: ExpiryHold,
+  { isAttached }: ExpirySuspension,
   nowMs: number,
 ): void {
   // With an open session the client is still connected here, and not to another replica.

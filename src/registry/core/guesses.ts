@@ -3,7 +3,7 @@ import {
   type Attachment,
   FINAL_GENERATION,
   type InstanceState,
-  join,
+  joinStates,
   type ProcessState,
 } from "./instance-state.ts";
 import type { InstanceRecord } from "./record.ts";
@@ -20,7 +20,7 @@ export function isGuess({ isSuspect, isProvisional }: Attachment): boolean {
 }
 
 /** Returns the record's process from a merged state, if a guess has replaced or ended its attachment. */
-export function guessAbout(
+export function findGuess(
   { process }: InstanceRecord,
   [newest]: InstanceState,
 ): ProcessState | undefined {
@@ -51,7 +51,7 @@ export function reclaimFromGuess(
 export function withoutGuess(record: InstanceRecord, theirs: InstanceState): InstanceState {
   const { registrationId, attachment, end } = record.process;
   if (isGuess(attachment)) return theirs;
-  const guess = guessAbout(record, join(record.state, theirs));
+  const guess = findGuess(record, joinStates(record.state, theirs));
   const isOwnersEnd = guess?.attachment === undefined && guess?.end?.adoption === record.adoption;
   if (guess === undefined || isOwnersEnd) return theirs;
   return theirs.map((one) =>

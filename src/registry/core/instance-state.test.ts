@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { aProcess } from "../../../test/support/registry/registry.ts";
+import { aProcessState } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../../shared/core/names.ts";
 import {
   FINAL_GENERATION,
   hasAttachmentEnded,
   type InstanceState,
-  join,
+  joinStates,
   type ProcessState,
   servedProcessOf,
   supersedeOlderProcesses,
@@ -40,22 +40,22 @@ const aState = fc
       const registrationId = id as RegistrationId;
       const [generation = 0, adoption = 0, owner = 0, revision = 0] = attached ?? [];
       const known = { firstHlc, decision, end, adoption, revision, owner: `o${owner}` };
-      const process = aProcess({ registrationId, generation, weight: revision }, known);
+      const process = aProcessState({ registrationId, generation, weight: revision }, known);
       const isLive = attached !== undefined && !hasAttachmentEnded(generation, adoption, end);
       return isLive ? process : { ...process, attachment: undefined };
     });
-    return join([], state);
+    return joinStates([], state);
   });
 
 describe("merging states", () => {
   test("merging instance states is associative, commutative and idempotent, with the empty state as identity", () => {
     fc.assert(
       fc.property(aState, aState, aState, (a, b, c) => {
-        expect(join(a, join(b, c))).toEqual(join(join(a, b), c));
-        expect(join(a, b)).toEqual(join(b, a));
-        expect(join(a, a)).toBe(a);
-        expect(join(a, [])).toBe(a);
-        expect(join(join(a, b), b)).toEqual(join(a, b));
+        expect(joinStates(a, joinStates(b, c))).toEqual(joinStates(joinStates(a, b), c));
+        expect(joinStates(a, b)).toEqual(joinStates(b, a));
+        expect(joinStates(a, a)).toBe(a);
+        expect(joinStates(a, [])).toBe(a);
+        expect(joinStates(joinStates(a, b), b)).toEqual(joinStates(a, b));
       }),
       { numRuns: 5_000 },
     );
@@ -64,7 +64,7 @@ describe("merging states", () => {
   test("merging returns the same object if and only if the other state adds nothing", () => {
     fc.assert(
       fc.property(aState, aState, (a, b) => {
-        const joined = join(a, b);
+        const joined = joinStates(a, b);
         expect(joined === a).toBe(isDeepStrictEqual(joined, a));
       }),
       { numRuns: 2_000 },
@@ -73,11 +73,11 @@ describe("merging states", () => {
 });
 
 describe("two processes with the same instance id", () => {
-  const old = aProcess({ registrationId: "old" as RegistrationId }, { firstHlc: 1 });
-  const next = aProcess({ registrationId: "next" as RegistrationId }, { firstHlc: 2 });
+  const old = aProcessState({ registrationId: "old" as RegistrationId }, { firstHlc: 1 });
+  const next = aProcessState({ registrationId: "next" as RegistrationId }, { firstHlc: 2 });
 
   test("the newer process is served and the older is superseded, regardless of merge order", () => {
-    for (const state of [join([old], [next]), join([next], [old])]) {
+    for (const state of [joinStates([old], [next]), joinStates([next], [old])]) {
       expect(servedProcessOf(state)).toBe(next);
       const [, former] = supersedeOlderProcesses(state);
       expect(former).toMatchObject({ end: { generation: FINAL_GENERATION, reason: "superseded" } });
@@ -87,8 +87,8 @@ describe("two processes with the same instance id", () => {
 
   test("with equal registration times, the registration id decides which process is served", () => {
     const twin = { ...old, firstHlc: 2 };
-    expect(servedProcessOf(join([twin], [next]))).toBe(twin);
-    expect(servedProcessOf(join([next], [twin]))).toBe(twin);
+    expect(servedProcessOf(joinStates([twin], [next]))).toBe(twin);
+    expect(servedProcessOf(joinStates([next], [twin]))).toBe(twin);
   });
 
   test("the older process does not return when the newer process ends", () => {
@@ -98,33 +98,33 @@ describe("two processes with the same instance id", () => {
       reason: "deregistered",
       hlc: 9,
     } as const;
-    const over = join([next], [{ ...next, attachment: undefined, end }]);
-    expect(servedProcessOf(supersedeOlderProcesses(join([old], over)))).toBeUndefined();
+    const over = joinStates([next], [{ ...next, attachment: undefined, end }]);
+    expect(servedProcessOf(supersedeOlderProcesses(joinStates([old], over)))).toBeUndefined();
   });
 
   test("a process that registered twice after a lost response is ordered by its first registration", () => {
     const again = { ...old, firstHlc: 3 };
-    expect(servedProcessOf(join([again], [next]))).toBe(again);
-    expect(servedProcessOf(join(join([again], [next]), [old]))).toBe(next);
+    expect(servedProcessOf(joinStates([again], [next]))).toBe(again);
+    expect(servedProcessOf(joinStates(joinStates([again], [next]), [old]))).toBe(next);
   });
 });
 
 describe("merging the states of one process", () => {
   test("an attachment revives an expired process only if it is newer than the expiry", () => {
     const end = { generation: 2, adoption: 0, reason: "expired", hlc: 5 } as const;
-    const over = { ...aProcess({ generation: 2 }), attachment: undefined, end };
-    expect(servedProcessOf(join([aProcess({ generation: 1 })], [over]))).toBeUndefined();
-    expect(servedProcessOf(join([aProcess({ generation: 2 })], [over]))).toBeUndefined();
-    const adopted = aProcess({ generation: 2 }, { adoption: 1 });
-    expect(servedProcessOf(join([adopted], [over]))?.attachment).toBe(adopted.attachment);
-    expect(servedProcessOf(join([over], [aProcess({ generation: 3 })]))).toBeDefined();
+    const over = { ...aProcessState({ generation: 2 }), attachment: undefined, end };
+    expect(servedProcessOf(joinStates([aProcessState({ generation: 1 })], [over]))).toBeUndefined();
+    expect(servedProcessOf(joinStates([aProcessState({ generation: 2 })], [over]))).toBeUndefined();
+    const adopted = aProcessState({ generation: 2 }, { adoption: 1 });
+    expect(servedProcessOf(joinStates([adopted], [over]))?.attachment).toBe(adopted.attachment);
+    expect(servedProcessOf(joinStates([over], [aProcessState({ generation: 3 })]))).toBeDefined();
   });
 
   test("the latest operator decision wins, and a drain wins a tie", () => {
     const decided = (revision: number, isDraining: boolean) =>
-      aProcess({}, { decision: { revision, isDraining } });
-    expect(join([decided(1, true)], [decided(1, false)])[0]?.decision.isDraining).toBe(true);
-    expect(join([decided(1, false)], [decided(1, true)])[0]?.decision.isDraining).toBe(true);
-    expect(join([decided(1, true)], [decided(2, false)])[0]?.decision.isDraining).toBe(false);
+      aProcessState({}, { decision: { revision, isDraining } });
+    expect(joinStates([decided(1, true)], [decided(1, false)])[0]?.decision.isDraining).toBe(true);
+    expect(joinStates([decided(1, false)], [decided(1, true)])[0]?.decision.isDraining).toBe(true);
+    expect(joinStates([decided(1, true)], [decided(2, false)])[0]?.decision.isDraining).toBe(false);
   });
 });

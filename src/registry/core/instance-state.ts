@@ -19,7 +19,7 @@ export interface Attachment {
 }
 
 /** The latest operator decision to drain or undrain a process. Any replica may write it. */
-export interface Decision {
+export interface DrainDecision {
   readonly revision: number;
   readonly isDraining: boolean;
 }
@@ -43,7 +43,7 @@ export interface ProcessState {
   readonly firstHlc: number;
   /** The latest attachment; `undefined` if it has ended or is unknown. */
   readonly attachment: Attachment | undefined;
-  readonly decision: Decision;
+  readonly decision: DrainDecision;
   readonly end: ProcessEnd | undefined;
 }
 
@@ -53,7 +53,7 @@ export type ServedProcess = ProcessState & { readonly attachment: Attachment };
 /** The replicated state of one instance id: its processes, newest first. */
 export type InstanceState = readonly ProcessState[];
 
-export const UNDECIDED: Decision = { revision: 0, isDraining: false };
+export const UNDECIDED: DrainDecision = { revision: 0, isDraining: false };
 
 /** Returns the process that agents use: the newest process, unless it has ended. Older processes are superseded. */
 export function servedProcessOf(state: InstanceState): ServedProcess | undefined {
@@ -66,7 +66,7 @@ export function servedProcessOf(state: InstanceState): ServedProcess | undefined
  * matter.
  * @returns `ours` itself if `theirs` adds nothing
  */
-export function join(ours: InstanceState, theirs: InstanceState): InstanceState {
+export function joinStates(ours: InstanceState, theirs: InstanceState): InstanceState {
   let joined: ProcessState[] | undefined;
   for (const process of theirs) {
     const at = ours.findIndex(({ registrationId }) => registrationId === process.registrationId);
@@ -140,7 +140,7 @@ function compareAttachments(a: Attachment | undefined, b: Attachment | undefined
 }
 
 /** On a tie the drain wins, which is the safe choice. */
-function compareDecisions(a: Decision, b: Decision): number {
+function compareDecisions(a: DrainDecision, b: DrainDecision): number {
   return a.revision - b.revision || Number(a.isDraining) - Number(b.isDraining);
 }
 

@@ -20,7 +20,7 @@ import { Tombstones } from "./tombstones.ts";
 const NOTHING: InstanceState = [];
 
 /** Chooses the lease group for a process. Returns `undefined` to keep the record's current group. */
-export type GroupFor = (
+export type LeaseGroupChooser = (
   process: ServedProcess,
   record: InstanceRecord | undefined,
 ) => RecordLeases | undefined;
@@ -51,7 +51,7 @@ export class InstanceTable {
   }
 
   /** Replaces the state of an instance, and notifies the listener of changes that affect agents. */
-  put(key: ServiceKey, id: InstanceId, joined: InstanceState, groupFor: GroupFor): void {
+  put(key: ServiceKey, id: InstanceId, joined: InstanceState, groupFor: LeaseGroupChooser): void {
     const state = supersedeOlderProcesses(joined);
     const record = this.services.get(key)?.records.get(id);
     const process = servedProcessOf(state);

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { anInstance } from "../../../test/support/registry/builders.ts";
-import { aProcess } from "../../../test/support/registry/registry.ts";
+import { aProcessState } from "../../../test/support/registry/registry.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { RegisterInput } from "./admission.ts";
 import { LeaseGroup } from "./lease.ts";
-import { identityOf } from "./process-order.ts";
+import { chooseRegistrationId } from "./process-order.ts";
 import { Registry } from "./registry.ts";
 
 const START_MS = 1_700_000_000_000;
@@ -135,13 +135,13 @@ test.each([
 test.each([true, false])(
   "an older process replaces a successor known only from a journaled drain only if all replicas are reachable (%s)",
   (hearsAll) => {
-    const drained = aProcess(
+    const drained = aProcessState(
       { registrationId: "later" as RegistrationId },
       { firstHlc: 2_000, attachment: undefined },
     );
     const instance = anInstance({ registrationId: "earlier" as RegistrationId });
     const claim = { firstHlc: 1_000, hearsAll: () => hearsAll };
-    const { returnsAtHlc } = identityOf(
+    const { returnsAtHlc } = chooseRegistrationId(
       serviceKey("default", "orders"),
       instance,
       [drained],

@@ -9,7 +9,7 @@ import {
   type ProcessState,
   servedProcessOf,
 } from "./instance-state.ts";
-import { MAX_FORMER } from "./record.ts";
+import { MAX_FORMER_PROCESSES } from "./record.ts";
 
 /**
  * Determines a process's registration id, and its order among the processes of its instance id. Processes are ordered
@@ -24,7 +24,7 @@ const DERIVED = "derived-";
  */
 const RETURNED = /^derived-r([0-9a-z]{11})/;
 
-export interface Identity {
+export interface RegistrationIdChoice {
   readonly registrationId: RegistrationId;
   /**
    * The timestamp for a superseded process that registers again. It is just after the successor's, so the process stays
@@ -45,12 +45,12 @@ export interface RegistrationClaim {
  * repeating it is idempotent. An ended manual registration or a returning process gets a new id, so that it can
  * register immediately.
  */
-export function identityOf(
+export function chooseRegistrationId(
   key: ServiceKey,
   instance: Instance,
   state: InstanceState,
   claim: RegistrationClaim,
-): Identity {
+): RegistrationIdChoice {
   const { registrationId } = instance;
   const holder = servedProcessOf(state);
   if (registrationId === "") {
@@ -122,7 +122,7 @@ function derive(
   const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
   let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
   // Old ids were trimmed from `state`, but a peer or the journal may know them as ended. Avoid deriving them again.
-  if (state.length > MAX_FORMER) attempt = `${attempt}/${state[0]?.registrationId}`;
+  if (state.length > MAX_FORMER_PROCESSES) attempt = `${attempt}/${state[0]?.registrationId}`;
   for (;;) {
     const derived = `${DERIVED}${mark}${hash64(attempt).toString(16)}`;
     const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;

@@ -19,7 +19,7 @@ export type RecordLeases = LeaseGroup<InstanceRecord>;
 const NONE: InstanceState = [];
 
 /** The limit on former processes per instance, so that a crash loop does not grow the record. */
-export const MAX_FORMER = 8;
+export const MAX_FORMER_PROCESSES = 8;
 
 /** A registered instance: the state of its served process, and its lease group at this replica. */
 export class InstanceRecord {
@@ -232,10 +232,13 @@ export function sameDefaults(
  * not superseded. A wrong clock may have dated them early, and other replicas may still consider them live.
  */
 function trimmed(former: InstanceState): InstanceState {
-  if (former.length <= MAX_FORMER) return former;
-  const oldest = former.slice(MAX_FORMER - 2);
+  if (former.length <= MAX_FORMER_PROCESSES) return former;
+  const oldest = former.slice(MAX_FORMER_PROCESSES - 2);
   const byEnd = oldest.toSorted((a, b) => (b.end?.hlc ?? 0) - (a.end?.hlc ?? 0));
   const ownEnd = byEnd.find(({ end }) => end?.reason !== "superseded");
   const kept = [...new Set([byEnd[0], ownEnd ?? byEnd[0], ...oldest])].slice(0, 2);
-  return [...former.slice(0, MAX_FORMER - 2), ...oldest.filter((one) => kept.includes(one))];
+  return [
+    ...former.slice(0, MAX_FORMER_PROCESSES - 2),
+    ...oldest.filter((one) => kept.includes(one)),
+  ];
 }

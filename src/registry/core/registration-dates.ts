@@ -12,7 +12,7 @@ const UNDATED: RegisterRefusal = {
 };
 
 /** Assigns registration timestamps, so that all replicas order processes identically, in any order of arrival. */
-export class RegistrationDates {
+export class RegistrationTimes {
   readonly #hlc: HybridClock;
   readonly #others: OtherReplicas | undefined;
   readonly #recoversUntilMs: number;

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aLease, anInstance } from "../../../test/support/registry/builders.ts";
-import { aProcess, aRegistry } from "../../../test/support/registry/registry.ts";
+import { aLeaseKey, anInstance } from "../../../test/support/registry/builders.ts";
+import { aProcessState, aRegistry } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId, ServiceKey } from "../../shared/core/names.ts";
 import type { ValidInstance } from "../../shared/core/validate-instance.ts";
 import { DEFAULT_REGISTRY_LIMITS, type RegisterInput } from "./admission.ts";
 import { hlcAt } from "./hlc.ts";
 import { FINAL_GENERATION, type ProcessState } from "./instance-state.ts";
 import { LeaseGroup } from "./lease.ts";
-import { identityOf } from "./process-order.ts";
+import { chooseRegistrationId } from "./process-order.ts";
 import type { InstanceRecord } from "./record.ts";
 import type { Registry } from "./registry.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
@@ -59,7 +59,7 @@ describe("registering", () => {
     registered(anInstance());
     registered(anInstance({ generation: 2 }));
     expect(changes).toEqual(["+a r1 healthy"]);
-    expect(registry.find(aLease("a"))?.instance.generation).toBe(2);
+    expect(registry.find(aLeaseKey("a"))?.instance.generation).toBe(2);
   });
 
   test("a manual registration is idempotent, and gets a new id after a deregistration", () => {
@@ -93,7 +93,7 @@ describe("registering", () => {
       firstRegisteredHlc: hlc,
     });
     expect(late.kind).toBe("superseded");
-    expect(registry.find(aLease("a"))?.instance.registrationId).toBe("new");
+    expect(registry.find(aLeaseKey("a"))?.instance.registrationId).toBe("new");
   });
 
   test("a manual registration gets a new id each time, even if its earlier ids were all superseded at the same moment", () => {
@@ -107,8 +107,13 @@ describe("registering", () => {
     const state: ProcessState[] = [];
     for (let i = 0; i < 4; i++) {
       const claim = { firstHlc: undefined, hearsAll: () => true };
-      const { registrationId } = identityOf("default/orders" as ServiceKey, byHand, state, claim);
-      state.push({ ...aProcess(), registrationId, attachment: undefined, end });
+      const { registrationId } = chooseRegistrationId(
+        "default/orders" as ServiceKey,
+        byHand,
+        state,
+        claim,
+      );
+      state.push({ ...aProcessState(), registrationId, attachment: undefined, end });
     }
     expect(new Set(state.map(({ registrationId }) => registrationId)).size).toBe(4);
   });
@@ -175,16 +180,16 @@ describe("ended registrations", () => {
     expect(() => registered({ ...old, generation: 2 })).toThrow();
     registry.suspect(successor, 1);
     expect(registered({ ...old, generation: 3 }).endpoint.state).toBe("healthy");
-    expect(registry.renew(aLease("a", "new"), 2)).toBe("superseded");
+    expect(registry.renew(aLeaseKey("a", "new"), 2)).toBe("superseded");
   });
 
   test("renewing distinguishes unknown leases from superseded ones", () => {
     registered(anInstance({ registrationId: named("old") }));
     registered(anInstance({ registrationId: named("new") }));
-    expect(registry.renew(aLease("a", "new"), 1)).toBe("renewed");
-    expect(registry.renew(aLease("a"), 1)).toBe("renewed");
-    expect(registry.renew(aLease("a", "old"), 1)).toBe("superseded");
-    expect(registry.renew(aLease("b"), 1)).toBe("not-found");
+    expect(registry.renew(aLeaseKey("a", "new"), 1)).toBe("renewed");
+    expect(registry.renew(aLeaseKey("a"), 1)).toBe("renewed");
+    expect(registry.renew(aLeaseKey("a", "old"), 1)).toBe("superseded");
+    expect(registry.renew(aLeaseKey("b"), 1)).toBe("not-found");
   });
 });
 
@@ -193,9 +198,9 @@ describe("operator decisions", () => {
     const record = registered(anInstance());
     expect(registry.setDraining(record, true)).toBe(1);
     registered(anInstance({ generation: 2, weight: 5 }));
-    expect(registry.find(aLease("a"))?.endpoint).toMatchObject({ state: "draining", weight: 5 });
+    expect(registry.find(aLeaseKey("a"))?.endpoint).toMatchObject({ state: "draining", weight: 5 });
     registered(anInstance({ registrationId: named("r2") }));
-    expect(registry.find(aLease("a"))?.endpoint).toMatchObject({
+    expect(registry.find(aLeaseKey("a"))?.endpoint).toMatchObject({
       state: "healthy",
       operatorRevision: 0,
     });
@@ -255,12 +260,12 @@ test("a drained process that returns after an expiry is still drained", () => {
 
 describe("merging another replica's state", () => {
   const time = { nowMs: 0, wallMs: WALL_MS };
-  const lease = aLease("a");
+  const lease = aLeaseKey("a");
   const merge = (...state: ProcessState[]) =>
     registry.merge(lease.service, lease.instanceId, state, time);
   const over = (
     reason: "expired" | "deregistered",
-    of: ProcessState = aProcess(),
+    of: ProcessState = aProcessState(),
   ): ProcessState => {
     const generation = reason === "expired" ? 1 : FINAL_GENERATION;
     return {
@@ -271,22 +276,22 @@ describe("merging another replica's state", () => {
   };
 
   test("another replica's instance is served without a local lease", () => {
-    expect(merge(aProcess())).toEqual({ isNews: true, isOutdated: false });
-    expect(merge(aProcess())).toEqual({ isNews: false, isOutdated: false });
+    expect(merge(aProcessState())).toEqual({ isNews: true, isOutdated: false });
+    expect(merge(aProcessState())).toEqual({ isNews: false, isOutdated: false });
     expect(registry.find(lease)).toMatchObject({ isOwn: false, group: { ownerId: "them" } });
     expect([...registry.leases.groups()]).toEqual([]);
     expect(changes).toEqual(["+a r1 healthy"]);
   });
 
   test("merging an older state changes nothing, and reports that state as outdated", () => {
-    merge(aProcess({ generation: 2 }));
-    expect(merge(aProcess({ generation: 1 }))).toEqual({ isNews: false, isOutdated: true });
+    merge(aProcessState({ generation: 2 }));
+    expect(merge(aProcessState({ generation: 1 }))).toEqual({ isNews: false, isOutdated: true });
     expect(registry.find(lease)?.instance.generation).toBe(2);
   });
 
   test("a deregistration received from another replica ends a local registration, and its client is then rejected", () => {
     registered(anInstance());
-    merge(over("deregistered", { ...aProcess(), firstHlc: 1 }));
+    merge(over("deregistered", { ...aProcessState(), firstHlc: 1 }));
     expect(changes).toEqual(["+a r1 healthy", "-a r1 deregistered"]);
     expect(register(anInstance({ generation: 2 })).kind).toBe("ended");
   });
@@ -294,7 +299,7 @@ describe("merging another replica's state", () => {
   test("a client that attached to another replica moves its lease there", () => {
     const record = registered(anInstance());
     const { firstHlc } = record.process;
-    merge(aProcess({ generation: 2 }, { firstHlc }));
+    merge(aProcessState({ generation: 2 }, { firstHlc }));
     expect(registry.find(lease)).toBe(record);
     expect(record).toMatchObject({ isOwn: false, isSuspect: false });
     registered(anInstance({ generation: 3 }));
@@ -302,7 +307,7 @@ describe("merging another replica's state", () => {
   });
 
   test("a replica that has lost one of its instances restores it from a peer's state, with a local lease", () => {
-    merge(aProcess({}, { owner: "us" }));
+    merge(aProcessState({}, { owner: "us" }));
     expect(registry.find(lease)?.isOwn).toBe(true);
     expect([...registry.leases.groups()]).toHaveLength(1);
   });
@@ -315,7 +320,7 @@ describe("merging another replica's state", () => {
   test("merging a removal that is older than the retention time leaves no tombstone", () => {
     const hlc = hlcAt(WALL_MS - 2 * DEFAULT_RETENTION_MS);
     const end = { generation: FINAL_GENERATION, adoption: 0, reason: "evicted", hlc } as const;
-    merge({ ...aProcess(), attachment: undefined, end });
+    merge({ ...aProcessState(), attachment: undefined, end });
     expect(registry.tombstones.size).toBe(0);
   });
 });

@@ -18,13 +18,13 @@ import {
   type RegistryLimits,
   withRegistryFields,
 } from "./admission.ts";
-import { guessAbout, isRepeatedSince, reclaimFromGuess } from "./guesses.ts";
+import { findGuess, isRepeatedSince, reclaimFromGuess } from "./guesses.ts";
 import { HybridClock } from "./hlc.ts";
 import {
   type Attachment,
   FINAL_GENERATION,
   type InstanceState,
-  join,
+  joinStates,
   type ProcessEnd,
   type ProcessState,
   type ServedProcess,
@@ -34,15 +34,15 @@ import {
 import { InstanceTable } from "./instance-table.ts";
 import { DEFAULT_LEASE_MS, LeaseGroup, LeaseWheel } from "./lease.ts";
 import { attachmentOf, endedProcessState, hasHigherEpoch, revisionAfter } from "./own-writes.ts";
-import { identityOf } from "./process-order.ts";
+import { chooseRegistrationId } from "./process-order.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
-import { RegistrationDates } from "./registration-dates.ts";
+import { RegistrationTimes } from "./registration-dates.ts";
 import type { RegistryListener } from "./registry-listener.ts";
 import type { RegistryOptions } from "./registry-options.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import type { TableDigest } from "./table-digest.ts";
-import { isForgotten, type Tombstones } from "./tombstones.ts";
-import { newLease, UnownedRecords } from "./unowned.ts";
+import { isPastRetention, type Tombstones } from "./tombstones.ts";
+import { addSingleLease, UnownedRecords } from "./unowned.ts";
 
 /** Identifies a lease. An empty registrationId matches any registration of the instance id. */
 export interface LeaseKey {
@@ -80,7 +80,7 @@ export class Registry {
   readonly foreign = new Map<string, RecordLeases>();
   /** Orders processes that claim the same instance id. */
   readonly hlc = new HybridClock();
-  readonly dates: RegistrationDates;
+  readonly dates: RegistrationTimes;
   #self: Origin;
   readonly #limits: RegistryLimits;
   readonly #recoversUntilMs: number;
@@ -99,7 +99,7 @@ export class Registry {
     this.#self = options.self;
     this.#limits = options.limits ?? DEFAULT_REGISTRY_LIMITS;
     this.#recoversUntilMs = options.recoversUntilMs ?? Number.NEGATIVE_INFINITY;
-    this.dates = new RegistrationDates(this.hlc, options);
+    this.dates = new RegistrationTimes(this.hlc, options);
     this.asksUnowned = options.asksUnowned ?? false;
   }
 
@@ -137,7 +137,12 @@ export class Registry {
     const record = service?.records.get(instance.id);
     const state = record?.state ?? this.#table.stateOf(key, instance.id);
     const claim = this.dates.claimOf(input, time, state[0]);
-    const { registrationId, returnsAtHlc = atHlc } = identityOf(key, instance, state, claim);
+    const { registrationId, returnsAtHlc = atHlc } = chooseRegistrationId(
+      key,
+      instance,
+      state,
+      claim,
+    );
     const known = state.find((process) => process.registrationId === registrationId);
     // Trust the client's claimed registration time only for the id that it sent, not for a derived id.
     const believed = registrationId === instance.registrationId ? claim.firstHlc : undefined;
@@ -162,7 +167,7 @@ export class Registry {
         decision: known?.decision ?? UNDECIDED,
         end: known?.end,
       };
-      this.#write(key, attached.id, join(state, [process]), group);
+      this.#write(key, attached.id, joinStates(state, [process]), group);
     }
     const registered = record?.isGone === false ? record : to.records.get(instance.id);
     invariant(registered !== undefined, "a registration that nothing refused is served");
@@ -205,7 +210,7 @@ export class Registry {
     if (record === undefined) return this.whyMissing(lease);
     // Restored or unowned records of different clients share one lease group, so give this record its own lease.
     if (record.isOwn && record.group.sessionId === "" && !this.hasSingleLease(record, nowMs))
-      this.regroup(record, newLease(this.leases, record, nowMs));
+      this.regroup(record, addSingleLease(this.leases, record, nowMs));
     this.heard(record.group, nowMs);
     return "renewed";
   }
@@ -291,7 +296,7 @@ export class Registry {
     const known = state.find((process) => process.registrationId === registrationId);
     if (known?.end?.generation === FINAL_GENERATION) return false;
     const unseen = { registrationId, firstHlc: 0, attachment: undefined, decision: UNDECIDED, end };
-    this.#write(service, instanceId, join(state, [unseen]));
+    this.#write(service, instanceId, joinStates(state, [unseen]));
     return true;
   }
 
@@ -309,13 +314,13 @@ export class Registry {
   ): { readonly isNews: boolean; readonly isOutdated: boolean } {
     const ours = this.stateOf(service, id);
     const isOver = ours.length === 0 && servedProcessOf(theirs) === undefined;
-    if (isOver && isForgotten(theirs, time.wallMs, this.retentionMs))
+    if (isOver && isPastRetention(theirs, time.wallMs, this.retentionMs))
       return { isNews: false, isOutdated: false };
     for (const { firstHlc, end } of theirs)
       this.hlc.accepted(Math.max(firstHlc, end?.hlc ?? 0), time.wallMs);
-    const joined = join(ours, theirs);
+    const joined = joinStates(ours, theirs);
     if (joined !== ours) this.#apply(service, id, joined, time, group);
-    const isOutdated = join(theirs, this.stateOf(service, id).slice(0, 1)) !== theirs;
+    const isOutdated = joinStates(theirs, this.stateOf(service, id).slice(0, 1)) !== theirs;
     return { isNews: joined !== ours, isOutdated };
   }
 
@@ -357,9 +362,9 @@ export class Registry {
   ): void {
     const record = this.services.get(service)?.records.get(id);
     const own = record?.isOwn === true ? record : undefined;
-    const guess = own && guessAbout(own, joined);
+    const guess = own && findGuess(own, joined);
     const fact = own && guess && reclaimFromGuess(own, guess, this.#self, time.nowMs);
-    const state = fact === undefined ? joined : join(joined, [fact]);
+    const state = fact === undefined ? joined : joinStates(joined, [fact]);
     this.#table.put(
       service,
       id,

@@ -21,7 +21,7 @@ export interface PreservationLimits {
   readonly lastEndpointMs: number;
 }
 
-export const DEFAULT_PRESERVATION: PreservationLimits = {
+export const DEFAULT_PRESERVATION_LIMITS: PreservationLimits = {
   windowMs: 60_000,
   fleetShare: 0.15,
   fleetMinimum: 3,
@@ -52,7 +52,7 @@ export class SelfPreservation {
   #lastThawMs = 0;
   freezeCount = 0;
 
-  constructor(limits: PreservationLimits = DEFAULT_PRESERVATION) {
+  constructor(limits: PreservationLimits = DEFAULT_PRESERVATION_LIMITS) {
     this.#limits = limits;
   }
 

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import {
-  aProcess,
+  aProcessState,
   aRegistry,
   mergeInstanceState,
 } from "../../../test/support/registry/registry.ts";
 
 test("the table digest is the same whether a replica applied each change or only the final state", () => {
   const [follower, newcomer] = [aRegistry({}), aRegistry({})];
-  const first = aProcess({ generation: 1 }, { owner: "other" });
-  const later = aProcess({ generation: 2 }, { owner: "other" });
+  const first = aProcessState({ generation: 1 }, { owner: "other" });
+  const later = aProcessState({ generation: 2 }, { owner: "other" });
   mergeInstanceState(follower, first);
   mergeInstanceState(newcomer, later);
   expect(follower.digest.sums).not.toEqual(newcomer.digest.sums);

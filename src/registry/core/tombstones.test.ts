@@ -4,7 +4,12 @@ import { hlcAt } from "./hlc.ts";
 import { FINAL_GENERATION, type InstanceState, UNDECIDED } from "./instance-state.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import { TableDigest } from "./table-digest.ts";
-import { isForgotten, MAX_TOMBSTONES, MAX_UNSEEN_TOMBSTONES, Tombstones } from "./tombstones.ts";
+import {
+  isPastRetention,
+  MAX_TOMBSTONES,
+  MAX_UNSEEN_TOMBSTONES,
+  Tombstones,
+} from "./tombstones.ts";
 
 const service = "default/orders" as ServiceKey;
 const WALL_MS = 1_700_000_000_000;
@@ -29,7 +34,7 @@ test("a tombstone expires by its end time, not by its arrival time", () => {
   tombstones.forgetOld({ nowMs: 0, wallMs: WALL_MS + 1_000 });
   expect(tombstones.get(service, idOf("old"))).toBeUndefined();
   expect(tombstones.get(service, idOf("new"))).toBeDefined();
-  expect(isForgotten(ended(WALL_MS - DEFAULT_RETENTION_MS), WALL_MS + 1_000)).toBe(true);
+  expect(isPastRetention(ended(WALL_MS - DEFAULT_RETENTION_MS), WALL_MS + 1_000)).toBe(true);
 });
 
 test("a forward jump of the wall clock does not expire tombstones early", () => {

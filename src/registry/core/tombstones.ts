@@ -118,7 +118,7 @@ export class Tombstones {
 }
 
 /** Whether all of these processes ended longer ago than the retention time. */
-export function isForgotten(
+export function isPastRetention(
   state: InstanceState,
   wallMs: number,
   retentionMs = DEFAULT_RETENTION_MS,

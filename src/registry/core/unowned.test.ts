@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aLease, anInstance } from "../../../test/support/registry/builders.ts";
+import { aLeaseKey, anInstance } from "../../../test/support/registry/builders.ts";
 import {
-  aProcess,
+  aProcessState,
   aRegistry,
   mergeInstanceState,
 } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../../shared/core/names.ts";
-import { expireDue, rearmAll } from "./expiry.ts";
+import { expireDue, restartAllLeases } from "./expiry.ts";
 import { LeaseGroup } from "./lease.ts";
 import type { InstanceRecord } from "./record.ts";
 import type { Registry } from "./registry.ts";
@@ -22,7 +22,7 @@ let removed: string[];
 function adopted(count: number): InstanceRecord[] {
   return Array.from({ length: count }, (_, i) => {
     const of = { id: `i${i}`, registrationId: `r${i}` as RegistrationId };
-    const record = mergeInstanceState(registry, aProcess(of, { owner: "gone" }));
+    const record = mergeInstanceState(registry, aProcessState(of, { owner: "gone" }));
     registry.adopt(record, registry.unowned.group, 0);
     registry.suspect(record, 0);
     return record;
@@ -64,7 +64,7 @@ describe("an unowned registration", () => {
     registry.unowned.refused(first);
     registry.unowned.answered(first);
     registry.unowned.refused(second);
-    rearmAll(registry, 0);
+    restartAllLeases(registry, 0);
     rounds(0, 5_000);
     expect(removed).toEqual([]);
   });
@@ -100,7 +100,7 @@ describe("an unowned registration", () => {
   test("a registration without a connected client gets a normal lease once its client renews it", () => {
     const [first] = adopted(4) as [InstanceRecord];
     registry.unowned.refused(first);
-    expect(registry.renew(aLease("i0"), 2_000)).toBe("renewed");
+    expect(registry.renew(aLeaseKey("i0"), 2_000)).toBe("renewed");
     expect(first.endpoint.state).toBe("healthy");
     rounds(2_000, 16_000);
     expect(removed).toEqual([]);
@@ -118,7 +118,7 @@ test("a silent registration is not replaced by a service that shared its port wh
   };
   registry.leases.add(register("orders", 0));
   register("metrics", 1_000);
-  registry.renew(aLease("a"), 5_000);
+  registry.renew(aLeaseKey("a"), 5_000);
   for (let nowMs = 5_000; nowMs < 30_000; nowMs += 1_000) {
     expireDue(registry, guard, { nowMs, wallMs: WALL_MS + nowMs }, { isAttached: () => false });
   }
@@ -140,7 +140,7 @@ test.each([
     });
     rounds(1_000, 14_000);
     expect(removed).toEqual([]);
-    if (isBack) registry.renew(aLease("i0"), 14_000);
+    if (isBack) registry.renew(aLeaseKey("i0"), 14_000);
     rounds(15_000, 20_000);
     expect(removed).toEqual(expected);
   },
@@ -166,7 +166,7 @@ test.each([
     const [record] = adopted(1) as [InstanceRecord];
     if (heardAtMs !== undefined) registry.unowned.heardAtMs.set(record, heardAtMs);
     rounds(0, 1_000);
-    registry.renew(aLease("i0"), 2_000);
+    registry.renew(aLeaseKey("i0"), 2_000);
     const input = { instance: anInstance({ service: "metrics" }), defaults: undefined };
     const group = new LeaseGroup<InstanceRecord>(15_000, "", 3_000);
     registry.register(input, () => group, { nowMs: 3_000, wallMs: WALL_MS + 3_000 });

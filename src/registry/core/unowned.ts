@@ -78,7 +78,7 @@ export class UnownedRecords {
   }
 }
 
-export function newLease(
+export function addSingleLease(
   wheel: LeaseWheel<InstanceRecord>,
   record: InstanceRecord,
   nowMs: number,

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
-import { SET_ASIDE } from "../../shared/core/problem-phrases.ts";
+import { SET_ASIDE_PHRASE } from "../../shared/core/problem-phrases.ts";
 import {
   readChecksummed,
   setAsideCorruptFile,
@@ -85,7 +85,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   #setAside(reason: string, path = this.#path): string {
-    return `${path} cannot be used: ${reason}; ${SET_ASIDE} ${setAsideCorruptFile(path)}`;
+    return `${path} cannot be used: ${reason}; ${SET_ASIDE_PHRASE} ${setAsideCorruptFile(path)}`;
   }
 
   appendJournal(entry: JournalEntry): Promise<void> {

@@ -17,7 +17,7 @@ export const SEGMENT_HEAD = `${JOURNAL_FILE.magic} ${JOURNAL_FILE.version}\n`;
 
 const CHECKSUM_DIGITS = 8;
 
-export function entryLine(entry: JournalEntry): string {
+export function encodeJournalLine(entry: JournalEntry): string {
   const record =
     entry.kind === "register" && Buffer.from(encodeRecord(entry.record)).toString("base64");
   const json = JSON.stringify(record ? { ...entry, record } : entry);
@@ -28,14 +28,14 @@ function checksum(json: string): string {
   return crc32(json).toString(16).padStart(CHECKSUM_DIGITS, "0");
 }
 
-export interface ReadSegment {
+export interface JournalSegment {
   readonly entries: JournalEntry[];
   /** Describes the damaged entries, if any. An incomplete last line does not count as damage. */
   readonly problem: string | undefined;
 }
 
 /** @throws MeshError STORAGE_FAILED when the file cannot be read. */
-export function readSegment(path: string): ReadSegment {
+export function readSegment(path: string): JournalSegment {
   const text = readText(path);
   if (!text.startsWith(SEGMENT_HEAD)) {
     const isTorn = SEGMENT_HEAD.startsWith(text);

@@ -2,12 +2,12 @@ import { readdirSync, rmSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import { SET_ASIDE } from "../../shared/core/problem-phrases.ts";
+import { SET_ASIDE_PHRASE } from "../../shared/core/problem-phrases.ts";
 import { syncFolder } from "../../shared/files/atomic-file.ts";
 import { setAsideCorruptFile } from "../../shared/files/checksummed.ts";
 import { inheritOwner } from "../../shared/files/inherit-owner.ts";
 import { errorCode, storageFailed } from "../../shared/files/storage-error.ts";
-import { entryLine, readSegment, SEGMENT_HEAD } from "./journal-segment.ts";
+import { encodeJournalLine, readSegment, SEGMENT_HEAD } from "./journal-segment.ts";
 import type { JournalEntry } from "./registry-store.ts";
 
 const SEGMENT_NAME = /^journal-(\d{8})\.log$/;
@@ -50,7 +50,7 @@ export class Journal {
       if (segment.problem === undefined) continue;
       // The next snapshot deletes segments, but a damaged one is kept for inspection.
       const aside = setAsideCorruptFile(path, segment.entries.length > 0);
-      problems.push(`${path}: ${segment.problem}; ${SET_ASIDE} ${aside}`);
+      problems.push(`${path}: ${segment.problem}; ${SET_ASIDE_PHRASE} ${aside}`);
     }
     return { entries, problems };
   }
@@ -59,7 +59,7 @@ export class Journal {
     if (this.#isClosed) return Promise.reject(closed(this.#folder));
     if (this.#waiting.length >= MAX_WAITING) return Promise.reject(tooSlow(this.#folder));
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ line: entryLine(entry), resolve, reject });
+      this.#waiting.push({ line: encodeJournalLine(entry), resolve, reject });
       this.#flushing ??= this.#flush();
     });
   }

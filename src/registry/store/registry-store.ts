@@ -1,7 +1,7 @@
 import type { RemovalReason } from "../../shared/core/endpoint.ts";
 import type { Instance, ServiceDefaults } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
-import type { Decision } from "../core/instance-state.ts";
+import type { DrainDecision } from "../core/instance-state.ts";
 
 /** An instance in a snapshot: the client's part and the operator's part of its record. */
 export interface SnapshotRecord {
@@ -38,7 +38,7 @@ export interface SavedTombstone {
   /** When the process ended, in hybrid logical time. */
   readonly hlc: number;
   readonly reason: RemovalReason;
-  readonly operator?: Decision;
+  readonly operator?: DrainDecision;
   readonly firstRegisteredHlc?: number;
 }
 

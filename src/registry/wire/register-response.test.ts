@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { aRecord, FIRST_REGISTERED_HLC } from "../../../test/support/registry/instance-record.ts";
+import {
+  anInstanceRecord,
+  FIRST_REGISTERED_HLC,
+} from "../../../test/support/registry/instance-record.ts";
 import { aLeaseToken } from "../../../test/support/registry/lease-token.ts";
 import { RegisterResponse } from "../../gen/weir/v1/registry.ts";
 import { msToDuration } from "../../shared/wire/duration.ts";
@@ -26,7 +29,7 @@ test.each([
 ])(
   "the RegisterResponse for the registration id %s round-trips through protobuf",
   (registrationId, generation, leaseMs) => {
-    const record = aRecord(registrationId, generation, leaseMs);
+    const record = anInstanceRecord(registrationId, generation, leaseMs);
     const bytes = Buffer.from(RegisterResponse.encode(registeredToWire(record)).finish());
     expect(RegisterResponse.decode(bytes)).toEqual(answerTo(record));
   },

@@ -30,7 +30,7 @@ export interface ClusterBusSettings {
   readonly policyCopies?: 1 | 3 | undefined;
 }
 
-export interface SharedBucket extends NatsDialOptions {
+export interface KvBucketOptions extends NatsDialOptions {
   /** The bucket's name. Weir clusters that share NATS use separate buckets. */
   readonly bucket: string;
   /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
@@ -43,7 +43,7 @@ export interface ClusterBus {
   readonly bus: Bus;
   readonly subjects: ClusterSubjects;
   /** Options for the store of the cluster's policies, which has its own connection. */
-  readonly policies: SharedBucket;
+  readonly policies: KvBucketOptions;
   /** The leader's lease, over its own connection. */
   readonly leaseCell: LeaseCell;
 }

@@ -1,6 +1,6 @@
 import { ErrorCode, type NatsConnection, NatsError } from "nats";
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import { natsDefectsOf, RECOMMENDED_NATS } from "../../shared/core/nats-versions.ts";
+import { natsDefectsOf, RECOMMENDED_NATS_VERSION } from "../../shared/core/nats-versions.ts";
 import { RepeatedMessages } from "../../shared/core/repeated-messages.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type {
@@ -14,7 +14,7 @@ import type {
 import { isSubjectPattern, matchesSubject } from "../../shared/nats/core/subjects.ts";
 import { DIAL_TIMEOUT_MS, dialNats, type NatsDialOptions } from "../../shared/nats/nats-dial.ts";
 import { NatsLink } from "../../shared/nats/nats-link.ts";
-import { forbiddenAction, permissionFix } from "../../shared/nats/nats-problem.ts";
+import { describeForbidden, permissionFix } from "../../shared/nats/nats-problem.ts";
 import { type NatsServer, serversToDial } from "../../shared/nats/nats-settings.ts";
 import { withinTime } from "../../shared/nats/within-time.ts";
 import { BusRequestError } from "../core/bus-request-error.ts";
@@ -227,7 +227,7 @@ export class NatsBus implements Bus {
 
   #denied(operation: "publish" | "subscribe", subject: string): void {
     const fix = permissionFix(operation, subject);
-    const action = forbiddenAction(operation, subject);
+    const action = describeForbidden(operation, subject);
     const message = `NATS server ${this.#server} forbids ${action}: ${fix}`;
     this.#problem({ kind: "permission", message });
   }
@@ -246,7 +246,7 @@ export class NatsBus implements Bus {
     if (defects.length === 0) return;
     this.#options.log.warn(
       { server: this.#server, version, defects },
-      `this NATS version has known defects; upgrade to ${RECOMMENDED_NATS} or newer`,
+      `this NATS version has known defects; upgrade to ${RECOMMENDED_NATS_VERSION} or newer`,
     );
   }
 

@@ -16,7 +16,7 @@ const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 /** The interval of the pings that measure the round trip time, even without traffic. */
 const MEASURE_EVERY_MS = 5_000;
 
-export type Refusal = Exclude<BusRequestFailure, "no-responders" | "timeout">;
+export type SendRefusal = Exclude<BusRequestFailure, "no-responders" | "timeout">;
 
 /**
  * Sends a message or rejects it at once, because the `nats` client buffers without limit for a server that does not
@@ -67,7 +67,7 @@ export class NatsOutbox {
   }
 
   /** @returns `undefined` if the connection accepted the message */
-  send(subject: string, payload: Uint8Array): Refusal | undefined {
+  send(subject: string, payload: Uint8Array): SendRefusal | undefined {
     const connection = this.accept(subject, payload.length);
     if (typeof connection === "string") return connection;
     try {
@@ -80,7 +80,7 @@ export class NatsOutbox {
   }
 
   /** Checks and counts a message before it is sent. @returns the connection to use, or the refusal */
-  accept(subject: string, bytes: number): NatsConnection | Refusal {
+  accept(subject: string, bytes: number): NatsConnection | SendRefusal {
     const connection = this.#connection;
     if (connection === undefined) return "disconnected";
     if (bytes > this.maxPayloadBytes) return "too-large";

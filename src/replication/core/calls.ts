@@ -1,6 +1,6 @@
 import type {
-  PendingAnswer,
-  PendingQuestion,
+  PendingAgentsAnswer,
+  PendingAgentsQuery,
 } from "../../discovery/core/drain-state/drain-question.ts";
 import type { LeaseOutcome } from "../../registry/core/lease.ts";
 import type { LeaseKey } from "../../registry/core/registry.ts";
@@ -24,9 +24,9 @@ export interface CallReply {
 
 export type ReplicaCallRequest =
   | { readonly kind: "renew"; readonly leases: readonly LeaseKey[] }
-  | { readonly kind: "pending"; readonly question: PendingQuestion };
+  | { readonly kind: "pending"; readonly question: PendingAgentsQuery };
 
 export type ReplicaCallAnswer =
   | { readonly kind: "renew"; readonly outcomes: readonly LeaseOutcome[] }
-  | ({ readonly kind: "pending" } & PendingAnswer)
+  | ({ readonly kind: "pending" } & PendingAgentsAnswer)
   | { readonly kind: "failure"; readonly message: string };

@@ -8,7 +8,7 @@ import type { PullSlots } from "./pull-slots.ts";
 const SLOT_WAIT_MS = 50;
 
 /** Schedules and runs the pulls of missing state from one peer, one session at a time. */
-export class CatchUp {
+export class PullScheduler {
   /** The number of pull sessions opened since startup, by kind. */
   readonly counts: Record<PullSelection["kind"], number> = { changes: 0, differences: 0 };
   readonly #backoff: Backoff;

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../test/support/registry/builders.ts";
-import { aProcess } from "../../../test/support/registry/registry.ts";
+import { aLeaseKey } from "../../../test/support/registry/builders.ts";
+import { aProcessState } from "../../../test/support/registry/registry.ts";
 import type { InstanceId } from "../../shared/core/names.ts";
 import { ChangeLog, LOG_ENTRIES } from "./change-log.ts";
 import type { StateEntry } from "./messages.ts";
 
 const entry = (id: string): StateEntry => ({
-  service: aLease("").service,
+  service: aLeaseKey("").service,
   id: id as InstanceId,
-  state: [aProcess({ id })],
+  state: [aProcessState({ id })],
 });
 const ids = (entries: readonly StateEntry[] | undefined) => entries?.map(({ id }) => id).join(" ");
 

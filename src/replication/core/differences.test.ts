@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import {
-  aProcess,
+  aProcessState,
   aRegistry,
   mergeInstanceState,
 } from "../../../test/support/registry/registry.ts";
@@ -13,7 +13,7 @@ const WALL_MS = 1_700_000_000_000;
 const aTable = (...ids: string[]) => {
   const registry = aRegistry();
   for (const id of ids)
-    mergeInstanceState(registry, aProcess({ id, registrationId: `r-${id}` as never }));
+    mergeInstanceState(registry, aProcessState({ id, registrationId: `r-${id}` as never }));
   return registry;
 };
 
@@ -30,14 +30,14 @@ test("comparing checksums finds a missing, an updated and a removed instance", (
   const found = (table = there) => differencesFrom(here, table.digest.sums).map(({ id }) => id);
   expect(found()).toContain("only-here");
   expect(found().length).toBeLessThan(10);
-  here.setDraining(here.find(aLease("i7")) as InstanceRecord, true);
-  here.remove(here.find(aLease("i9")) as InstanceRecord, "evicted", WALL_MS);
+  here.setDraining(here.find(aLeaseKey("i7")) as InstanceRecord, true);
+  here.remove(here.find(aLeaseKey("i9")) as InstanceRecord, "evicted", WALL_MS);
   expect(found()).toEqual(expect.arrayContaining(["i7", "i9", "only-here"]));
 });
 
 test("an expired tombstone does not affect the checksums", () => {
   const registry = aTable("a", "b");
-  registry.remove(registry.find(aLease("a")) as InstanceRecord, "evicted", WALL_MS);
+  registry.remove(registry.find(aLeaseKey("a")) as InstanceRecord, "evicted", WALL_MS);
   registry.forgetOld({ nowMs: 0, wallMs: WALL_MS + 2 * DEFAULT_RETENTION_MS });
   expect(registry.digest.sums).toEqual(aTable("b").digest.sums);
 });

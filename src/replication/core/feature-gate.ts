@@ -12,7 +12,7 @@ export interface WaitingFeature {
   readonly message: string;
 }
 
-export interface GateFacts {
+export interface FeatureGateInput {
   /** The other replicas. */
   readonly members: readonly MemberView[];
   /** False just after startup and during a partition, when an unknown replica may lack the capability. */
@@ -22,7 +22,7 @@ export interface GateFacts {
 /** @returns `undefined` when every replica has the capability. */
 export function findWaitingFeature(
   capability: ReplicaCapability,
-  { members, isListComplete }: GateFacts,
+  { members, isListComplete }: FeatureGateInput,
 ): WaitingFeature | undefined {
   const replicaIds = members
     .filter(({ state, silentMs }) => isLive(state) || silentMs < RETIRED_AFTER_MS)

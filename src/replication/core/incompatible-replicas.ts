@@ -1,4 +1,4 @@
-import { echo } from "../../shared/core/text.ts";
+import { quoteUntrusted } from "../../shared/core/text.ts";
 import { DEAD_AFTER_MS } from "./membership.ts";
 
 /** A replica on this cluster's subjects that speaks another version of the protocol. */
@@ -41,5 +41,5 @@ export function describeIncompatibleReplica({
   replicaId,
   protocolVersion,
 }: IncompatibleReplica): string {
-  return `the replica ${echo(replicaId)} speaks version ${protocolVersion} of the replication protocol and is ignored: its instances and agents are unknown here. Upgrade it, stop it, or give it another --cluster`;
+  return `the replica ${quoteUntrusted(replicaId)} speaks version ${protocolVersion} of the replication protocol and is ignored: its instances and agents are unknown here. Upgrade it, stop it, or give it another --cluster`;
 }

@@ -53,7 +53,7 @@ export type MembershipChange =
  * The location of JetStream's quorum. `here`: the leader is this replica or a reachable peer. `elsewhere`: this side of
  * NATS has no quorum, or the leader is unreachable. `unknown`: no leader exists, as without JetStream.
  */
-export type QuorumWitness = "here" | "elsewhere" | "unknown";
+export type QuorumLocation = "here" | "elsewhere" | "unknown";
 
 /**
  * Failure detection by heartbeats. No replica is declared dead while this one is cut off, was just paused, or
@@ -66,7 +66,7 @@ export class Membership {
   #isBusConnected = true;
   #isIsolated = false;
   /** Where JetStream's quorum is. The caller sets this before each `tick`. */
-  witness: QuorumWitness = "unknown";
+  witness: QuorumLocation = "unknown";
   /** The number of peers from the previous run, set before each `tick`. They count as silent until a peer is heard. */
   unmetCount = 0;
   /** Whether this run has ever received a peer's heartbeat, or been in the JetStream leader's partition. */

@@ -2,7 +2,7 @@ import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { PullChunk, PullRequest, StateEntry } from "./messages.ts";
 
 /** The limit on concurrent chunk requests. Four chunks of 256 KiB hide the round trip without overloading the peer. */
-export const PULL_CREDIT = 4;
+export const MAX_CHUNKS_IN_FLIGHT = 4;
 
 /** The timeout for one chunk, far above its round trip over a slow link. */
 const CHUNK_TIMEOUT_MS = 2_000;
@@ -46,7 +46,7 @@ export class PullSession {
       if (nowMs - sentMs >= CHUNK_TIMEOUT_MS) requests.push(this.#ask(chunk, attempts + 1, nowMs));
     }
     const end = this.#first?.chunkCount ?? 1;
-    while (this.#nextChunk < end && this.#asked.size < PULL_CREDIT) {
+    while (this.#nextChunk < end && this.#asked.size < MAX_CHUNKS_IN_FLIGHT) {
       requests.push(this.#ask(this.#nextChunk++, 1, nowMs));
     }
     return requests;

@@ -1,7 +1,7 @@
 import type { PendingAgent } from "../../discovery/core/drain-state/drain-barrier.ts";
 import type {
-  PendingAnswer,
-  PendingQuestion,
+  PendingAgentsAnswer,
+  PendingAgentsQuery,
 } from "../../discovery/core/drain-state/drain-question.ts";
 import {
   type Call as CallMessage,
@@ -93,7 +93,7 @@ function answerFromWire(reply: ReplyMessage["reply"]): ReplicaCallAnswer {
   }
 }
 
-function questionToWire(question: PendingQuestion): PendingCall {
+function questionToWire(question: PendingAgentsQuery): PendingCall {
   const drain = "resource" in question ? undefined : question;
   const resource = "resource" in question ? question.resource : undefined;
   return {
@@ -105,7 +105,7 @@ function questionToWire(question: PendingQuestion): PendingCall {
   };
 }
 
-function questionFromWire(message: PendingCall): PendingQuestion {
+function questionFromWire(message: PendingCall): PendingAgentsQuery {
   if (message.resource !== "") {
     const key = message.resource as ResourceKey;
     const resource = {
@@ -130,7 +130,7 @@ function pendingToWire({
   moreCount,
   agentCount,
   backAgentIds,
-}: PendingAnswer): PendingReply {
+}: PendingAgentsAnswer): PendingReply {
   return {
     pending: pending.map(entryToWire),
     moreCount,
@@ -139,7 +139,7 @@ function pendingToWire({
   };
 }
 
-function pendingFromWire(message: PendingReply): PendingAnswer {
+function pendingFromWire(message: PendingReply): PendingAgentsAnswer {
   const { moreCount, agentCount, backAgentIds } = message;
   return { pending: message.pending.map(entryFromWire), moreCount, agentCount, backAgentIds };
 }

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { aLease } from "../../../test/support/registry/builders.ts";
-import { aProcess } from "../../../test/support/registry/registry.ts";
+import { aLeaseKey } from "../../../test/support/registry/builders.ts";
+import { aProcessState } from "../../../test/support/registry/registry.ts";
 import { aHeartbeat } from "../../../test/support/replication/replication.ts";
 import type { PendingAgent, PendingKind } from "../../discovery/core/drain-state/drain-barrier.ts";
 import { Envelope } from "../../gen/weir/replication/v1/replication.ts";
@@ -28,24 +28,24 @@ const KINDS: readonly PendingKind[] = [
 ];
 
 function anEntry(...state: ProcessState[]): StateEntry {
-  return { service: aLease("a").service, id: "a" as InstanceId, state };
+  return { service: aLeaseKey("a").service, id: "a" as InstanceId, state };
 }
 
 /** Fixtures: a drained process whose lease expired, and a process that ended permanently. */
 const drainedEnd: ProcessState = {
-  ...aProcess(),
+  ...aProcessState(),
   attachment: undefined,
   decision: { revision: 9, isDraining: true },
   end: { generation: 4, adoption: 3, reason: "expired", hlc: 2 ** 52 },
 };
 const finalEnd: ProcessState = {
-  ...aProcess({ registrationId: "r-old" as RegistrationId }, { firstHlc: 0 }),
+  ...aProcessState({ registrationId: "r-old" as RegistrationId }, { firstHlc: 0 }),
   attachment: undefined,
   end: { generation: FINAL_GENERATION, adoption: 0, reason: "superseded", hlc: 7 },
 };
 
 /** A process with every field set, with large numbers and unusual texts. */
-const rich = aProcess(
+const rich = aProcessState(
   {
     id: "a",
     generation: 7,
@@ -107,10 +107,10 @@ const messages: [string, ReplicationMessage][] = [
 ];
 
 function calls(): [string, ReplicationMessage][] {
-  const lease = aLease("a", "r-a");
+  const lease = aLeaseKey("a", "r-a");
   const question = { ...lease, registrationId: "r-a" as RegistrationId, operatorRevision: 3 };
   const asks: ReplicaCallRequest[] = [
-    { kind: "renew", leases: [lease, aLease("b")] },
+    { kind: "renew", leases: [lease, aLeaseKey("b")] },
     { kind: "pending", question: { ...question, lostAgentIds: ["x", "y"] } },
   ];
   const pending: PendingAgent[] = KINDS.map((kind) => ({ agentId: "x", kind, detail: "why" }));
@@ -182,7 +182,7 @@ describe("invalid replication messages", () => {
   test("a call with an invalid service name, or a drain without a registration id, is rejected", () => {
     const nowhere = { service: "default/Ö" as ServiceKey, instanceId: "a" as InstanceId };
     const registrationId = "" as RegistrationId;
-    const question = { ...aLease("a"), registrationId, operatorRevision: 1, lostAgentIds: [] };
+    const question = { ...aLeaseKey("a"), registrationId, operatorRevision: 1, lostAgentIds: [] };
     const bad: ReplicaCallRequest[] = [
       { kind: "renew", leases: [{ ...nowhere, registrationId }] },
       { kind: "pending", question },
@@ -249,7 +249,7 @@ test("no message exceeds the size computed from its entries and the overhead", (
         })),
       };
       const more = { firstHlc: hlc, decision, adoption: hlc, revision: hlc, end };
-      return anEntry(aProcess(instance, more), finalEnd);
+      return anEntry(aProcessState(instance, more), finalEnd);
     });
   fc.assert(
     fc.property(fc.array(entry, { maxLength: 20 }), (entries) => {

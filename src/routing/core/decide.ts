@@ -4,7 +4,12 @@ import type { Random } from "../../shared/core/random.ts";
 import { combineMessageChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
 import type { RedirectSpec } from "./route-spec.ts";
-import { type ChoiceFacts, chooseRule, type RoutedTarget, type RuleChoice } from "./rule-choice.ts";
+import {
+  chooseRule,
+  type RoutedTarget,
+  type RuleChoice,
+  type RuleChoiceContext,
+} from "./rule-choice.ts";
 import {
   type Guard,
   type Handling,
@@ -15,7 +20,7 @@ import {
 import { type Backend, chooseBackend, type Split, statusBackend } from "./split.ts";
 import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
-export interface RoutingFacts<Request> extends ChoiceFacts<Request> {
+export interface RoutingFacts<Request> extends RuleChoiceContext<Request> {
   readonly random: Random;
   /** @returns `undefined` for a service without rules */
   rulesOf(service: ServiceKey): ServiceRules | undefined;

@@ -72,7 +72,7 @@ export function isFailClosedRule({ backends }: RuleSpec): boolean {
 }
 
 /** Returns every hyphen and underscore spelling of a header name. CGI-style servers treat `x-user` as `x_user`. */
-export function spellingsOf(name: string): string[] {
+export function headerNameSpellings(name: string): string[] {
   const [first = "", ...words] = name.toLowerCase().split(/[-_]/);
   return words.reduce(
     (starts, word) => starts.flatMap((start) => [`${start}-${word}`, `${start}_${word}`]),
@@ -90,7 +90,7 @@ export function commonRequestHeaders(route: RouteSpec): HeaderSpec | undefined {
     ...[jwt, ...(jwt?.otherIssuers ?? [])].flatMap((one) => Object.keys(one?.claimHeaders ?? {})),
     ...(externalAuth?.allowedResponseHeaders ?? []),
   ]);
-  const vouched = [...new Set(names)].flatMap(spellingsOf);
+  const vouched = [...new Set(names)].flatMap(headerNameSpellings);
   return withRemoved(
     requestHeaders,
     vouched.filter((name) => !CREDENTIALS.includes(name)),

@@ -2,7 +2,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import { MatchIndex } from "./match-index.ts";
 import { compileMatch, type RouteRequest } from "./request-match.ts";
 import type { GuardSpec, LocationSpec, SpecReaders } from "./route-spec.ts";
-import { looseMatch, normalMatch, withLowerCase } from "./rule-path.ts";
+import { alsoMatchLowerCase, looseMatch, normalMatch } from "./rule-path.ts";
 
 /** Tests the host of a request and its path. @param path normalised, without its query */
 export type LocationTest = (request: RouteRequest, path: string) => boolean;
@@ -50,7 +50,7 @@ export function guardScope(
   );
   const matchesPattern = locationTest(matches.filter(isPattern), service, {
     ...readers,
-    regExp: (source) => readers.regExp(withLowerCase(source)),
+    regExp: (source) => readers.regExp(alsoMatchLowerCase(source)),
   });
   const isExempt = testOf(except.filter((one) => !isPattern(one)));
   const isExemptByPattern = testOf(except.filter(isPattern));

@@ -1,7 +1,7 @@
 import {
-  type Field,
   hostName,
   type Match,
+  type RequestField,
   type RouteRequest,
   readField,
   sortByPrecedence,
@@ -78,7 +78,7 @@ const MAX_SCANNED = 4;
 
 /** The matches that share a host and path. Large sets are indexed by one field, such as a tenant header. */
 class SamePath<Target> {
-  readonly #field: Field | undefined;
+  readonly #field: RequestField | undefined;
   readonly #byValue = new Map<string, Match<Target>[]>();
   /** The matches that require no exact value of the indexed field. */
   readonly #others: Match<Target>[] = [];
@@ -109,7 +109,7 @@ class SamePath<Target> {
 }
 
 /** Returns the field with the most distinct exact values. */
-function mostSelectiveField(matches: readonly Match<unknown>[]): Field | undefined {
+function mostSelectiveField(matches: readonly Match<unknown>[]): RequestField | undefined {
   const exact = matches.flatMap(({ conditions }) => conditions.filter(({ text }) => text.exact));
   const groups = [...Map.groupBy(exact, ({ source, name }) => `${source} ${name}`).values()];
   const counted = groups.map((group) => ({

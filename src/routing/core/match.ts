@@ -104,7 +104,7 @@ export function matchRoute(table: RouteTable, host: string, path: string): Route
  * other services.
  * @returns `undefined` for an unknown host name at a local port, which could be DNS rebinding
  */
-export function matchVia(
+export function matchViaConnection(
   table: RouteTable,
   via: string,
   host: string,

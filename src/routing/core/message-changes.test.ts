@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { withDefaults } from "./message-changes.ts";
+import { withDefaultHeaders } from "./message-changes.ts";
 
 test("a response that sets one cookie keeps the session cookie that an earlier filter renewed", () => {
-  const headers = withDefaults(
+  const headers = withDefaultHeaders(
     [["set-cookie", "state=2"]],
     [
       ["set-cookie", "state=1"],

@@ -84,7 +84,7 @@ export function headerLines(headers: HeaderList): string {
 }
 
 /** Adds each default header that is missing, and always the cache protection headers. Cookies are compared by name. */
-export function withDefaults(headers: HeaderList, defaults: HeaderList = []): HeaderList {
+export function withDefaultHeaders(headers: HeaderList, defaults: HeaderList = []): HeaderList {
   const isMissing = (header: HeaderList[number]): boolean =>
     isCacheProtection(header)
       ? !headers.includes(header)

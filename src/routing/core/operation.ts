@@ -1,6 +1,6 @@
 import { MAX_OPERATION_LENGTH, OTHER_OPERATION } from "../../shared/core/operation.ts";
 import type { Decision } from "./decide.ts";
-import type { Traffic } from "./port-choice.ts";
+import type { TrafficKind } from "./port-choice.ts";
 import { withoutQuery } from "./request-target.ts";
 
 const MAX_SEGMENTS = 8;
@@ -21,7 +21,7 @@ const LOOKS_LIKE_ID = /\d\D*\d\D*\d|(?=[A-Za-z\d]{16})[A-Za-z]*\d|(?:[A-Z][a-z]{
 const latest = { traffic: "", method: "", target: "", name: "" };
 
 /** Returns a request's operation name, such as `shop.v1.Orders/Get` or `GET /orders/:id`; `""` for TCP. */
-export function operationOf(traffic: Traffic, method: string, target: string): string {
+export function operationOf(traffic: TrafficKind, method: string, target: string): string {
   if (traffic === "tcp") return "";
   if (target === latest.target && method === latest.method && traffic === latest.traffic)
     return latest.name;

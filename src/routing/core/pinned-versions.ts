@@ -16,7 +16,7 @@ export function explainRolloutOverride(
 }
 
 /** Describes the rules of `owner` that pin `service` to a version: any version during a rollout, or a retired one. */
-export function pinnedRules(
+export function describePinnedRules(
   owner: ServiceKey,
   route: RouteSpec,
   service: ServiceKey,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Port, Protocol } from "../../shared/core/instance.ts";
-import { choosePort, protocolToUse, type Traffic } from "./port-choice.ts";
+import { choosePort, protocolToUse, type TrafficKind } from "./port-choice.ts";
 
 const PORTS: Readonly<Record<string, Port>> = {
   metrics: { name: "metrics", port: 1, protocol: "tcp" },
@@ -24,7 +24,7 @@ test.each([
 
 test("a named port is used whatever its protocol", () => {
   const ports = portsOf("api calls");
-  for (const traffic of ["http", "grpc", "tcp"] satisfies Traffic[]) {
+  for (const traffic of ["http", "grpc", "tcp"] satisfies TrafficKind[]) {
     expect(choosePort(ports, traffic, "api")?.name).toBe("api");
     expect(choosePort(ports, traffic, "admin")).toBeUndefined();
   }

@@ -1,10 +1,10 @@
 import { PORTS_LABEL } from "../../shared/core/agent-labels.ts";
 import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
 
-export type Traffic = "http" | "grpc" | "tcp";
+export type TrafficKind = "http" | "grpc" | "tcp";
 
 /** The protocols that can carry each kind of traffic, the best first. */
-const PREFERRED_PROTOCOLS: Readonly<Record<Traffic, readonly Protocol[]>> = {
+const PREFERRED_PROTOCOLS: Readonly<Record<TrafficKind, readonly Protocol[]>> = {
   http: ["http1", "http2", "grpc"],
   grpc: ["grpc", "http2"],
   tcp: ["tcp"],
@@ -18,7 +18,7 @@ const PREFERRED_PROTOCOLS: Readonly<Record<Traffic, readonly Protocol[]>> = {
  */
 export function choosePort(
   ports: readonly Port[],
-  traffic: Traffic,
+  traffic: TrafficKind,
   name: string | undefined,
 ): Port | undefined {
   if (name !== undefined) return ports.find((port) => port.name === name);
@@ -32,7 +32,7 @@ export function choosePort(
 }
 
 /** The protocol to use on a port. gRPC servers accept HTTP/2 only, whatever protocol their port registered. */
-export function protocolToUse(port: Port, traffic: Traffic): Protocol {
+export function protocolToUse(port: Port, traffic: TrafficKind): Protocol {
   return traffic === "grpc" ? "grpc" : port.protocol;
 }
 
@@ -55,7 +55,7 @@ type PortsOf = Pick<Instance, "ports" | "metadata">;
  */
 export function portNameFor(
   endpoint: PortsOf,
-  traffic: Traffic,
+  traffic: TrafficKind,
   { calledPort, targetPort }: Destination,
   configured: string | undefined,
 ): string | undefined {

@@ -15,12 +15,12 @@ export interface RouteRequest {
 }
 
 /** A part of a request that a rule can match. Header names are in lower case. */
-export interface Field {
+export interface RequestField {
   readonly source: "method" | "header" | "query" | "caller";
   readonly name: string;
 }
 
-export interface Condition extends Field {
+export interface Condition extends RequestField {
   readonly text: TextSpec;
   readonly holds: (value: string) => boolean;
 }
@@ -45,7 +45,7 @@ export function compileMatch<Target>(
   regExp: SpecReaders["regExp"],
 ): Match<Target> {
   const { method, headers = {}, query = {}, caller } = spec;
-  const condition = (source: Field["source"], name: string, given: string | TextSpec) => {
+  const condition = (source: RequestField["source"], name: string, given: string | TextSpec) => {
     const text = typeof given === "string" ? { exact: given } : given;
     return { source, name, text, holds: predicateOf(text, regExp) };
   };
@@ -115,7 +115,7 @@ export function sortByPrecedence<Target>(matches: readonly Match<Target>[]): Mat
  * @param caller returns the calling service; `""` if it is unknown
  */
 export function readField(
-  { source, name }: Field,
+  { source, name }: RequestField,
   request: RouteRequest,
   path: string,
   caller: () => string,
@@ -126,7 +126,7 @@ export function readField(
 }
 
 /** @param field `header:NAME` or `cookie:NAME`. @returns its value; `""` when the request has none. */
-export function fieldOf(request: Pick<RouteRequest, "header">, field: string): string {
+export function headerOrCookieValue(request: Pick<RouteRequest, "header">, field: string): string {
   const name = field.slice(field.indexOf(":") + 1);
   if (field.startsWith("header:")) return request.header(name.toLowerCase());
   return field.startsWith("cookie:") ? cookieValue(request.header("cookie"), name) : "";

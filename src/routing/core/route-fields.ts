@@ -2,7 +2,7 @@ import type { FilterField } from "./filter-spec.ts";
 import type { RuleSpec } from "./route-spec.ts";
 
 /** The kinds of client that route requests, each with its own implementation. */
-export const CALLERS = {
+export const CLIENT_KINDS = {
   proxy: "agent, gateway",
   libraryFetch: "library `fetch`",
   libraryGrpc: "library gRPC",
@@ -11,7 +11,7 @@ export const CALLERS = {
   envoy: "Envoy with `rules_of`",
 } as const;
 
-export type Caller = keyof typeof CALLERS;
+export type ClientKind = keyof typeof CLIENT_KINDS;
 
 /**
  * How a kind of client treats a Route field. `ignores`: silently skips the field, so `weir apply` warns.
@@ -31,7 +31,7 @@ const ALL = {
 /** Support for fields that modify messages: `pick` sends no request, and gRPC's xDS clients cannot modify one. */
 const CHANGES_MESSAGES = { ...ALL, pick: "ignores", xdsGrpc: "ignores" } as const;
 
-function filter(others: "ignores" | "closes"): Record<Caller, FieldSupport> {
+function filter(others: "ignores" | "closes"): Record<ClientKind, FieldSupport> {
   return {
     proxy: "applies",
     libraryFetch: others,
@@ -43,7 +43,7 @@ function filter(others: "ignores" | "closes"): Record<Caller, FieldSupport> {
 }
 
 /** The filters in execution order. `cors` precedes authentication, because preflight requests carry no credentials. */
-const FILTERS: Readonly<Record<FilterField, Record<Caller, FieldSupport>>> = {
+const FILTERS: Readonly<Record<FilterField, Record<ClientKind, FieldSupport>>> = {
   requestId: filter("ignores"),
   networks: filter("closes"),
   cors: filter("ignores"),
@@ -71,7 +71,7 @@ const XDS_WHEN_EMPTY = {
 
 /** How each kind of client supports each rule field. The type forces an entry for every new field or client. */
 export const ROUTE_FIELDS: Readonly<
-  Record<Exclude<keyof RuleSpec, "name">, Readonly<Record<Caller, FieldSupport>>>
+  Record<Exclude<keyof RuleSpec, "name">, Readonly<Record<ClientKind, FieldSupport>>>
 > = {
   matches: {
     ...ALL,
@@ -113,7 +113,7 @@ export const ROUTE_FIELDS: Readonly<
   ...FILTERS,
 };
 
-export function ignoredFields(caller: Caller, spec: RuleSpec): string[] {
+export function ignoredFields(caller: ClientKind, spec: RuleSpec): string[] {
   const fields = Object.keys(ROUTE_FIELDS) as (keyof typeof ROUTE_FIELDS)[];
   return fields.filter(
     (field) => ROUTE_FIELDS[field][caller] === "ignores" && spec[field] !== undefined,

@@ -31,7 +31,7 @@ export interface RuleChoice {
 
 const ANY_PATH = { pathKind: "prefix", path: "", pattern: undefined } as const;
 
-export interface ChoiceFacts<Request> {
+export interface RuleChoiceContext<Request> {
   /** The calling service as `NAMESPACE/SERVICE`; `""` when it is not known. */
   readonly caller: () => string;
   /** Whether the caller can apply filters to this request. Default: false, so guarded rules fail. */
@@ -43,7 +43,7 @@ export function chooseRule<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
   { path: target, isPublic }: RoutedTarget,
-  facts: ChoiceFacts<Request>,
+  facts: RuleChoiceContext<Request>,
 ): RuleChoice {
   const { isGuarded, guardIndex } = rules;
   const sent = isPublic === true || isGuarded ? withoutQuery(target) : "";
@@ -89,7 +89,7 @@ function find<Request extends RouteRequest>(
   index: ServiceRules["index"],
   request: Request,
   path: string,
-  { caller, appliesFilters }: ChoiceFacts<Request>,
+  { caller, appliesFilters }: RuleChoiceContext<Request>,
 ): Match<Rule> | undefined {
   const method = hasFilters ? preflightMethod(request) : "";
   if (method !== "" && appliesFilters?.(request) === true) {

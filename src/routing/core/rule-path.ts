@@ -107,7 +107,7 @@ const PATTERN_TOKEN =
   /\(\?<[^>]*>|\\(?:x[\dA-Fa-f]{2}|u[\dA-Fa-f]{4}|c[A-Za-z]|.)|\[(?:\\.|[^\]\\])*\]|[A-Z]/gs;
 
 /** Extends a regular expression to match lower-case text too. The linear-time engine has no case-insensitive flag. */
-export function withLowerCase(source: string): string {
+export function alsoMatchLowerCase(source: string): string {
   return source.replace(PATTERN_TOKEN, (token) => {
     if (token.startsWith("(")) return token;
     const capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ".match(new RegExp(token, "g"))?.join("");

@@ -1,12 +1,12 @@
-import { readBalancing } from "../../balancing/core/balancing.ts";
+import { parseBalancing } from "../../balancing/core/balancing.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { checkName } from "../../shared/core/validate-names.ts";
-import { type Violations, violation } from "../../shared/core/violations.ts";
+import { addViolation, type Violations } from "../../shared/core/violations.ts";
 
 /** Operator settings of a service, which take precedence over what its instances registered. */
 export interface PolicyOverrides {
-  /** The balancing string: see `readBalancing`. */
+  /** The balancing string: see `parseBalancing`. */
   readonly balancing: string;
 }
 
@@ -39,11 +39,11 @@ export function policyViolations(policy: ServicePolicy, path: string): Violation
   const field = (name: string): string => (path === "" ? name : `${path}.${name}`);
   let found = checkName(undefined, field("namespace"), policy.namespace);
   found = checkName(found, field("service"), policy.service);
-  const balancing = readBalancing(policy.balancing);
+  const balancing = parseBalancing(policy.balancing);
   if ("policy" in balancing) return found;
   const { parameter, description } = balancing;
   const name = parameter === "" ? "balancing" : `balancing.${parameter}`;
-  return violation(found, field(name), description);
+  return addViolation(found, field(name), description);
 }
 
 /** The defaults that agents receive: the operator's settings override those of the instances. */

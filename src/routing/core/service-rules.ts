@@ -32,7 +32,7 @@ import { looseMatch, normalMatch } from "./rule-path.ts";
 import { type Backend, BackendBuilder, type Split, serviceNamed } from "./split.ts";
 import { visitorFieldOf } from "./visitor-key.ts";
 
-export interface FilterUse<Field extends FilterField = FilterField> {
+export interface AppliedFilter<Field extends FilterField = FilterField> {
   readonly field: Field;
   readonly spec: NonNullable<FilterSpecs[Field]>;
   /** The service that owns the Route. */
@@ -51,7 +51,7 @@ export interface Handling {
   readonly mirror: { readonly backend: Backend; readonly share: number } | undefined;
   readonly fault: Fault | undefined;
   /** The filters in execution order; `undefined` if there are none. */
-  readonly filters: readonly FilterUse[] | undefined;
+  readonly filters: readonly AppliedFilter[] | undefined;
 }
 
 export interface Rule {
@@ -208,11 +208,11 @@ function servicesOf(own: ServiceKey, rules: readonly Rule[], route: RouteSpec) {
 }
 
 function filtersOf(
-  origin: Omit<FilterUse, "field" | "spec">,
+  origin: Omit<AppliedFilter, "field" | "spec">,
   own: FilterSpecs,
   common: FilterSpecs,
 ) {
-  const uses = FILTER_FIELDS.flatMap((field): FilterUse[] => {
+  const uses = FILTER_FIELDS.flatMap((field): AppliedFilter[] => {
     const spec = own[field] ?? common[field] ?? false;
     return spec === false ? [] : [{ field, spec, ...origin }];
   });

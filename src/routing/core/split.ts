@@ -128,7 +128,7 @@ export class BackendBuilder {
 }
 
 /** Whether the Route selects an instance for this backend, whichever versions the service's rollout excludes. */
-export function selectsWithoutRollout({ routeLabels }: Backend, metadata: Metadata): boolean {
+export function isSelectedByRoute({ routeLabels }: Backend, metadata: Metadata): boolean {
   return routeLabels !== undefined && hasLabels(metadata, routeLabels);
 }
 

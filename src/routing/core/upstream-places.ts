@@ -76,7 +76,7 @@ function givenProxyOnly(
 }
 
 /** The names of each address, for the hosts file. */
-export function hostsOf(placed: readonly PlacedUpstream[]): Map<string, string[]> {
+export function namesByAddress(placed: readonly PlacedUpstream[]): Map<string, string[]> {
   const hosts = new Map<string, string[]>();
   for (const { address, names } of placed)
     if (names.length > 0)

@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
-import { matchRoute, matchVia, routeTable } from "./match.ts";
+import { matchRoute, matchViaConnection, routeTable } from "./match.ts";
 import { proxyOnlyAddress, readUpstreams } from "./upstream.ts";
-import { hostsOf, placeUpstreams, type UpstreamPlacementOptions } from "./upstream-places.ts";
+import {
+  namesByAddress,
+  placeUpstreams,
+  type UpstreamPlacementOptions,
+} from "./upstream-places.ts";
 
 const read = (...texts: string[]) => readUpstreams(texts, "shop");
 
@@ -71,7 +75,7 @@ test.each([
   ["orders.weir:80", "web.weir", "web"],
 ])("on a connection for %s, a request for %s goes to %s", (via, host, service) => {
   const table = routeTable("shop", [], [], read("orders:8080", "cart=127.0.0.1:9000").upstreams);
-  expect(matchVia(table, via, host, "/")?.service).toBe(service);
+  expect(matchViaConnection(table, via, host, "/")?.service).toBe(service);
 });
 
 test("an upstream's address depends only on its agent and its name", () => {
@@ -91,7 +95,10 @@ test.each([
 ])("no port of an upstream name gets a listener when $why", ({ more }) => {
   const all = placed(["orders:8080", "orders:9090", "db:5432"], more);
   expect(all.map(({ listen }) => listen !== undefined)).toEqual([false, false, true]);
-  expect([...hostsOf(all).keys()].map((address) => address.slice(0, 4))).toEqual(["239.", "127."]);
+  expect([...namesByAddress(all).keys()].map((address) => address.slice(0, 4))).toEqual([
+    "239.",
+    "127.",
+  ]);
 });
 
 test("with capture, each port of an upstream gets its own listener, even if the application uses that port", () => {

@@ -5,12 +5,12 @@ import {
   serviceKey,
   splitServiceKey,
 } from "../../shared/core/names.ts";
-import { echo } from "../../shared/core/text.ts";
+import { quoteUntrusted } from "../../shared/core/text.ts";
 import { matchHost, routeTable } from "./match.ts";
 import { DEFAULT_RULE } from "./route-spec.ts";
 
 /** The service, port and rule to which an xDS resource name refers. */
-export interface NamedPort {
+export interface XdsResourceName {
   readonly key: ServiceKey;
   /** The port's name; `undefined` chooses the port by protocol. */
   readonly port: string | undefined;
@@ -28,7 +28,7 @@ const SERVICE = /^(?:([^/:]+)\/)?([^/:]+)(?::([^/:]+))?$/;
  * suffix `:PORT_NAME` selects a port; a port number is ignored, as in agents' URLs. The suffix `~RULE` selects a rule.
  * @returns an error message if the name is invalid
  */
-export function parseResourceName(name: string): NamedPort | string {
+export function parseResourceName(name: string): XdsResourceName | string {
   const [plain = "", split = "", more] = name.split("~");
   const parsed = isName(split) && more === undefined ? parseResourceName(plain) : "";
   if (typeof parsed !== "string") return { ...parsed, split };
@@ -42,11 +42,11 @@ export function parseResourceName(name: string): NamedPort | string {
   if (host !== undefined && isPort) {
     return { key: serviceKey(host.namespace, host.service), port: named };
   }
-  return `${echo(name)} names no service: it is SERVICE or NAMESPACE/SERVICE, of lower-case letters, digits and hyphens`;
+  return `${quoteUntrusted(name)} names no service: it is SERVICE or NAMESPACE/SERVICE, of lower-case letters, digits and hyphens`;
 }
 
 /** Returns the canonical cluster name: `shop/orders`, `shop/orders:admin` or `shop/orders~beta`. */
-export function clusterName({ key, port, split = DEFAULT_RULE }: NamedPort): string {
+export function clusterName({ key, port, split = DEFAULT_RULE }: XdsResourceName): string {
   const { namespace, service } = splitServiceKey(key);
   const name = port === undefined ? `${namespace}/${service}` : `${namespace}/${service}:${port}`;
   return split === DEFAULT_RULE ? name : `${name}~${split}`;

@@ -1,18 +1,18 @@
 import { z } from "zod";
-import { duration } from "../../shared/config/fields.ts";
+import { boundedDuration } from "../../shared/config/fields.ts";
 import { networkField } from "../../shared/config/networks.ts";
 import { serviceField, wholeNumber } from "../../shared/config/word-fields.ts";
 import { durationText } from "../../shared/core/duration-text.ts";
 import { isLoopback } from "../../shared/core/loopback.ts";
 import { meshServiceOf } from "../core/match.ts";
 import {
-  changedName,
-  changeFault,
-  headerValue,
-  portName,
+  changeableHeaderName,
+  headerChangeProblem,
+  headerValueField,
+  portNameField,
   recordWithCheckedKeys,
   TOKEN,
-  text,
+  textField,
 } from "./rule-parts.ts";
 
 /** The default maximum length of a list, as in the Gateway API. */
@@ -36,12 +36,12 @@ export function listOf<Item extends z.ZodType>(item: Item, max = MAX_LISTED) {
 }
 
 function span(minMs: number, maxMs: number) {
-  return duration({ minMs, maxMs }).transform(durationText).optional();
+  return boundedDuration({ minMs, maxMs }).transform(durationText).optional();
 }
 
-const tokens = listOf(text.regex(TOKEN, { error: "must be one name, or *" })).optional();
+const tokens = listOf(textField.regex(TOKEN, { error: "must be one name, or *" })).optional();
 
-const origin = text.regex(
+const origin = textField.regex(
   /^(\*|[a-z][a-z\d+.-]{0,63}:\/\/(\*|(\*\.)?[\w-]+(\.[\w-]+)*|\[[\da-f:]+\])(:\d{1,5})?)$/i,
   {
     error: "must be *, or a scheme and a host without a path, like https://*.example.com",
@@ -51,7 +51,7 @@ const origin = text.regex(
 const cors = z.strictObject({
   allowOrigins: listOf(origin),
   allowMethods: listOf(
-    text.regex(/^(\*|[A-Z][A-Z-]*)$/, { error: "must be a method in capitals, or *" }),
+    textField.regex(/^(\*|[A-Z][A-Z-]*)$/, { error: "must be a method in capitals, or *" }),
   ).optional(),
   allowHeaders: tokens,
   exposeHeaders: tokens,
@@ -80,7 +80,7 @@ const networks = z
 
 function vouchedFault(name: string): string {
   const isLong = name.split(/[-_]/).length > MAX_SEPARATORS + 1;
-  return changeFault(name) || (isLong ? `has more than ${MAX_SEPARATORS} hyphens` : "");
+  return headerChangeProblem(name) || (isLong ? `has more than ${MAX_SEPARATORS} hyphens` : "");
 }
 
 /** Allows plain HTTP only for loopback and mesh services, because an on-path attacker could inject keys. */
@@ -129,7 +129,7 @@ const issuer = z.strictObject({
 const jwt = z
   .strictObject({
     ...issuer.omit({ claimHeaders: true }).shape,
-    from: text
+    from: textField
       .regex(/^(header|cookie):[\w.-]{1,256}$/, { error: "must be header:NAME or cookie:NAME" })
       .optional(),
     claimHeaders: issuer.shape.claimHeaders,
@@ -145,20 +145,22 @@ const jwt = z
 
 const externalAuth = z.strictObject({
   service: serviceField,
-  port: portName.optional(),
-  path: text
+  port: portNameField.optional(),
+  path: textField
     .max(1_024)
     .regex(/^\/[!"$-~]*$/, { error: "must start with a slash, and have no space" })
     .optional(),
-  allowedHeaders: listOf(changedName).optional(),
+  allowedHeaders: listOf(changeableHeaderName).optional(),
   allowedResponseHeaders: listOf(
-    text.refine((name) => !vouchedFault(name), { error: ({ input }) => vouchedFault(`${input}`) }),
+    textField.refine((name) => !vouchedFault(name), {
+      error: ({ input }) => vouchedFault(`${input}`),
+    }),
     16,
   ).optional(),
   timeout: span(1, 60_000),
 });
 
-export const responseBody = text.max(MAX_BODY_LENGTH, {
+export const responseBody = textField.max(MAX_BODY_LENGTH, {
   error: `has more than ${MAX_BODY_LENGTH} characters`,
 });
 
@@ -166,7 +168,7 @@ const response = z
   .strictObject({
     status: wholeNumber(200, 599),
     body: responseBody,
-    contentType: headerValue,
+    contentType: headerValueField,
   })
   .partial()
   .refine(({ status = 200, body = "" }) => body === "" || ![204, 205, 304].includes(status), {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isHashOn } from "../../balancing/core/balancing.ts";
-import { duration } from "../../shared/config/fields.ts";
+import { boundedDuration } from "../../shared/config/fields.ts";
 import { wholeNumber } from "../../shared/config/word-fields.ts";
 import { durationText } from "../../shared/core/duration-text.ts";
 import { isName } from "../../shared/core/names.ts";
@@ -56,7 +56,7 @@ export const limitsSchema: z.ZodType<LimitsSpec> = z.strictObject({
     .strictObject({
       max: wholeNumber(1, 10_000),
       queue: wholeNumber(0, 10_000).optional(),
-      wait: duration({ minMs: 1, maxMs: 60_000 }).transform(durationText).optional(),
+      wait: boundedDuration({ minMs: 1, maxMs: 60_000 }).transform(durationText).optional(),
     })
     .optional()
     .meta({

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { duration } from "../../shared/config/fields.ts";
+import { boundedDuration } from "../../shared/config/fields.ts";
 import { durationText } from "../../shared/core/duration-text.ts";
 import { labelsField, stickyField } from "./route-schema.ts";
 
@@ -8,8 +8,8 @@ export function numberBetween(min: number, max: number, unit = ""): z.ZodNumber 
   return z.number({ error }).min(min, { error }).max(max, { error });
 }
 
-export const STEP_TIME = { minMs: 1_000, maxMs: 86_400_000 };
-export const STEP_TIMEOUT = { minMs: 1_000, maxMs: 604_800_000 };
+export const STEP_TIME_RANGE = { minMs: 1_000, maxMs: 86_400_000 };
+export const STEP_TIMEOUT_RANGE = { minMs: 1_000, maxMs: 604_800_000 };
 
 export const stepsField = z
   .array(numberBetween(0.01, 100, " percent"))
@@ -34,8 +34,8 @@ export const rolloutPolicyField = z
       examples: ["version"],
     }),
     steps: stepsField.optional(),
-    stepTime: duration(STEP_TIME).transform(durationText).optional(),
-    stepTimeout: duration(STEP_TIMEOUT).transform(durationText).optional(),
+    stepTime: boundedDuration(STEP_TIME_RANGE).transform(durationText).optional(),
+    stepTimeout: boundedDuration(STEP_TIMEOUT_RANGE).transform(durationText).optional(),
     errorIncrease: errorIncreaseField.optional(),
     latencyRatio: latencyRatioField.optional(),
     sticky: stickyField.optional(),

@@ -5,7 +5,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import { decideRoute, mirrorBackend } from "../core/decide.ts";
 import { drawFault, FAULT_TIMED_OUT } from "../core/fault.ts";
 import { isInSubset } from "../core/label-subset.ts";
-import { coversHost, fieldOf, hostName, readField } from "../core/request-match.ts";
+import { coversHost, headerOrCookieValue, hostName, readField } from "../core/request-match.ts";
 import type { ServiceRules } from "../core/service-rules.ts";
 import { readRules } from "./route-documents.ts";
 
@@ -49,7 +49,7 @@ function ask(rules: ServiceRules, path: string, asked: Asked = {}) {
       rulesOf: (key) => asked.others?.find(({ service }) => service === key),
       canServe: ({ subset }) =>
         versions.some((one) => isInSubset(new Map([["version", one]]), subset)),
-      stickyKey: fieldOf,
+      stickyKey: headerOrCookieValue,
       takesCookies: () => true,
     },
   );
@@ -381,7 +381,7 @@ describe("a rollout within a subset that is chosen outside the service's rules",
       caller: () => "",
       rulesOf: () => aborted,
       canServe: () => true,
-      stickyKey: fieldOf,
+      stickyKey: headerOrCookieValue,
     };
     const request = { method: "GET", host: "", header: () => "" };
     expect(mirrorBackend(aborted.whole, request, facts).name).toBe("not version=v2");

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isHashOn } from "../../balancing/core/balancing.ts";
-import { duration } from "../../shared/config/fields.ts";
+import { boundedDuration } from "../../shared/config/fields.ts";
 import { serviceField, wholeNumber } from "../../shared/config/word-fields.ts";
 import { durationText } from "../../shared/core/duration-text.ts";
 import { checkMetadata } from "../../shared/core/validate-metadata.ts";
@@ -23,13 +23,13 @@ import {
 } from "./filter-schema.ts";
 import { linearRegExp } from "./linear-regexp.ts";
 import {
-  headers,
-  headerValue,
-  label,
-  nameFault,
-  portName,
+  headerChangesField,
+  headerNameProblem,
+  headerValueField,
+  labelField,
+  portNameField,
   recordWithCheckedKeys,
-  text,
+  textField,
 } from "./rule-parts.ts";
 
 /** The `Route` schema fills in no defaults, so that a thousand rules fit into one resource. */
@@ -37,9 +37,9 @@ import {
 const MAX_BACKENDS = 16;
 const MAX_REGEX_LENGTH = 512;
 
-const DURATION = duration({ minMs: 1, maxMs: 86_400_000 });
+const DURATION = boundedDuration({ minMs: 1, maxMs: 86_400_000 });
 
-const STORED_DURATION = duration({ minMs: 0, maxMs: 86_400_000 });
+const STORED_DURATION = boundedDuration({ minMs: 0, maxMs: 86_400_000 });
 
 export const SPEC_READERS: SpecReaders = {
   regExp: (source) => linearRegExp(`^(?:${source})$`),
@@ -52,7 +52,7 @@ export const durationField = DURATION.transform(durationText);
 const NO_PERCENT = { error: "must be a number of 0..100" };
 export const percentField = z.number(NO_PERCENT).min(0, NO_PERCENT).max(100, NO_PERCENT);
 
-export const labelsField = z.record(z.string(), text).superRefine((pairs, context) => {
+export const labelsField = z.record(z.string(), textField).superRefine((pairs, context) => {
   const labels = new Map(Object.entries(pairs));
   if (labels.size === 0) context.addIssue("needs at least one label");
   for (const { description } of checkMetadata(undefined, "", labels) ?? [])
@@ -67,7 +67,7 @@ export const stickyField = z
       "The request attribute for sticky routing. Requests with the same attribute value go to the same backend.",
   });
 
-const regex = text.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
+const regex = textField.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
   try {
     // Compile without the wrapping anchors, which would make `a)(b` valid. Proxies and gRPC lack lookaround.
     linearRegExp(source);
@@ -88,7 +88,7 @@ function exactlyOne<Shape extends z.ZodRawShape>(shape: Shape) {
     .refine((value) => Object.keys(value).length === 1, { error });
 }
 
-const path = text.max(1_024).regex(/^\/[!"$->@-~]*$/, {
+const path = textField.max(1_024).regex(/^\/[!"$->@-~]*$/, {
   error: "must start with a slash, and have no query, space or character beyond ASCII",
 });
 
@@ -97,19 +97,21 @@ const prefix = path.refine((one) => !one.endsWith("*"), {
 });
 
 const NO_HOST = { error: "must be a host name without a port, like shop.example.com" };
-const host = text.max(253).regex(/^[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
+const host = textField.max(253).regex(/^[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
 /** A host name, or `*.example.com`. */
-export const hostPattern = text
+export const hostPattern = textField
   .max(253)
   .regex(/^(\*\.)?[a-z0-9_]([a-z0-9._-]*[a-z0-9])?$/i, NO_HOST);
 
-const value = text.min(1, { error: "is empty; for an absent value write { present: false }" });
+const value = textField.min(1, { error: "is empty; for an absent value write { present: false }" });
 const valueMatch = z.union(
   [value, exactlyOne({ exact: value, prefix: value, regex, present: z.boolean() })],
   { error: "must be text in quotes, or have exactly one of exact, prefix, regex, present" },
 );
 
-const grpcName = text.regex(/^[A-Za-z_][\w.]*$/, { error: "must be a name like shop.v1.Orders" });
+const grpcName = textField.regex(/^[A-Za-z_][\w.]*$/, {
+  error: "must be a name like shop.v1.Orders",
+});
 
 const locationShape = { host: hostPattern, path: exactlyOne({ exact: path, prefix, regex }) };
 
@@ -117,8 +119,8 @@ const match = z
   .strictObject({
     ...locationShape,
     grpc: z.strictObject({ service: grpcName, method: grpcName.optional() }),
-    method: text.regex(/^[A-Z][A-Z-]*$/, { error: "must be a method in capitals, like GET" }),
-    headers: recordWithCheckedKeys(valueMatch, nameFault),
+    method: textField.regex(/^[A-Z][A-Z-]*$/, { error: "must be a method in capitals, like GET" }),
+    headers: recordWithCheckedKeys(valueMatch, headerNameProblem),
     query: recordWithCheckedKeys(valueMatch, (name) =>
       name === "" ? "is not the name of a parameter" : "",
     ),
@@ -141,7 +143,7 @@ const ownBackend = z.strictObject({
 const status = wholeNumber(400, 599);
 
 const backend = ownBackend
-  .extend({ service: serviceField, port: portName, status })
+  .extend({ service: serviceField, port: portNameField, status })
   .partial()
   .refine((one) => one.status === undefined || !(one.service ?? one.subset ?? one.port), {
     error: "responds with its status, so it can have no service, subset or port",
@@ -162,7 +164,7 @@ const whenEmpty = z.enum(["redistribute", "fail"]).meta({
 
 const rule = z
   .strictObject({
-    name: label,
+    name: labelField,
     matches: matchesField,
     backends: backends(backend),
     sticky: stickyField,
@@ -170,8 +172,8 @@ const rule = z
     timeout: durationField,
     attemptTimeout: durationField,
     retries: z.strictObject({ attempts: wholeNumber(0, 10), on: z.array(status).optional() }),
-    requestHeaders: headers,
-    responseHeaders: headers,
+    requestHeaders: headerChangesField,
+    responseHeaders: headerChangesField,
     rewrite: z.strictObject({ host, path, prefix: path }).partial(),
     redirect: z
       .strictObject({
@@ -187,7 +189,7 @@ const rule = z
       .strictObject({
         service: serviceField,
         subset: labelsField,
-        port: portName,
+        port: portNameField,
         percent: percentField,
       })
       .partial(),
@@ -259,7 +261,7 @@ const NOT_EMPTY = { error: "is empty; add an entry, or leave the field out" };
 const locations = listOf(location).min(1, NOT_EMPTY);
 
 const guard = z
-  .strictObject({ name: label, matches: locations, except: locations, ...accessFilterShape })
+  .strictObject({ name: labelField, matches: locations, except: locations, ...accessFilterShape })
   .partial()
   .refine((spec) => mandatoryFiltersOf(spec).length > 0, {
     error: "needs networks, jwt or externalAuth",
@@ -269,7 +271,7 @@ const errorPage = z.strictObject({
   statuses: listOf(status).min(1, NOT_EMPTY).optional(),
   matches: locations.optional(),
   body: responseBody,
-  contentType: headerValue.optional(),
+  contentType: headerValueField.optional(),
 });
 
 /** Guard names must be unique, because logs and statistics identify guards and rules by name alone. */
@@ -301,10 +303,10 @@ export const routeSchema: z.ZodType<RouteSpec> = z
       description:
         "Bodies for the error responses that a gateway generates. The first page that fits applies.",
     }),
-    requestHeaders: headers.meta({
+    requestHeaders: headerChangesField.meta({
       description: "Request header changes that apply to all routing rules.",
     }),
-    responseHeaders: headers.meta({
+    responseHeaders: headerChangesField.meta({
       description:
         "Response header changes that apply to all routing rules, and to error responses that the calling proxy generates.",
     }),
@@ -313,7 +315,7 @@ export const routeSchema: z.ZodType<RouteSpec> = z
       description:
         "If true, a gateway merges repeated slashes in the path before forwarding a request.",
     }),
-    managedBy: text
+    managedBy: textField
       .max(253)
       .meta({ description: "The name of the tool or controller that manages this resource." }),
   })

@@ -2,7 +2,7 @@ import { z } from "zod";
 
 const MAX_CONDITIONS = 16;
 
-export const text = z.string({ error: "must be text: put it in quotes" });
+export const textField = z.string({ error: "must be text: put it in quotes" });
 
 export const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]{1,256}$/;
 
@@ -18,7 +18,7 @@ export function recordWithCheckedKeys<Value extends z.ZodType>(
   });
 }
 
-export function nameFault(name: string): string {
+export function headerNameProblem(name: string): string {
   if (name.toLowerCase() === "host") return "is not an ordinary header; use the field `host`";
   return TOKEN.test(name) ? "" : "is not the name of a header";
 }
@@ -27,30 +27,32 @@ export function nameFault(name: string): string {
 const PROTECTED =
   /^(content-length|transfer-encoding|connection|keep-alive|upgrade|te|trailer|expect|http2-settings|grpc-(timeout|status|message)|x-forwarded-client-cert|(proxy|x-weir|endpoint-load)-.*)$/i;
 
-export function changeFault(name: string): string {
-  return nameFault(name) || (PROTECTED.test(name) ? "is a header that no rule may change" : "");
+export function headerChangeProblem(name: string): string {
+  return (
+    headerNameProblem(name) || (PROTECTED.test(name) ? "is a header that no rule may change" : "")
+  );
 }
 
-export const headerValue = text.max(4_096).regex(/^[!-~]([ -~]*[!-~])?$/, {
+export const headerValueField = textField.max(4_096).regex(/^[!-~]([ -~]*[!-~])?$/, {
   error: "must be printable ASCII, without spaces at its ends",
 });
 
-export const changedName = text.refine((name) => !changeFault(name), {
-  error: ({ input }) => changeFault(`${input}`),
+export const changeableHeaderName = textField.refine((name) => !headerChangeProblem(name), {
+  error: ({ input }) => headerChangeProblem(`${input}`),
 });
 
-export const headers = z
+export const headerChangesField = z
   .strictObject({
-    set: recordWithCheckedKeys(headerValue, changeFault),
-    add: recordWithCheckedKeys(headerValue, changeFault),
-    remove: z.array(changedName),
+    set: recordWithCheckedKeys(headerValueField, headerChangeProblem),
+    add: recordWithCheckedKeys(headerValueField, headerChangeProblem),
+    remove: z.array(changeableHeaderName),
   })
   .partial();
 
 const LABEL = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 const NO_LABEL = { error: "must be 1 to 63 of a-z, 0-9 and hyphens" };
-export const label = text.regex(LABEL, NO_LABEL);
+export const labelField = textField.regex(LABEL, NO_LABEL);
 
-export const portName = z
+export const portNameField = z
   .string({ error: "must be the name of a port of the instances, like http, and not its number" })
   .regex(LABEL, NO_LABEL);

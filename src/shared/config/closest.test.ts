@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { closest } from "./closest.ts";
+import { closestWord } from "./closest.ts";
 
 const KNOWN = ["listen", "admin", "stateDir", "policy", "id"];
 
@@ -11,5 +11,5 @@ test.each([
   { typed: "timeout", meant: undefined, because: "no setting is close" },
   { typed: "xy", meant: undefined, because: "replacing every letter of id is no typing error" },
 ])("the suggestion for $typed is $meant, because $because", ({ typed, meant }) => {
-  expect(closest(typed, KNOWN)).toBe(meant);
+  expect(closestWord(typed, KNOWN)).toBe(meant);
 });

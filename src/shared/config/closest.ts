@@ -2,7 +2,7 @@
 const MAX_DISTANCE = 2;
 
 /** The known word that the user probably meant; `undefined` when none is close. */
-export function closest(text: string, known: readonly string[]): string | undefined {
+export function closestWord(text: string, known: readonly string[]): string | undefined {
   let best: string | undefined;
   let bestDistance = MAX_DISTANCE + 1;
   for (const word of known) {

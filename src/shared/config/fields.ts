@@ -5,7 +5,7 @@ import { parseHostPort } from "../core/host-port.ts";
 const DAY_MS = 86_400_000;
 
 /** A schema that parses a duration such as `5s` to milliseconds, and checks its bounds. */
-export function duration(bounds: { readonly minMs: number; readonly maxMs: number }) {
+export function boundedDuration(bounds: { readonly minMs: number; readonly maxMs: number }) {
   return z.union([z.string(), z.number()]).transform((text, context) => {
     const ms = parseDuration(String(text).trim()) ?? Number.NaN;
     if (ms >= bounds.minMs && ms <= bounds.maxMs) return ms;
@@ -21,16 +21,16 @@ function boundText(ms: number): string {
 }
 
 /** `127.0.0.1:7400`, `[::1]:7400` or `host:7400`. */
-export const address = z.string().refine((text) => parseHostPort(text) !== undefined, {
+export const addressField = z.string().refine((text) => parseHostPort(text) !== undefined, {
   error: ({ input }) => `${input} is not an address; write HOST:PORT, for example 127.0.0.1:7400`,
 });
 
-export const addresses = z.preprocess(splitCommas, z.array(address).min(1));
+export const addressesField = z.preprocess(splitCommas, z.array(addressField).min(1));
 
-export const words = z.preprocess(splitCommas, z.array(z.string()));
+export const wordsField = z.preprocess(splitCommas, z.array(z.string()));
 
 /** A switch: `--flag`, `WEIR_FLAG=true`, `flag: true`. */
-export const flag = z.preprocess(switched, z.boolean());
+export const flagField = z.preprocess(switched, z.boolean());
 
 function splitCommas(value: unknown): unknown {
   if (typeof value !== "string") return value;

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
-import { address, addresses, duration, flag } from "./fields.ts";
+import { addressesField, addressField, boundedDuration, flagField } from "./fields.ts";
 import { misspeltVariables, parseSettings } from "./parse-settings.ts";
 
 const schema = z.object({
-  listen: address.default("127.0.0.1:1"),
+  listen: addressField.default("127.0.0.1:1"),
   stateDir: z.string().optional(),
-  peers: addresses.default(["127.0.0.1:2"]),
-  wait: duration({ minMs: 1_000, maxMs: 60_000 }).prefault("5s"),
-  insecure: flag.default(false),
+  peers: addressesField.default(["127.0.0.1:2"]),
+  wait: boundedDuration({ minMs: 1_000, maxMs: 60_000 }).prefault("5s"),
+  insecure: flagField.default(false),
   services: z
     .array(z.strictObject({ name: z.string(), timeout: z.string().optional() }))
     .default([]),

@@ -3,7 +3,7 @@ import { durationText } from "../core/duration-text.ts";
 import { conditionDetail } from "../core/error-condition.ts";
 import { type FieldViolation, MeshError } from "../core/mesh-error.ts";
 import { shortened } from "../core/text.ts";
-import { closest } from "./closest.ts";
+import { closestWord } from "./closest.ts";
 import { keysAt, leavesOf, type SettingLeaf } from "./schema-shape.ts";
 import { flagAndVariableNames, isDuration } from "./setting.ts";
 import {
@@ -108,7 +108,7 @@ export function misspeltVariables(env: RawSettings["env"], settings: readonly st
   const known = settings.map((name) => flagAndVariableNames(name.split(".")).variable);
   return Object.keys(env).flatMap((name) => {
     const isOwn = name.startsWith("WEIR_") && name.length >= MIN_GUESSED_LENGTH;
-    const guess = isOwn ? closest(name, known) : undefined;
+    const guess = isOwn ? closestWord(name, known) : undefined;
     return guess === undefined || guess === name
       ? []
       : `${name} is ignored; did you mean ${guess}?`;
@@ -202,7 +202,7 @@ function violationsOf(schema: z.ZodType, { issues }: z.ZodError): SettingViolati
 }
 
 function unknownKey(key: string, known: readonly string[]): string {
-  const guess = closest(key, known);
+  const guess = closestWord(key, known);
   const hint = guess === undefined ? `known: ${known.join(", ")}` : `did you mean ${guess}?`;
   return `is not a setting; ${hint}`;
 }

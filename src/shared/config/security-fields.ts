@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isLoopback } from "../core/loopback.ts";
-import { flag } from "./fields.ts";
+import { flagField } from "./fields.ts";
 import type { SettingViolation } from "./parse-settings.ts";
 import { setting } from "./setting.ts";
 
@@ -24,7 +24,7 @@ export const securityShape = {
     filePath.optional(),
     "<file> require clients to send a bearer token listed in this file; each line is NAME:TOKEN or TOKEN",
   ),
-  insecure: setting(flag.default(false), "allow plaintext connections from other machines"),
+  insecure: setting(flagField.default(false), "allow plaintext connections from other machines"),
 };
 
 const securitySchema = z.strictObject(securityShape);

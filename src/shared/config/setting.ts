@@ -2,7 +2,7 @@ import type { z } from "zod";
 import { durationText } from "../core/duration-text.ts";
 import { leavesOf, type SettingLeaf } from "./schema-shape.ts";
 
-export interface SettingFacts {
+export interface SettingMetadata {
   /** The flag's value placeholder, such as `<file>`; `""` for a boolean flag or a file-only setting. */
   readonly value: string;
   readonly help: string;
@@ -13,7 +13,7 @@ export interface SettingFacts {
   readonly isRepeatable?: true;
 }
 
-const FACTS = new WeakMap<z.ZodType, SettingFacts>();
+const FACTS = new WeakMap<z.ZodType, SettingMetadata>();
 
 /**
  * Declares a setting. Its flag, variable and row in docs/reference/settings.md are derived from its schema key.
@@ -22,7 +22,7 @@ const FACTS = new WeakMap<z.ZodType, SettingFacts>();
 export function setting<Field extends z.ZodType>(
   field: Field,
   help: string,
-  more: Pick<SettingFacts, "default" | "isLive" | "isRepeatable"> = {},
+  more: Pick<SettingMetadata, "default" | "isLive" | "isRepeatable"> = {},
 ): Field {
   const [, value = "", text = ""] = /^(?:(<[^>]+>) )?(.*)$/.exec(help) ?? [];
   // Clone the schema, because several settings may share it.
@@ -31,9 +31,9 @@ export function setting<Field extends z.ZodType>(
   return own;
 }
 
-export const LIVE = { isLive: true } as const;
+export const RELOADABLE = { isLive: true } as const;
 
-export interface DeclaredSetting extends SettingFacts, Pick<SettingLeaf, "kind"> {
+export interface DeclaredSetting extends SettingMetadata, Pick<SettingLeaf, "kind"> {
   /** The dotted name, for example `timeouts.connect`. */
   readonly name: string;
   /** For example `--timeouts-connect`; `""` for a file-only setting. */
@@ -52,7 +52,7 @@ export function settingsOf(schema: z.ZodType): DeclaredSetting[] {
     const isLive = fields.some((one) => FACTS.get(one)?.isLive);
     const names = kind === "whole" ? { flag: "", variable: "" } : flagAndVariableNames(path);
     const shown = facts.default ?? defaultOf(field, facts);
-    return { ...facts, ...names, name, kind, default: shown, ...(isLive && LIVE) };
+    return { ...facts, ...names, name, kind, default: shown, ...(isLive && RELOADABLE) };
   });
 }
 
@@ -69,7 +69,7 @@ export function flagAndVariableNames(path: readonly string[]): { flag: string; v
   return { flag: `--${words.join("-")}`, variable: `WEIR_${words.join("_").toUpperCase()}` };
 }
 
-function defaultOf(field: z.ZodType, { value }: SettingFacts): string {
+function defaultOf(field: z.ZodType, { value }: SettingMetadata): string {
   const given = field.safeParse(undefined).data;
   if (typeof given === "number" && value === "<duration>") return durationText(given);
   if (Array.isArray(given)) return given.join(",");

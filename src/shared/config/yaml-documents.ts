@@ -1,7 +1,7 @@
 import type { z } from "zod";
 import type { FieldViolation } from "../core/mesh-error.ts";
 import { invalidArgument } from "../core/violations.ts";
-import { closest } from "./closest.ts";
+import { closestWord } from "./closest.ts";
 import { typedValues } from "./typed-values.ts";
 import { readYaml, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
 
@@ -100,7 +100,7 @@ function violationOf(
     return { field, description: issue.message };
   }
   const [key = ""] = issue.keys;
-  const meant = closest(key, fields);
+  const meant = closestWord(key, fields);
   const hint = meant === undefined ? "" : `; did you mean "${meant}"?`;
   return { field: `${place}: ${key}`, description: `is not a setting of ${name}${hint}` };
 }

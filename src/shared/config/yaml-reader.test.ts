@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { flag, words } from "./fields.ts";
+import { flagField, wordsField } from "./fields.ts";
 import { parseSettings } from "./parse-settings.ts";
 import { parseDocuments } from "./yaml-documents.ts";
 
@@ -10,8 +10,8 @@ const entry = z.strictObject({
 });
 const schema = z.object({
   id: z.string().default(""),
-  on: flag.default(false),
-  names: words.default([]),
+  on: flagField.default(false),
+  names: wordsField.default([]),
   entries: z.array(entry).default([]),
 });
 

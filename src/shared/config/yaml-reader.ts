@@ -12,7 +12,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { MeshError } from "../core/mesh-error.ts";
-import { echo, printableAscii, utf8Length } from "../core/text.ts";
+import { printableAscii, quoteUntrusted, utf8Length } from "../core/text.ts";
 import { UnquotedScalar } from "./typed-values.ts";
 
 /** The nesting limit, which keeps the recursive parser from overflowing the stack. Settings need only six levels. */
@@ -118,7 +118,7 @@ class YamlSource {
       if (anchor === undefined)
         this.#fail(
           node.range?.[0],
-          `is not YAML: the alias ${echo(node.source)} has no anchor before it`,
+          `is not YAML: the alias ${quoteUntrusted(node.source)} has no anchor before it`,
         );
       this.#count(node.range?.[0], anchor.count, depth + anchor.depth);
       return anchor.value;
@@ -148,7 +148,7 @@ class YamlSource {
       if (typeof name !== "string")
         this.#fail(at, "has a key that is not text; put a template's {{ }} in quotes");
       if (own.has(name))
-        this.#fail(at, `is not YAML: keys must be unique, and ${echo(name)} is repeated`);
+        this.#fail(at, `is not YAML: keys must be unique, and ${quoteUntrusted(name)} is repeated`);
       const content = this.#valueOf(value, depth);
       // A merge key, `<<: *defaults`. If several mappings are merged, the first takes precedence.
       if (name === "<<")

@@ -11,7 +11,7 @@ export const PORTS_LABEL = "weir-ports";
 
 /** The source address that a TCP application sees for mesh callers: `loopback`, `machine`, or a configured address. */
 export const SOURCE_LABEL = "weir-source";
-export const FROM_LOOPBACK = "loopback";
+export const SOURCE_LOOPBACK = "loopback";
 
 /** Names a port that is registered as HTTP but uses another protocol, and how the agent detected this. */
 export const NOT_HTTP_LABEL = "weir-not-http";

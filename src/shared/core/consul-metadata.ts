@@ -23,7 +23,7 @@ export const CONSUL_OVERFLOW_KEY = "consul-more";
 /** A metadata flag for a service without a port, which the mesh lists with a placeholder. */
 export const CONSUL_NO_PORT_KEY = "consul-no-port";
 
-export const NATIVE_PREFIX = "consul:";
+export const CONSUL_NATIVE_PREFIX = "consul:";
 
 /** Characters to escape in tags: the separator, `%`, and non-ASCII, so that byte length equals character length. */
 const NOT_PLAIN = /[^ -~]|[,%]/gu;
@@ -66,16 +66,18 @@ export function tagsOf(endpoint: Labelled): readonly string[] {
 }
 
 function overflowOf({ metadata, native }: Labelled): { name: string; tags: string[] } | undefined {
-  const isThere = metadata.has(CONSUL_OVERFLOW_KEY) && native?.startsWith(NATIVE_PREFIX);
-  return isThere ? JSON.parse(native?.slice(NATIVE_PREFIX.length) ?? "").definition : undefined;
+  const isThere = metadata.has(CONSUL_OVERFLOW_KEY) && native?.startsWith(CONSUL_NATIVE_PREFIX);
+  return isThere
+    ? JSON.parse(native?.slice(CONSUL_NATIVE_PREFIX.length) ?? "").definition
+    : undefined;
 }
 
 /** Returns Consul's `Meta` for an instance: all metadata except the reserved `consul-` keys. */
 export function consulMetaFromMetadata(metadata: Metadata): Record<string, string> {
-  return Object.fromEntries([...metadata].filter(([key]) => !isReserved(key)));
+  return Object.fromEntries([...metadata].filter(([key]) => !isReservedConsulKey(key)));
 }
 
-export function isReserved(key: string): boolean {
+export function isReservedConsulKey(key: string): boolean {
   return key.startsWith(PREFIX);
 }
 

@@ -9,7 +9,7 @@ import {
 } from "./names.ts";
 
 /** Consul's server-to-server port. Clients display it but do not connect to it. */
-export const SERVER_PORT = 8_300;
+export const CONSUL_SERVER_PORT = 8_300;
 
 /** Length limits for the readable part of an id and of a name, which leave room for the hash suffix. */
 const MAX_KEPT_CHARACTERS = 100;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { joinHostPort, overlaps, parseHostPort, splitHostPort } from "./host-port.ts";
+import { addressesOverlap, joinHostPort, parseHostPort, splitHostPort } from "./host-port.ts";
 
 test.each([
   ["127.0.0.1:0", "127.0.0.1", 0],
@@ -39,5 +39,5 @@ test.each([
   ["127.0.0.1:80", "127.0.0.2:80", false],
   ["0.0.0.0:80", "0.0.0.0:81", false],
 ])("%s overlaps %s: %s", (one, other, expected) => {
-  expect(overlaps(one, other)).toBe(expected);
+  expect(addressesOverlap(one, other)).toBe(expected);
 });

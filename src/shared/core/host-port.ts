@@ -51,7 +51,7 @@ export function isWildcard(address: string): boolean {
 }
 
 /** Whether two listeners would compete for connections. */
-export function overlaps(one: string, other: string): boolean {
+export function addressesOverlap(one: string, other: string): boolean {
   if (portOf(one) !== portOf(other)) return false;
   return hostOf(one) === hostOf(other) || isWildcard(one) || isWildcard(other);
 }

@@ -1,17 +1,19 @@
 import { expect, test } from "vitest";
-import { exceededJsonLimit, jsonText, limitJson } from "./json-limits.ts";
+import { checkJsonLimits, exceededJsonLimit, jsonText } from "./json-limits.ts";
 
 const nested = (depth: number) => `${'{"a":['.repeat(depth / 2)}${"]}".repeat(depth / 2)}`;
 
 test("JSON nesting is limited to 32 levels", () => {
   expect(exceededJsonLimit(nested(32))).toBeUndefined();
-  expect(() => limitJson(`[${nested(32)}]`)).toThrow("body: is nested more than 32 levels deep");
+  expect(() => checkJsonLimits(`[${nested(32)}]`)).toThrow(
+    "body: is nested more than 32 levels deep",
+  );
 });
 
 test("the JSON value limit ignores brackets and commas inside strings", () => {
   expect(exceededJsonLimit(JSON.stringify(Array(9).fill('\\"[{,'.repeat(50))), 10)).toBeUndefined();
   expect(exceededJsonLimit(JSON.stringify(Array(10).fill(1)), 10)).toBe("has more than 10 values");
-  expect(() => limitJson(JSON.stringify(Array(100).fill({})))).not.toThrow();
+  expect(() => checkJsonLimits(JSON.stringify(Array(100).fill({})))).not.toThrow();
 });
 
 test("jsonText converts any JSON value to a string, even an object with a toString field", () => {

@@ -30,7 +30,7 @@ function excessOf(text: string, maxValues: number): string | undefined {
 }
 
 /** Enforces the JSON limits. Call before parsing a request body. @throws MeshError INVALID_ARGUMENT that names the limit */
-export function limitJson(body: string, maxValues?: number): void {
+export function checkJsonLimits(body: string, maxValues?: number): void {
   const description = exceededJsonLimit(body, maxValues);
   if (description !== undefined) throw invalidArgument([{ field: "body", description }]);
 }

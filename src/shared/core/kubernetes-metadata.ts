@@ -8,4 +8,4 @@ export const CLUSTER_KEY = "kubernetes.cluster";
 export const CONDITION_KEY = "kubernetes.condition";
 
 /** The condition and readiness value of a pod that its Service no longer selects. */
-export const UNSELECTED = "unselected";
+export const UNSELECTED_CONDITION = "unselected";

@@ -1,5 +1,5 @@
 import { MeshError } from "./mesh-error.ts";
-import { echo } from "./text.ts";
+import { quoteUntrusted } from "./text.ts";
 
 const LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"];
 
@@ -9,6 +9,6 @@ export function logLevelOf(env: Readonly<Record<string, string | undefined>>): s
   if (LEVELS.includes(level)) return level;
   throw new MeshError(
     "INVALID_ARGUMENT",
-    `WEIR_LOG_LEVEL is ${echo(level)}; use one of ${LEVELS.join(", ")}`,
+    `WEIR_LOG_LEVEL is ${quoteUntrusted(level)}; use one of ${LEVELS.join(", ")}`,
   );
 }

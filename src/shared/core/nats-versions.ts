@@ -1,7 +1,7 @@
 /** The defects of NATS server releases that affect Weir. docs/reference/nats-versions.md lists the same facts. */
 
 /** The oldest release without a known defect. A test checks that Weir does not ship an older one. */
-export const RECOMMENDED_NATS = "2.15.3";
+export const RECOMMENDED_NATS_VERSION = "2.15.3";
 
 interface NatsDefect {
   /** The first affected release. By default, all releases before the fix are affected. */
@@ -28,11 +28,11 @@ export const NATS_DEFECTS: readonly NatsDefect[] = [
     effect: "A start-up race can keep a server out of JetStream until its next restart.",
   },
   {
-    fixedIn: RECOMMENDED_NATS,
+    fixedIn: RECOMMENDED_NATS_VERSION,
     effect: "A client can stay connected after its pinned certificate is revoked.",
   },
   {
-    fixedIn: RECOMMENDED_NATS,
+    fixedIn: RECOMMENDED_NATS_VERSION,
     effect: "A route that is configured by host name can stay disconnected.",
   },
 ];

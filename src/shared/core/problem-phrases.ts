@@ -2,10 +2,10 @@
 // Older agents and replicas use the same phrases, so do not reword them.
 
 /** The end of the problem text for a host whose certificate the gateway never orders itself. */
-export const NEEDS_FILE = "add a file for it to certificates";
+export const NEEDS_FILE_PHRASE = "add a file for it to certificates";
 
 /** The start of the reason that a gateway gives when it is not ready because its Route does not exist. */
-export const NO_ROUTE = "there is no Route";
+export const NO_ROUTE_PHRASE = "there is no Route";
 
 /** Marks a problem as a damaged file that was renamed, in contrast to a failed write. */
-export const SET_ASIDE = "it was set aside as";
+export const SET_ASIDE_PHRASE = "it was set aside as";

@@ -29,7 +29,7 @@ export const NO_INSTANCE: RequestResult = { outcome: "no_response", cause: "no i
 export const TIMED_OUT: RequestResult = { outcome: "no_response", cause: "timeout" };
 
 /** An inbound listener names the cause of its refusal in this header, which the caller's agent removes. */
-export const REFUSED_BY = "x-weir-refused-by";
+export const REFUSED_BY_HEADER = "x-weir-refused-by";
 
 const REFUSAL_CAUSE = /^(?:access|overload|(?:limit|rule):[\w.()-]{1,70})$/;
 

@@ -32,7 +32,7 @@ export const MAX_RESOURCES = 20_000;
 export const MAX_SPEC_BYTES = 256 * 1024;
 
 /** The maximum total size of all active specs. */
-export const MAX_TOTAL_BYTES = 64 * 1024 * 1024;
+export const MAX_TOTAL_SPEC_BYTES = 64 * 1024 * 1024;
 
 /** The etag of a missing resource. A write that expects this etag succeeds only if it creates the resource. */
 export const ETAG_OF_NONE = "none";

@@ -3,7 +3,7 @@ import { isName, type ServiceKey, serviceKey, splitServiceKey } from "./names.ts
 export const ROLES = ["service", "reader", "operator", "replica"] as const;
 export type Role = (typeof ROLES)[number];
 
-export interface MeshName {
+export interface SpiffeIdParts {
   readonly trustDomain: string;
   readonly role: Role;
   /** `namespace/service` for a service. */
@@ -32,13 +32,13 @@ export function serviceId(trustDomain: string, key: ServiceKey): string {
 }
 
 /** Formats a SPIFFE ID: like `serviceId` for a service, otherwise `spiffe://DOMAIN/ROLE/NAME`. */
-export function spiffeId({ trustDomain, role, name }: MeshName): string {
+export function spiffeId({ trustDomain, role, name }: SpiffeIdParts): string {
   if (role === "service") return serviceId(trustDomain, name as ServiceKey);
   return `spiffe://${trustDomain}/${role}/${name}`;
 }
 
 /** @returns `undefined` if `id` is not a mesh SPIFFE ID, for example the name of a token's holder */
-export function parseSpiffeId(id: string): MeshName | undefined {
+export function parseSpiffeId(id: string): SpiffeIdParts | undefined {
   const [, trustDomain = "", namespace = "", service = "", role, name = ""] = ID.exec(id) ?? [];
   if (!isTrustDomain(trustDomain)) return undefined;
   if (role !== undefined)

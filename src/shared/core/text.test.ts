@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { echo, utf8Length } from "./text.ts";
+import { quoteUntrusted, utf8Length } from "./text.ts";
 
 test.each([
   { text: "", bytes: 0 },
@@ -21,5 +21,5 @@ test.each([
   { text: "a\nb\u202e\ud800", shown: '"a\\u000ab\\u202e\\ud800"' },
   { text: "x".repeat(10_240), shown: `"${"x".repeat(40)}..." (10240 characters)` },
 ])("echo quotes untrusted text as $shown", ({ text, shown }) => {
-  expect(echo(text)).toBe(shown);
+  expect(quoteUntrusted(text)).toBe(shown);
 });

@@ -24,7 +24,7 @@ function isPairAt(text: string, index: number): boolean {
 }
 
 /** Quotes and shortens the text, and escapes everything but printable ASCII: safe in logs, terminals and headers. */
-export function echo(text: string): string {
+export function quoteUntrusted(text: string): string {
   const start = printableAscii(text.slice(0, ECHO_CHARACTERS).replace(/["\\]/g, "\\$&"));
   return text.length <= ECHO_CHARACTERS
     ? `"${start}"`

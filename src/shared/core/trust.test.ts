@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { laterTrust, type MemberTrust } from "./trust.ts";
+import { type MemberTrust, mergeTrust } from "./trust.ts";
 
 function trust(version: number, receipt: string): MemberTrust {
   const same = { trustDomain: "d", roots: "", mode: "strict", pin: "p", generation: 1 } as const;
@@ -8,6 +8,6 @@ function trust(version: number, receipt: string): MemberTrust {
 
 test("a member ignores a response if its revocation list has changed since it sent the request", () => {
   const [asked, learned, late] = [trust(1, "first"), trust(2, "second"), trust(3, "third")];
-  expect(laterTrust(learned, late, asked)).toBe(learned);
-  expect(laterTrust(learned, late, learned)).toEqual(late);
+  expect(mergeTrust(learned, late, asked)).toBe(learned);
+  expect(mergeTrust(learned, late, learned)).toEqual(late);
 });

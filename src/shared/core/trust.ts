@@ -41,7 +41,7 @@ export interface MemberTrust extends Trust {
  * @param asked the member's trust data when it sent the request; the response may lack later changes
  * @returns `former` itself if the response contains nothing new
  */
-export function laterTrust(former: MemberTrust, sent: MemberTrust, asked = former): MemberTrust {
+export function mergeTrust(former: MemberTrust, sent: MemberTrust, asked = former): MemberTrust {
   if (asked.receipt !== former.receipt) return former;
   const isReceipt = sent.version === former.version && !former.receipt && Boolean(sent.receipt);
   if (sent.version <= former.version && !isReceipt) return former;
@@ -49,7 +49,7 @@ export function laterTrust(former: MemberTrust, sent: MemberTrust, asked = forme
   return { ...sent, receipt: sent.receipt || former.receipt };
 }
 
-export interface RootLink {
+export interface RootCertificateLink {
   /** The CA that signs the issuers. */
   readonly cert: string;
   /** The TLS trust anchor: `cert` itself, or the root above a team's own CA. */
@@ -63,7 +63,7 @@ export const DEFAULT_IDENTITY = ".weir/identity";
 export const NO_IDENTITY = "none";
 
 /** The state directory of a replica that runs a NATS server, if no `--state-dir` is given. */
-export const DEFAULT_CLUSTER_STATE = ".weir/server";
+export const DEFAULT_STATE_DIR = ".weir/server";
 
 /** One replica's view of the certificates and tokens that will expire unless an operator acts. */
 export interface CaExpiryStatus {

@@ -1,6 +1,6 @@
 import type { Address } from "./instance.ts";
-import { echo, utf8Length } from "./text.ts";
-import { type Violations, violation } from "./violations.ts";
+import { quoteUntrusted, utf8Length } from "./text.ts";
+import { addViolation, type Violations } from "./violations.ts";
 
 export const NO_ADDRESS: Address = Object.freeze({ kind: "ip", value: "" });
 
@@ -26,7 +26,7 @@ export function checkAddress(
   isIp: (text: string) => boolean,
 ): Violations {
   const { kind, value } = address;
-  if (value === "") return violation(found, field, "set one of ip, hostname and unix_path");
+  if (value === "") return addViolation(found, field, "set one of ip, hostname and unix_path");
   switch (kind) {
     case "ip":
       return checkIp(found, field, value, isIp);
@@ -45,23 +45,39 @@ function checkIp(
 ): Violations {
   if (!isIp(value) || value.includes("%")) {
     const fix = "use an IPv4 or IPv6 address without brackets, port or zone, or set hostname";
-    return violation(found, `${field}.ip`, `${echo(value)} is not an IP address; ${fix}`);
+    return addViolation(
+      found,
+      `${field}.ip`,
+      `${quoteUntrusted(value)} is not an IP address; ${fix}`,
+    );
   }
   if (!WILDCARD.test(value)) return found;
   const fix = "name the address that agents can reach";
-  return violation(found, `${field}.ip`, `${value} is where to listen, not where to dial; ${fix}`);
+  return addViolation(
+    found,
+    `${field}.ip`,
+    `${value} is where to listen, not where to dial; ${fix}`,
+  );
 }
 
 function checkHostname(found: Violations, field: string, value: string): Violations {
   const isHostname = value.length <= MAX_HOSTNAME_CHARACTERS && HOSTNAME.test(value);
   if (isHostname && !ENDS_IN_NUMBER.test(value)) return found;
   const fix = "use a DNS name without scheme or port; an IP address belongs in ip";
-  return violation(found, `${field}.hostname`, `${echo(value)} is not a host name; ${fix}`);
+  return addViolation(
+    found,
+    `${field}.hostname`,
+    `${quoteUntrusted(value)} is not a host name; ${fix}`,
+  );
 }
 
 function checkUnixPath(found: Violations, field: string, value: string): Violations {
   const isShort = value.length <= MAX_UNIX_PATH_BYTES && utf8Length(value) <= MAX_UNIX_PATH_BYTES;
   if (isShort && value.startsWith("/") && !CONTROL_CHARACTER.test(value)) return found;
   const fix = `use an absolute path of at most ${MAX_UNIX_PATH_BYTES} bytes without control characters`;
-  return violation(found, `${field}.unix_path`, `${echo(value)} is not a socket path; ${fix}`);
+  return addViolation(
+    found,
+    `${field}.unix_path`,
+    `${quoteUntrusted(value)} is not a socket path; ${fix}`,
+  );
 }

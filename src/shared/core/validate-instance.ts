@@ -1,9 +1,9 @@
 import { type Instance, type Locality, MAX_NATIVE_LENGTH, type Port } from "./instance.ts";
-import { echo } from "./text.ts";
+import { quoteUntrusted } from "./text.ts";
 import { checkAddress } from "./validate-address.ts";
 import { checkMetadata } from "./validate-metadata.ts";
 import { checkInstanceId, checkName, checkRegistrationId } from "./validate-names.ts";
-import { addNestedViolations, type Violations, violation } from "./violations.ts";
+import { addNestedViolations, addViolation, type Violations } from "./violations.ts";
 
 /** Three renewal intervals of 5 s: one lost packet or one long pause does not remove an instance. */
 export const DEFAULT_LEASE_MS = 15_000;
@@ -46,7 +46,7 @@ export function instanceViolations(
   found = checkLocality(found, "locality", instance.locality);
   found = checkMetadata(found, "metadata", instance.metadata);
   if ((instance.native?.length ?? 0) > MAX_NATIVE_LENGTH) {
-    found = violation(
+    found = addViolation(
       found,
       "metadata",
       `the registration is larger than ${MAX_NATIVE_LENGTH / 1024} KiB`,
@@ -67,12 +67,12 @@ export function checkLocality(found: Violations, field: string, locality: Locali
 function checkLocalityPart(found: Violations, field: string, part: string): Violations {
   if (part === "" || LOCALITY_PART.test(part)) return found;
   const rule = "use at most 63 of A-Z, a-z, 0-9 and . _ / -";
-  return violation(found, field, `${echo(part)} is not allowed; ${rule}`);
+  return addViolation(found, field, `${quoteUntrusted(part)} is not allowed; ${rule}`);
 }
 
 function checkPorts(found: Violations, { ports, address }: Instance): Violations {
   if (ports.length === 0 || ports.length > MAX_PORTS) {
-    return violation(found, "ports", `${ports.length} ports; give 1 to ${MAX_PORTS}`);
+    return addViolation(found, "ports", `${ports.length} ports; give 1 to ${MAX_PORTS}`);
   }
   const lowest = address.kind === "unix" ? 0 : 1;
   let all = found;
@@ -81,7 +81,7 @@ function checkPorts(found: Violations, { ports, address }: Instance): Violations
     inner = checkRange(inner, "port", port, lowest, 65_535);
     if (index > 0 && isTaken(ports, index, name)) {
       const rule = "is used by two ports; give each its own name";
-      inner = violation(inner, "name", `${echo(name)} ${rule}`);
+      inner = addViolation(inner, "name", `${quoteUntrusted(name)} ${rule}`);
     }
     if (inner !== undefined) all = addNestedViolations(all, `ports[${index}]`, inner);
   });
@@ -97,10 +97,10 @@ function checkNumbers(found: Violations, instance: Instance): Violations {
   all = checkRange(all, "priority", instance.priority, 0, MAX_PRIORITY);
   if (!(instance.leaseMs >= MIN_LEASE_MS && instance.leaseMs <= MAX_LEASE_MS)) {
     const rule = `is outside ${MIN_LEASE_MS / 1000} s..${MAX_LEASE_MS / 1000} s`;
-    all = violation(all, "lease", `${instance.leaseMs / 1000} s ${rule}`);
+    all = addViolation(all, "lease", `${instance.leaseMs / 1000} s ${rule}`);
   }
   if (Number.isSafeInteger(instance.generation)) return all;
-  return violation(all, "generation", "is too large; count from 1");
+  return addViolation(all, "generation", "is too large; count from 1");
 }
 
 function checkRange(
@@ -111,5 +111,5 @@ function checkRange(
   highest: number,
 ): Violations {
   if (value >= lowest && value <= highest) return found;
-  return violation(found, field, `${value} is outside ${lowest}..${highest}`);
+  return addViolation(found, field, `${value} is outside ${lowest}..${highest}`);
 }

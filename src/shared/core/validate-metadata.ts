@@ -1,6 +1,6 @@
 import type { Metadata } from "./instance.ts";
-import { echo, utf8Length } from "./text.ts";
-import { type Violations, violation } from "./violations.ts";
+import { quoteUntrusted, utf8Length } from "./text.ts";
+import { addViolation, type Violations } from "./violations.ts";
 
 /** Metadata is sent to every agent with every change of the instance, so it must stay small. */
 export const MAX_METADATA_PAIRS = 32;
@@ -13,7 +13,7 @@ export function checkMetadata(found: Violations, field: string, metadata: Metada
   if (metadata.size === 0) return found;
   if (metadata.size > MAX_METADATA_PAIRS) {
     const limit = `at most ${MAX_METADATA_PAIRS} pairs are allowed`;
-    return violation(found, field, `${metadata.size} pairs; ${limit}`);
+    return addViolation(found, field, `${metadata.size} pairs; ${limit}`);
   }
   let all = found;
   let totalBytes = 0;
@@ -21,16 +21,24 @@ export function checkMetadata(found: Violations, field: string, metadata: Metada
     const valueBytes = utf8Length(value);
     totalBytes += key.length + valueBytes;
     if (!KEY.test(key)) {
-      all = violation(all, field, `key ${echo(key)}: use 1 to 63 of A-Z, a-z, 0-9 and . _ / -`);
+      all = addViolation(
+        all,
+        field,
+        `key ${quoteUntrusted(key)}: use 1 to 63 of A-Z, a-z, 0-9 and . _ / -`,
+      );
     } else if (valueBytes > MAX_METADATA_VALUE_BYTES) {
       const limit = `at most ${MAX_METADATA_VALUE_BYTES} are allowed`;
-      all = violation(all, field, `value of ${echo(key)} has ${valueBytes} bytes; ${limit}`);
+      all = addViolation(
+        all,
+        field,
+        `value of ${quoteUntrusted(key)} has ${valueBytes} bytes; ${limit}`,
+      );
     } else if (!value.isWellFormed()) {
-      all = violation(all, field, `value of ${echo(key)} is not well-formed Unicode`);
+      all = addViolation(all, field, `value of ${quoteUntrusted(key)} is not well-formed Unicode`);
     }
   }
   if (totalBytes <= MAX_METADATA_BYTES) return all;
-  return violation(
+  return addViolation(
     all,
     field,
     `${totalBytes} bytes in all; at most ${MAX_METADATA_BYTES} are allowed`,

@@ -1,6 +1,6 @@
 import { isInstanceId, isName } from "./names.ts";
-import { echo } from "./text.ts";
-import { type Violations, violation } from "./violations.ts";
+import { quoteUntrusted } from "./text.ts";
+import { addViolation, type Violations } from "./violations.ts";
 
 /** See `Instance.registration_id` in types.proto: room for a UUID or a ULID with a prefix. */
 export const MAX_REGISTRATION_ID_CHARACTERS = 64;
@@ -13,20 +13,20 @@ export function isRegistrationId(text: string): boolean {
 }
 
 export function checkName(found: Violations, field: string, text: string): Violations {
-  return isName(text) ? found : violation(found, field, `${problemOf(text)}; ${NAME_RULE}`);
+  return isName(text) ? found : addViolation(found, field, `${problemOf(text)}; ${NAME_RULE}`);
 }
 
 export function checkInstanceId(found: Violations, field: string, text: string): Violations {
   if (isInstanceId(text)) return found;
-  return violation(found, field, `${problemOf(text)}; use 1 to 128 characters, ${ID_RULE}`);
+  return addViolation(found, field, `${problemOf(text)}; use 1 to 128 characters, ${ID_RULE}`);
 }
 
 /** An empty registration id is valid: the server then chooses the id. */
 export function checkRegistrationId(found: Violations, field: string, text: string): Violations {
   if (text === "" || isRegistrationId(text)) return found;
-  return violation(found, field, `${problemOf(text)}; use 1 to 64 characters, ${ID_RULE}`);
+  return addViolation(found, field, `${problemOf(text)}; use 1 to 64 characters, ${ID_RULE}`);
 }
 
 function problemOf(text: string): string {
-  return text === "" ? "is missing" : `${echo(text)} is not allowed`;
+  return text === "" ? "is missing" : `${quoteUntrusted(text)} is not allowed`;
 }

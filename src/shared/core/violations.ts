@@ -13,7 +13,7 @@ export const MAX_VIOLATIONS = 16;
 /** The number of violations listed in the error message. The error's details hold up to `MAX_VIOLATIONS`. */
 const MAX_IN_MESSAGE = 3;
 
-export function violation(found: Violations, field: string, description: string): Violations {
+export function addViolation(found: Violations, field: string, description: string): Violations {
   if (found === undefined) return [{ field, description }];
   if (found.length < MAX_VIOLATIONS) found.push({ field, description });
   return found;
@@ -27,7 +27,8 @@ export function addNestedViolations(
 ): Violations {
   if (inner === undefined) return found;
   let all = found;
-  for (const { field, description } of inner) all = violation(all, `${path}.${field}`, description);
+  for (const { field, description } of inner)
+    all = addViolation(all, `${path}.${field}`, description);
   return all;
 }
 

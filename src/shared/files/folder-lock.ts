@@ -57,7 +57,7 @@ export function lockFolder(folder: string, name = "lock"): () => void {
   throw inUse(folder, path, readHolder(path)?.pid ?? 0);
 }
 
-export function isHeldByAnother(error: unknown): boolean {
+export function isFolderLockedError(error: unknown): boolean {
   return error instanceof MeshError && error.detail.info?.["pid"] !== undefined;
 }
 

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from "node:http";
-import { limitJson } from "../core/json-limits.ts";
+import { checkJsonLimits } from "../core/json-limits.ts";
 import { invalidArgument } from "../core/violations.ts";
 import type { AdminChange } from "./admin-http.ts";
 import type { HttpAnswer } from "./http-answer.ts";
@@ -48,7 +48,7 @@ export async function readJsonObjectBody(request: IncomingMessage): Promise<Admi
 }
 
 function parsed(text: string): unknown {
-  limitJson(text);
+  checkJsonLimits(text);
   try {
     return JSON.parse(text);
   } catch {

@@ -3,10 +3,10 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { AdmissionQueue } from "../core/admission-queue.ts";
-import { Admission, admitConnection } from "./admission.ts";
+import { admitConnection, ProgramAdmission } from "./admission.ts";
 
 test("the overload of one program does not affect another program in the same process", () => {
-  const [overloaded, other] = [new Admission(), new Admission()];
+  const [overloaded, other] = [new ProgramAdmission(), new ProgramAdmission()];
   overloaded.streams.countRejection();
   expect([overloaded.isOverloaded, overloaded.hadStreamBacklog]).toEqual([true, true]);
   expect([other.isOverloaded, other.hadStreamBacklog]).toEqual([false, false]);
@@ -25,7 +25,7 @@ async function aServer() {
 test("the listening socket's backlog shrinks during a connection flood, and is restored afterwards", async () => {
   const server = await aServer();
   const listen = vi.spyOn(Reflect.get(server, "_handle"), "listen");
-  const admission = new Admission();
+  const admission = new ProgramAdmission();
   const now = vi.spyOn(admission.loop, "nowMs").mockReturnValue(0);
   const overloaded = vi.spyOn(admission.loop, "overloaded");
   admission.limitBacklog([server], 4_096);
@@ -44,7 +44,11 @@ test("a client that disconnects while queued gets no TLS handshake", async () =>
   const policy = { perTurn: 1, oldestEvery: 1, newestFirstAfterMs: 0, maxWaitMs: 1, maxWaiting: 1 };
   const hasRoom = () => Reflect.get(socket, "_readableState").ended;
   const begin = vi.fn();
-  const queue = new AdmissionQueue(policy, { ...new Admission().loop, nowMs: () => 0, hasRoom });
+  const queue = new AdmissionQueue(policy, {
+    ...new ProgramAdmission().loop,
+    nowMs: () => 0,
+    hasRoom,
+  });
   admitConnection(queue, socket, begin);
   await once(socket, "close");
   expect(begin).not.toHaveBeenCalled();
@@ -52,7 +56,7 @@ test("a client that disconnects while queued gets no TLS handshake", async () =>
 
 test("during a connection flood, only clients that are still connected are admitted", async () => {
   const server = await aServer();
-  const admission = new Admission();
+  const admission = new ProgramAdmission();
   const now = vi.spyOn(admission.loop, "nowMs").mockReturnValue(0);
   // Fake timers keep the flood state active, because only a timer ends it.
   vi.useFakeTimers({ toFake: ["setTimeout"] });

@@ -35,7 +35,7 @@ const CONNECTION_LIMITS = {
  * The admission queues and the overload state of one program. All ports of a program share one instance, because they
  * share the event loop. Each queue's per-turn quota is 10 to 20 ms of work.
  */
-export class Admission {
+export class ProgramAdmission {
   #overloadedAtMs = Number.NEGATIVE_INFINITY;
   #streamBacklogAtMs = Number.NEGATIVE_INFINITY;
   readonly #saturation = new Saturation(() => performance.nodeTiming.idleTime);

@@ -3,7 +3,7 @@ import type { BearerTokens } from "../tls/bearer-tokens.ts";
 import type { Principal } from "./authorizer.ts";
 import { HOW_TO_JOIN_HINT, type Peer } from "./credentials.ts";
 import type { ListenerSecurity } from "./listener-security.ts";
-import type { Member, MeshCallers } from "./mesh-callers.ts";
+import type { MeshCallers, MeshMember } from "./mesh-callers.ts";
 
 /** The maximum delay between a credential's expiry and the end of its streams. */
 const EXPIRY_CHECK_MS = 1_000;
@@ -21,7 +21,7 @@ export interface Identity {
   /** `undefined` on a port without tokens. */
   readonly token?: string;
   /** Set for a member of an initialised cluster. */
-  readonly member?: Member;
+  readonly member?: MeshMember;
 }
 
 export function principalOf({ name, member }: Identity, peer: string): Principal {
@@ -35,7 +35,7 @@ export function isRevocableIdentity({ token, member }: Identity): boolean {
 }
 
 /** A long-lived activity of an authenticated caller: a stream, a tunnel or a blocking request. */
-export interface Grant {
+export interface RevocableActivity {
   readonly identity: Identity;
   /** Set as soon as the token is removed or reassigned, or the member's credential becomes invalid. */
   isRevoked: boolean;
@@ -48,7 +48,7 @@ export class Authenticator {
   readonly #tokens: BearerTokens | undefined;
   readonly #mesh: MeshCallers | undefined;
   readonly #needsCertificate: boolean;
-  readonly #grants = new Set<Grant>();
+  readonly #grants = new Set<RevocableActivity>();
   #expiryCheck: NodeJS.Timeout | undefined;
 
   /** @param tokens the accepted tokens; `undefined` accepts every caller that passed the TLS handshake */
@@ -80,19 +80,19 @@ export class Authenticator {
   }
 
   /** Registers a grant. Calls `end` if the identity's credential becomes invalid before `release`. */
-  hold(identity: Identity, end: () => void): Grant {
+  hold(identity: Identity, end: () => void): RevocableActivity {
     const grant = { identity, isRevoked: false, end };
     if (isRevocableIdentity(identity)) this.#grants.add(grant);
     if (identity.member !== undefined) this.#expiryCheck ??= this.#checkExpiry();
     return grant;
   }
 
-  release(grant: Grant): void {
+  release(grant: RevocableActivity): void {
     this.#grants.delete(grant);
   }
 
   /** @returns the member, a reason for rejection, or `undefined` to authenticate as in a cluster without a CA */
-  #memberOf(peer: Caller, token: string | undefined): Member | string | undefined {
+  #memberOf(peer: Caller, token: string | undefined): MeshMember | string | undefined {
     const mesh = this.#mesh;
     if (mesh === undefined) return undefined;
     const bearer = token ? mesh.ofToken(token) : undefined;
@@ -125,7 +125,7 @@ export class Authenticator {
 
   /** Rechecks the members whose credentials expire by `untilMs`, and ends the grants of rejected members. */
   #revokeMembers(untilMs: number): void {
-    const revoked: Grant[] = [];
+    const revoked: RevocableActivity[] = [];
     for (const grant of this.#grants) {
       const { member } = grant.identity;
       if (member === undefined || grant.isRevoked || member.expiresAtMs > untilMs) continue;
@@ -139,7 +139,7 @@ export class Authenticator {
   #revoke(): void {
     /** Caches holder names by token, because each lookup compares the token with all known tokens. */
     const names = new Map<string, string | undefined>();
-    const revoked: Grant[] = [];
+    const revoked: RevocableActivity[] = [];
     for (const grant of this.#grants) {
       const { token, name } = grant.identity;
       if (token === undefined) continue;
@@ -151,7 +151,7 @@ export class Authenticator {
     this.#end(revoked);
   }
 
-  #end(grants: readonly Grant[]): void {
+  #end(grants: readonly RevocableActivity[]): void {
     for (const grant of grants.slice(0, ENDED_A_TURN)) if (this.#grants.delete(grant)) grant.end();
     const rest = grants.slice(ENDED_A_TURN);
     if (rest.length > 0) setTimeout(() => this.#end(rest), PAUSE_MS);

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { type HostPort, joinHostPort, overlaps } from "../core/host-port.ts";
+import { addressesOverlap, type HostPort, joinHostPort } from "../core/host-port.ts";
 import { errorParts } from "../network/error-text.ts";
-import type { Admission } from "./admission.ts";
+import type { ProgramAdmission } from "./admission.ts";
 import type { BindOptions } from "./listener.ts";
 import { refuseReservedPort, reservePort } from "./port-reservation.ts";
 
@@ -22,7 +22,7 @@ interface CrowdOptions {
    * Shortens the accept queues during a flood. Unsuitable for a database's port, where a dropped connection could cause
    * a failover.
    */
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
 }
 
 export interface SocketOptions extends BindOptions {
@@ -149,7 +149,7 @@ async function withFurtherSockets(
 
 export function isHeldByThisProcess(address: string): boolean {
   return [...PORTS.values()].some(({ bound }) =>
-    overlaps(joinHostPort(bound.host, bound.port), address),
+    addressesOverlap(joinHostPort(bound.host, bound.port), address),
   );
 }
 

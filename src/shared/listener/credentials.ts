@@ -3,7 +3,7 @@ import { type PeerCertificate, TLSSocket } from "node:tls";
 import { isThisMachine } from "../core/loopback.ts";
 import { CONTROL_PLANE_NAME } from "../core/trust.ts";
 import type { ListenerSecurity } from "./listener-security.ts";
-import type { Member, MeshCallers } from "./mesh-callers.ts";
+import type { MeshCallers, MeshMember } from "./mesh-callers.ts";
 
 const BEARER = /^Bearer +([^ ]+)$/i;
 const BASIC = /^Basic +([A-Za-z0-9+/]+=*)$/i;
@@ -20,7 +20,7 @@ export interface Peer {
   /** The name in the peer's verified certificate; `undefined` without such a certificate. */
   readonly certificateName: string | undefined;
   /** In an initialised cluster: the member whose certificate the peer presented, or the reason for rejecting it. */
-  readonly member?: Member | string | undefined;
+  readonly member?: MeshMember | string | undefined;
   /** Only in an initialised cluster. `isLocal`: the peer is on this machine. `isExposed`: remote and without TLS. */
   readonly isLocal?: boolean;
   readonly isExposed?: boolean;

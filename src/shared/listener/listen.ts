@@ -2,15 +2,15 @@ import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { joinHostPort, parseHostPort, portOf } from "../core/host-port.ts";
 import { errorMessage, MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
-import { echo } from "../core/text.ts";
+import { quoteUntrusted } from "../core/text.ts";
 import { errorParts } from "../network/error-text.ts";
 import { closeIfInReserve } from "../process/open-files.ts";
 import type { ServerCertificates } from "../tls/certificates.ts";
-import { type Admission, admitConnection, waitForEmptyAcceptQueue } from "./admission.ts";
+import { admitConnection, type ProgramAdmission, waitForEmptyAcceptQueue } from "./admission.ts";
 import { holdPort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
-import { handshakeOptions, serverContext } from "./tls-options.ts";
-import { detectTls, type TlsOrPlaintext } from "./tls-or-plaintext.ts";
+import { handshakeOptions, serverTlsOptions } from "./tls-options.ts";
+import { detectTls, type TlsDetectionOptions } from "./tls-or-plaintext.ts";
 
 /** How many connections over a port's limit are accepted briefly, for SPARE_MS, to send them an error response. */
 const SPARE_CONNECTIONS = 1_024;
@@ -29,13 +29,13 @@ export interface ListenOptions extends SocketOptions {
   /** Enables TLS. Updated certificates apply to new connections. */
   readonly certificates?: ServerCertificates | undefined;
   /** With `certificates`: accepts plaintext on the same port. Such sockets have no property `encrypted`. */
-  readonly alsoPlaintext?: TlsOrPlaintext | undefined;
+  readonly alsoPlaintext?: TlsDetectionOptions | undefined;
   /** Overrides the TLS options, for example with `MESH_SERVER_TLS`. */
   readonly tls?: TlsOptions | undefined;
   /** Used instead of `certificates` by a port that reads data before the TLS handshake. */
   readonly acceptor?: Acceptor;
   /** Makes new connections and their TLS handshakes wait for admission. Admin ports leave it out, so that they respond during an overload. */
-  readonly admission?: Admission;
+  readonly admission?: ProgramAdmission;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
   /** Connections over this limit are accepted briefly, so that clients get an error response. Default: no limit. */
@@ -71,7 +71,7 @@ export async function listen(
 ): Promise<Listener> {
   const wanted = parseHostPort(address);
   if (wanted === undefined) {
-    const message = `cannot listen on ${echo(address)}: write HOST:PORT, for example 127.0.0.1:15001`;
+    const message = `cannot listen on ${quoteUntrusted(address)}: write HOST:PORT, for example 127.0.0.1:15001`;
     throw new MeshError("INVALID_ARGUMENT", message);
   }
   const sockets = new Set<Socket>();
@@ -159,7 +159,7 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
   const enter = port.acceptor?.(accept);
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
-  const context = () => ({ ...serverContext(certificates), ...tls });
+  const context = () => ({ ...serverTlsOptions(certificates), ...tls });
   // Set `allowHalfOpen` only after the handshake. Otherwise a connection that ends during it would never close.
   const options = {
     noDelay: true,
@@ -186,7 +186,7 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
 
 function mixedServer(
   handshake: (socket: Socket) => void,
-  detection: TlsOrPlaintext,
+  detection: TlsDetectionOptions,
   accept: (socket: Socket) => void,
 ): Server {
   return createServer({ noDelay: true }, (socket) => {

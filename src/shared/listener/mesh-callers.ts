@@ -2,7 +2,7 @@ import type { ServiceKey } from "../core/names.ts";
 import type { ServerCertificates } from "../tls/certificates.ts";
 
 /** A caller that the cluster's CA vouches for, by a certificate or a bearer token. */
-export interface Member {
+export interface MeshMember {
   /** The SPIFFE ID. */
   readonly name: string;
   readonly holder: string;
@@ -25,9 +25,9 @@ export interface MeshCallers {
    * @param isVerified whether the handshake verified it against the roots of `certificates`
    * @returns the member, or the rejection reason if the certificate is unverified or has no identity in this cluster
    */
-  ofCertificate(leaf: Uint8Array, isVerified: boolean): Member | string;
+  ofCertificate(leaf: Uint8Array, isVerified: boolean): MeshMember | string;
   /** @returns the member, the reason for rejecting a mesh token, or `undefined` for another kind of token */
-  ofToken(token: string): Member | string | undefined;
+  ofToken(token: string): MeshMember | string | undefined;
   /** Calls `listener` after each change that may invalidate a credential. There is no way to unsubscribe. */
   onChange(listener: () => void): void;
 }

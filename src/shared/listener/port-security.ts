@@ -3,7 +3,7 @@ import { CONTROL_PLANE_NAME } from "../core/trust.ts";
 import type { ServerCertificate, ServerCertificates } from "../tls/certificates.ts";
 import type { ListenOptions } from "./listen.ts";
 import type { ListenerSecurity } from "./listener-security.ts";
-import { MESH_SERVER_TLS, serverContext } from "./tls-options.ts";
+import { MESH_SERVER_TLS, serverTlsOptions } from "./tls-options.ts";
 
 type PortSecurity = Pick<ListenOptions, "certificates" | "tls" | "alsoPlaintext">;
 
@@ -25,7 +25,8 @@ function byName(certificates: ServerCertificates): NonNullable<TlsOptions["SNICa
   return (name, use) => {
     if (name !== CONTROL_PLANE_NAME) return use(null, undefined);
     const of = certificates.current();
-    if (made?.of !== of) made = { of, context: createSecureContext(serverContext(certificates)) };
+    if (made?.of !== of)
+      made = { of, context: createSecureContext(serverTlsOptions(certificates)) };
     use(null, made.context);
   };
 }

@@ -11,7 +11,7 @@ const [OPENSSL_MAJOR = 0, OPENSSL_MINOR = 0] = process.versions.openssl.split(".
  * Lets a server use the key share that a client has sent. By default, Node 24 can reject an X25519 share in favour of P-384, which
  * adds a round trip and a much slower key exchange. The syntax needs OpenSSL 3.5, and keeps all default groups available.
  */
-export const SERVER_GROUPS: string =
+export const SERVER_TLS_GROUPS: string =
   OPENSSL_MAJOR * 100 + OPENSSL_MINOR >= 305
     ? "?X25519MLKEM768/?X25519:P-256:P-384/DEFAULT"
     : "auto";
@@ -40,13 +40,18 @@ export function handshakeOptions(certificates: ServerCertificates) {
   return { requestCert, rejectUnauthorized: requestCert, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
 }
 
-export function serverContext(certificates: ServerCertificates) {
+export function serverTlsOptions(certificates: ServerCertificates) {
   const { cert, key, clientCa } = certificates.current();
-  return { cert, key, ecdhCurve: SERVER_GROUPS, ...(clientCa !== undefined && { ca: clientCa }) };
+  return {
+    cert,
+    key,
+    ecdhCurve: SERVER_TLS_GROUPS,
+    ...(clientCa !== undefined && { ca: clientCa }),
+  };
 }
 
 /** Without a CA, the system's CAs apply. */
-export function clientContext({ ca, cert, key }: Partial<ClientCertificate> = {}) {
+export function clientTlsOptions({ ca, cert, key }: Partial<ClientCertificate> = {}) {
   return { ...(ca && { ca }), ...(cert && key && { cert, key }) };
 }
 

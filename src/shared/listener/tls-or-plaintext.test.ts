@@ -7,7 +7,7 @@ import { testAuthority } from "../../../test/support/identity/test-identity.ts";
 import { portOf } from "../core/host-port.ts";
 import { listen } from "./listen.ts";
 import { MESH_SERVER_TLS } from "./tls-options.ts";
-import type { TlsOrPlaintext } from "./tls-or-plaintext.ts";
+import type { TlsDetectionOptions } from "./tls-or-plaintext.ts";
 
 const authority = await testAuthority();
 const [svid] = await authority.svids("orders");
@@ -22,7 +22,7 @@ const echo = (socket: Socket) => {
   socket.pipe(socket);
 };
 
-async function open(alsoPlaintext: TlsOrPlaintext, accept = echo) {
+async function open(alsoPlaintext: TlsDetectionOptions, accept = echo) {
   const options = { name: "a test", flag: "--x", certificates, tls: MESH_SERVER_TLS };
   const listener = await listen("127.0.0.1:0", { ...options, alsoPlaintext }, accept);
   onTestFinished(() => listener.stop());

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { peerTimeout } from "../core/peer-timeout.ts";
 import { systemClock } from "../timing/system-clock.ts";
 
-export interface TlsOrPlaintext {
+export interface TlsDetectionOptions {
   /**
    * For server-first protocols: a client that is silent for this long is treated as plaintext. Called for each
    * connection. Default: silent clients are closed after a timeout.
@@ -26,7 +26,7 @@ const RECORD_HEAD_BYTES = 5;
  */
 export function detectTls(
   socket: Socket,
-  { silenceMs, requiredProtocol }: TlsOrPlaintext,
+  { silenceMs, requiredProtocol }: TlsDetectionOptions,
   detected: (isTls: boolean) => void,
 ): void {
   let bytes: Buffer = Buffer.alloc(0);

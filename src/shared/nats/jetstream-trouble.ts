@@ -1,6 +1,6 @@
 import { type ApiError, ErrorCode, type NatsConnection, NatsError } from "nats";
 import type { BusProblem } from "./bus.ts";
-import { forbiddenAction, permissionFix } from "./nats-problem.ts";
+import { describeForbidden, permissionFix } from "./nats-problem.ts";
 import type { PolicyProblemKind } from "./policy-store.ts";
 import { TimedOutError } from "./within-time.ts";
 
@@ -116,7 +116,7 @@ export function onForbidden(
 
 function forbidden(operation: "publish" | "subscribe", subject: string): PolicyTrouble {
   const fix = permissionFix(operation, subject);
-  const action = forbiddenAction(operation, subject);
+  const action = describeForbidden(operation, subject);
   return { kind: "forbidden", message: `NATS forbids ${action}: ${fix}` };
 }
 

@@ -5,7 +5,7 @@ import { ensureBucket, ignoreRevisionConflict, isMissingStream, lastMessage } fr
 import type { LeaseCell } from "./leadership.ts";
 import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
 import { NatsLink } from "./nats-link.ts";
-import { forbiddenAction } from "./nats-problem.ts";
+import { describeForbidden } from "./nats-problem.ts";
 import { serversToDial } from "./nats-settings.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { withinTime } from "./within-time.ts";
@@ -77,7 +77,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
       },
       denied(operation, subject) {
         quorum.denied();
-        problem = `NATS forbids ${forbiddenAction(operation, subject)}`;
+        problem = `NATS forbids ${describeForbidden(operation, subject)}`;
       },
     },
   });

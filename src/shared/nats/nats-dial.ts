@@ -2,7 +2,7 @@ import type { ConnectionOptions } from "node:tls";
 import { connect, type NatsConnection } from "nats";
 import { joinHostPort } from "../core/host-port.ts";
 import type { Random } from "../core/random.ts";
-import { clientContext, serverIdentity } from "../listener/tls-options.ts";
+import { clientTlsOptions, serverIdentity } from "../listener/tls-options.ts";
 import type { Clock } from "../timing/clock.ts";
 import type { ClientCertificates } from "../tls/certificates.ts";
 import { authenticatorFor } from "./nats-authenticator.ts";
@@ -72,5 +72,5 @@ function tlsOptions(
   certificates: ClientCertificates | undefined,
 ): ConnectionOptions {
   // Without `host`, the client would verify the certificate against "localhost" when dialling an IP address.
-  return { ...serverIdentity(server.host), ...clientContext(certificates?.current()) };
+  return { ...serverIdentity(server.host), ...clientTlsOptions(certificates?.current()) };
 }

@@ -82,7 +82,7 @@ function tlsFailure({ message }: Error): string {
     : `TLS failed on the server's side (${alert}): see its log`;
 }
 
-export function forbiddenAction(operation: "publish" | "subscribe", subject: string): string {
+export function describeForbidden(operation: "publish" | "subscribe", subject: string): string {
   return `${operation === "publish" ? "publishing" : "subscribing"} to ${subject}`;
 }
 

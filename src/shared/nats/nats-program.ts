@@ -3,7 +3,7 @@ import { accessSync, constants, statSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { errorMessage, MeshError } from "../core/mesh-error.ts";
-import { isOlderNats, natsDefectsOf, RECOMMENDED_NATS } from "../core/nats-versions.ts";
+import { isOlderNats, natsDefectsOf, RECOMMENDED_NATS_VERSION } from "../core/nats-versions.ts";
 
 /** The timeout for `nats-server -v`. It is generous, because it only guards against a hang. */
 const VERSION_TIMEOUT_MS = 20_000;
@@ -28,7 +28,7 @@ export async function findNatsProgram(
 ): Promise<string> {
   const unusable = (why: string): MeshError => {
     const needs = isNewCluster
-      ? `a new cluster needs nats-server ${RECOMMENDED_NATS}`
+      ? `a new cluster needs nats-server ${RECOMMENDED_NATS_VERSION}`
       : "this replica runs nats-server 2.10";
     const message = `${needs} or newer, but ${why}; install it or Weir's own package, or name it with --nats-program`;
     return new MeshError("INVALID_ARGUMENT", message);

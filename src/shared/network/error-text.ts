@@ -1,5 +1,5 @@
-import { fileShortage } from "../process/open-files.ts";
-import { portShortage } from "./port-shortage.ts";
+import { explainFileShortage } from "../process/open-files.ts";
+import { explainPortShortage } from "./port-shortage.ts";
 
 export function errorText(error: unknown): string {
   const { code, message } = errorParts(error);
@@ -12,15 +12,19 @@ export function errorParts(error: unknown): { readonly code: string; readonly me
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // When all addresses of a name fail, the first error is reported.
   const first = error instanceof AggregateError ? error.errors[0] : undefined;
-  const message = socketShortage(error, code) ?? (first instanceof Error ? first : error).message;
+  const message =
+    explainSocketShortage(error, code) ?? (first instanceof Error ? first : error).message;
   return { code, message: message === "" ? error.name : message };
 }
 
 export function classifyConnectError(error: unknown): "connect-failed" | "no-socket" {
-  return socketShortage(error) === undefined ? "connect-failed" : "no-socket";
+  return explainSocketShortage(error) === undefined ? "connect-failed" : "no-socket";
 }
 
 /** Describes a local shortage of file descriptors or ports that caused a connect error; `undefined` for other errors. */
-export function socketShortage(error: unknown, code = errorParts(error).code): string | undefined {
-  return fileShortage(code) ?? portShortage(error);
+export function explainSocketShortage(
+  error: unknown,
+  code = errorParts(error).code,
+): string | undefined {
+  return explainFileShortage(code) ?? explainPortShortage(error);
 }

@@ -1,4 +1,4 @@
-export interface Route {
+export interface NetworkRoute {
   /** The IP address from which this machine would connect. */
   readonly source: string;
   /** Whether the host is this machine. */
@@ -15,5 +15,5 @@ export interface LocalNetwork {
   /** The IP addresses on which programs listen at a TCP port. Empty or missing where that is unknown. */
   listeningAt?(port: number): Promise<readonly string[]>;
   /** Sends nothing to `destination`, a `host:port`. @throws Error when the host has no address or no route */
-  routeTo(destination: string): Promise<Route>;
+  routeTo(destination: string): Promise<NetworkRoute>;
 }

@@ -3,7 +3,7 @@ import { isThisMachine } from "../core/loopback.ts";
 import { interfaceAddresses } from "./interface-addresses.ts";
 
 /** @returns an explanation if a connect failed because this machine had no local port left */
-export function portShortage(error: unknown): string | undefined {
+export function explainPortShortage(error: unknown): string | undefined {
   return lacksPort(error) ? "this machine has no free local port" : undefined;
 }
 

@@ -1,5 +1,5 @@
 import { peerTimeout } from "../core/peer-timeout.ts";
-import { socketShortage } from "../network/error-text.ts";
+import { explainSocketShortage } from "../network/error-text.ts";
 import { systemClock } from "../timing/system-clock.ts";
 import type { ProbeResult } from "./prober.ts";
 
@@ -28,7 +28,7 @@ export function settleProbe(
       resolve({ ok, detail, ...more });
     };
     const fail = (error: unknown): void => {
-      const shortage = socketShortage(error);
+      const shortage = explainSocketShortage(error);
       if (shortage) settle(false, `the probe was not sent: ${shortage}`, { isUnsent: true });
       else settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
     };

@@ -52,7 +52,7 @@ export function closeIfInReserve(
 }
 
 /** @param code an error's code. @returns an explanation if the code means that no file descriptor was left */
-export function fileShortage(code: string): string | undefined {
+export function explainFileShortage(code: string): string | undefined {
   if (code === "ENFILE") return "this machine has too many open files";
   return code === "EMFILE" ? SHORTAGE : undefined;
 }

@@ -1,7 +1,7 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { Admission } from "../listener/admission.ts";
+import type { ProgramAdmission } from "../listener/admission.ts";
 
 interface HeapLimits {
   /** The size of both semi-spaces of V8's young generation together. */
@@ -41,7 +41,7 @@ export function keepHeapSmall(): void {
  * Limits a proxy's heap, which a burst of short connections would grow by 150 MB. Adjusts the growth factor after each
  * collection, because V8 reads `--max-semi-space-size` only at startup.
  */
-export function limitHeapGrowth(admission: Admission): void {
+export function limitHeapGrowth(admission: ProgramAdmission): void {
   let flags = "";
   const update = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");

@@ -25,7 +25,7 @@ function watchNpxShellExit(ended: () => void): void {
  * Resolves on the first of these signals. A second signal exits immediately, with 128 + the signal number.
  * @param isRunByNpx whether the parent process is a shell that npx started.
  */
-export function stopSignal(
+export function waitForStopSignal(
   signals: readonly StopSignal[],
   isRunByNpx = false,
 ): Promise<StopSignal> {

@@ -2,12 +2,12 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
-import { type PairFiles, TestCa } from "../../../test/support/identity/certificates.ts";
+import { type KeyPairFiles, TestCa } from "../../../test/support/identity/certificates.ts";
 import { readCaBundle, readCertificatePair } from "./certificate-checks.ts";
 
 let folder: string;
 let ca: TestCa;
-let good: PairFiles;
+let good: KeyPairFiles;
 
 beforeEach(() => {
   folder = scratchFolder();
@@ -15,7 +15,7 @@ beforeEach(() => {
   good = ca.issue();
 });
 
-const read = ({ cert, key }: PairFiles): unknown => readCertificatePair(cert, key, Date.now());
+const read = ({ cert, key }: KeyPairFiles): unknown => readCertificatePair(cert, key, Date.now());
 
 function file(name: string, text: string): string {
   const path = join(folder, name);

@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { errorMessage } from "../core/mesh-error.ts";
-import { fileUnusable, readSecretFile } from "./file-error.ts";
+import { readSecretFile, unusableFileError } from "./file-error.ts";
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 const CERTIFICATE_BEGIN = /-----BEGIN CERTIFICATE-----/g;
@@ -38,7 +38,7 @@ export function checkCertificatePair(
   const privateKey = privateKeyIn(key, keyPath);
   const leaf = all.find((one) => one.checkPrivateKey(privateKey));
   if (leaf === undefined) {
-    throw fileUnusable(
+    throw unusableFileError(
       keyPath,
       `the key does not belong to the certificate in ${certPath}; use the two that were issued together`,
     );
@@ -84,7 +84,7 @@ export function readCaBundle(path: string, wallMs: number): string {
   const usable = certificates.find((certificate) => certificate.validToDate.getTime() > wallMs);
   if (usable === undefined) {
     const [first] = certificates;
-    throw fileUnusable(
+    throw unusableFileError(
       path,
       `its CA expired on ${formatUtcMinute(first?.validToDate)}; put the new CA there`,
     );
@@ -98,21 +98,21 @@ function certificatesIn(pem: string, path: string): X509Certificate[] {
   const begun = pem.match(CERTIFICATE_BEGIN)?.length ?? 0;
   if (begun === 0) {
     const hint = PRIVATE_KEY.test(pem) ? "it contains a private key" : "it is not PEM";
-    throw fileUnusable(path, `${hint}; a file with -----BEGIN CERTIFICATE----- is needed`);
+    throw unusableFileError(path, `${hint}; a file with -----BEGIN CERTIFICATE----- is needed`);
   }
-  if (begun !== blocks.length) throw fileUnusable(path, "it ends within a certificate");
+  if (begun !== blocks.length) throw unusableFileError(path, "it ends within a certificate");
   return blocks.map((block) => {
     try {
       return new X509Certificate(block);
     } catch (error) {
-      throw fileUnusable(path, "a certificate in it cannot be read; issue it again", error);
+      throw unusableFileError(path, "a certificate in it cannot be read; issue it again", error);
     }
   });
 }
 
 function privateKeyIn(pem: string, path: string): KeyObject {
   if (!PRIVATE_KEY.test(pem)) {
-    throw fileUnusable(
+    throw unusableFileError(
       path,
       "it contains no key; a file with -----BEGIN PRIVATE KEY----- is needed",
     );
@@ -124,19 +124,19 @@ function privateKeyIn(pem: string, path: string): KeyObject {
     const why = isLocked
       ? "its key has a passphrase; store it without one (openssl pkey -in FILE -out FILE), readable by this user only"
       : "its key cannot be read; issue it again";
-    throw fileUnusable(path, why, error);
+    throw unusableFileError(path, why, error);
   }
 }
 
 function checkDates(certificate: X509Certificate, path: string, wallMs: number): void {
   if (certificate.validToDate.getTime() <= wallMs) {
-    throw fileUnusable(
+    throw unusableFileError(
       path,
       `its certificate (${nameOf(certificate)}) expired on ${formatUtcMinute(certificate.validToDate)}; renew it`,
     );
   }
   if (certificate.validFromDate.getTime() > wallMs) {
-    throw fileUnusable(
+    throw unusableFileError(
       path,
       `its certificate (${nameOf(certificate)}) is valid from ${formatUtcMinute(certificate.validFromDate)} on; is this machine's clock right?`,
     );
@@ -148,7 +148,7 @@ function checkTlsAccepts(parts: { cert?: string; key?: string; ca?: string }, pa
   try {
     createSecureContext(parts);
   } catch (error) {
-    throw fileUnusable(path, `TLS does not accept it: ${errorMessage(error)}`, error);
+    throw unusableFileError(path, `TLS does not accept it: ${errorMessage(error)}`, error);
   }
 }
 

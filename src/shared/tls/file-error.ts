@@ -10,7 +10,7 @@ const FIXES: Readonly<Record<string, string>> = {
 };
 
 /** An error such as `cannot use FILE: it is empty`. @param why the cause, and a fix where there is one. */
-export function fileUnusable(path: string, why: string, cause?: unknown): MeshError {
+export function unusableFileError(path: string, why: string, cause?: unknown): MeshError {
   const info = { path };
   return new MeshError("INVALID_ARGUMENT", `cannot use ${path}: ${why}`, { cause, info });
 }
@@ -22,8 +22,8 @@ export function readSecretFile(path: string): string {
     text = readTextFile(path);
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : "";
-    throw fileUnusable(path, FIXES[code] ?? errorMessage(error), error);
+    throw unusableFileError(path, FIXES[code] ?? errorMessage(error), error);
   }
-  if (text.trim() === "") throw fileUnusable(path, "it is empty");
+  if (text.trim() === "") throw unusableFileError(path, "it is empty");
   return text;
 }

@@ -4,7 +4,7 @@ import type { Log } from "../log/log.ts";
 import type { Clock } from "../timing/clock.ts";
 
 /** The interval for polling files for changes. A poll takes microseconds, and file events miss swapped symlinks. */
-export const CHECK_EVERY_MS = 1_000;
+export const FILE_POLL_MS = 1_000;
 
 /** Reporting waits this many checks, because two files that are replaced one after the other mismatch for a moment. */
 const CHECKS_BEFORE_WARNING = 2;
@@ -45,7 +45,7 @@ export class ReloadingFiles<T> {
 
   /** Checks for changes every second until `stop`. */
   watch(afterCheck: () => void = () => undefined): void {
-    this.#cancel = this.#options.clock.after(CHECK_EVERY_MS, () => {
+    this.#cancel = this.#options.clock.after(FILE_POLL_MS, () => {
       this.check();
       afterCheck();
       this.watch(afterCheck);

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
-import { type PairFiles, TestCa } from "../../../test/support/identity/certificates.ts";
+import { type KeyPairFiles, TestCa } from "../../../test/support/identity/certificates.ts";
 import type { Log } from "../log/log.ts";
-import { CHECK_EVERY_MS } from "./reloading-files.ts";
+import { FILE_POLL_MS } from "./reloading-files.ts";
 import { CertificateFiles } from "./server-certificates.ts";
 
 const DAY_MS = 86_400_000;
@@ -15,7 +15,7 @@ let folder: string;
 let ca: TestCa;
 let clock: FakeClock;
 let lines: { readonly level: string; readonly message: string; readonly fields: object }[];
-let live: PairFiles;
+let live: KeyPairFiles;
 
 beforeEach(() => {
   folder = scratchFolder();
@@ -33,7 +33,7 @@ function recordingLog(): Log {
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }
 
-function put({ cert, key }: PairFiles): void {
+function put({ cert, key }: KeyPairFiles): void {
   copyFileSync(cert, live.cert);
   copyFileSync(key, live.key);
 }
@@ -56,9 +56,9 @@ describe("replacing certificate files", () => {
     let heard = 0;
     files.onChange(() => heard++);
     put(ca.issue());
-    clock.advance(CHECK_EVERY_MS);
+    clock.advance(FILE_POLL_MS);
     expect(serial(files.current().cert)).not.toBe(before);
-    clock.advance(10 * CHECK_EVERY_MS);
+    clock.advance(10 * FILE_POLL_MS);
     expect(heard).toBe(1);
   });
 
@@ -68,10 +68,10 @@ describe("replacing certificate files", () => {
     const before = files.current();
     const next = ca.issue();
     copyFileSync(next.cert, live.cert);
-    clock.advance(CHECK_EVERY_MS);
+    clock.advance(FILE_POLL_MS);
     expect(files.current()).toBe(before);
     copyFileSync(next.key, live.key);
-    clock.advance(CHECK_EVERY_MS);
+    clock.advance(FILE_POLL_MS);
     expect(files.current()).not.toBe(before);
     expect(errors()).toEqual([]);
   });
@@ -81,7 +81,7 @@ describe("replacing certificate files", () => {
     const files = open();
     const before = files.current();
     copyFileSync(ca.issue().cert, live.cert);
-    clock.advance(60 * CHECK_EVERY_MS);
+    clock.advance(60 * FILE_POLL_MS);
     expect(files.current()).toBe(before);
     expect(errors()).toHaveLength(1);
     expect(errors()[0]?.fields).toMatchObject({
@@ -94,10 +94,10 @@ describe("replacing certificate files", () => {
     const files = open();
     const before = files.current();
     rmSync(live.key);
-    clock.advance(5 * CHECK_EVERY_MS);
+    clock.advance(5 * FILE_POLL_MS);
     expect(files.current()).toBe(before);
     put(ca.issue());
-    clock.advance(CHECK_EVERY_MS);
+    clock.advance(FILE_POLL_MS);
     expect(files.current()).not.toBe(before);
   });
 
@@ -116,7 +116,7 @@ describe("replacing certificate files", () => {
     const before = files.current();
     symlinkSync("second", join(folder, "data-new"));
     renameSync(join(folder, "data-new"), join(folder, "data"));
-    clock.advance(CHECK_EVERY_MS);
+    clock.advance(FILE_POLL_MS);
     expect(files.current()).not.toBe(before);
   });
 

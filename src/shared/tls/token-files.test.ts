@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
-import { CHECK_EVERY_MS } from "./reloading-files.ts";
+import { FILE_POLL_MS } from "./reloading-files.ts";
 import { TokenFiles, tokenSource } from "./token-files.ts";
 
 const OLD = "old-0123456789abcdef";
@@ -19,10 +19,10 @@ test("during a token rotation both tokens are accepted, and afterwards only the 
   const accepted = () => [OLD, NEW].filter((token) => tokens.nameOf(token) !== undefined);
   expect(accepted()).toEqual([OLD]);
   writeFileSync(tokenFile, `${OLD}\nweb:${NEW}\n`);
-  clock.advance(CHECK_EVERY_MS);
+  clock.advance(FILE_POLL_MS);
   expect(accepted()).toEqual([OLD, NEW]);
   writeFileSync(tokenFile, `web:${NEW}\n`);
-  clock.advance(CHECK_EVERY_MS);
+  clock.advance(FILE_POLL_MS);
   expect(accepted()).toEqual([NEW]);
 });
 
@@ -33,10 +33,10 @@ test("an emptied token file keeps the last tokens valid, but a file with only a 
   const tokens = new TokenFiles({ tokenFile }, clock, quietLog);
   onTestFinished(() => tokens.stop());
   writeFileSync(tokenFile, "");
-  clock.advance(5 * CHECK_EVERY_MS);
+  clock.advance(5 * FILE_POLL_MS);
   expect(tokens.nameOf(OLD)).toBe("token");
   writeFileSync(tokenFile, "# none\n");
-  clock.advance(CHECK_EVERY_MS);
+  clock.advance(FILE_POLL_MS);
   expect(tokens.nameOf(OLD)).toBeUndefined();
   expect(() => new TokenFiles({ tokenFile }, clock, quietLog)).toThrow("it contains no token");
 });

@@ -15,7 +15,7 @@ import {
   type ServiceDefaults,
 } from "../core/instance.ts";
 import { DEFAULT_NAMESPACE, type InstanceId, type RegistrationId } from "../core/names.ts";
-import { echo } from "../core/text.ts";
+import { quoteUntrusted } from "../core/text.ts";
 import {
   DEFAULT_LEASE_MS,
   instanceViolations,
@@ -154,7 +154,7 @@ export function defaultsFromWire(
   const { protocol, policy } = message;
   if (policy === "" && protocol === ProtocolCode.PROTOCOL_UNSPECIFIED) return undefined;
   if (policy !== "" && !POLICY.test(policy)) {
-    const description = `${echo(policy)} is not a policy name; use one like adaptive`;
+    const description = `${quoteUntrusted(policy)} is not a policy name; use one like adaptive`;
     throw invalidArgument([{ field: `${path}.policy`, description }]);
   }
   return { protocol: protocolFromWire(protocol), policy };

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ListMembersResponse, Member } from "../../gen/weir/v1/admin.ts";
 import {
-  CLUSTER,
+  CLUSTER_MESSAGE,
   type ClusterSummary,
   STANDALONE_CLUSTER_SUMMARY,
 } from "../../replication/cluster-status.ts";
@@ -39,7 +39,7 @@ const cluster: ClusterSummary = {
 
 test("a cluster summary is encoded with the proto field names, and decodes to the same value", () => {
   const sent = ListMembersResponse.decode(
-    ListMembersResponse.encode(CLUSTER.write(cluster)).finish(),
+    ListMembersResponse.encode(CLUSTER_MESSAGE.write(cluster)).finish(),
   );
   expect(sent).toMatchObject({
     cluster: "prod",
@@ -52,13 +52,13 @@ test("a cluster summary is encoded with the proto field names, and decodes to th
       },
     ],
   });
-  expect(CLUSTER.read(sent)).toEqual(cluster);
+  expect(CLUSTER_MESSAGE.read(sent)).toEqual(cluster);
 });
 
 test("an unrecognized enum value decodes as unknown, and an omitted duration as 0", () => {
   const member = { ...Member.decode(new Uint8Array()), state: 99 as never };
-  const [read] = CLUSTER.read({
-    ...CLUSTER.write(STANDALONE_CLUSTER_SUMMARY),
+  const [read] = CLUSTER_MESSAGE.read({
+    ...CLUSTER_MESSAGE.write(STANDALONE_CLUSTER_SUMMARY),
     members: [member],
   }).members;
   expect(read).toMatchObject({ state: "unknown", digest: "unknown", silentMs: 0 });

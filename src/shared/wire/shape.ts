@@ -168,7 +168,7 @@ type Word<Key, Prefix extends string> = Key extends `${Prefix}_${infer Rest}`
  * Converts a proto enum to strings: `LEASE_RESULT_NOT_FOUND` becomes `not-found`.
  * @param fallback the string for `UNSPECIFIED` and for unrecognized values from a newer server
  */
-export function choice<
+export function enumShape<
   Codes extends Record<string, number>,
   const Prefix extends string,
   const Fallback extends string | undefined,

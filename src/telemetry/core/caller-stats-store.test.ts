@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { serviceKey } from "../../shared/core/names.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
-import { SERVED_NOTHING } from "./traffic-report.ts";
+import { EMPTY_INBOUND } from "./traffic-report.ts";
 
 const KEY = serviceKey("default", "orders");
 const DAY_MS = 86_400_000;
@@ -9,7 +9,7 @@ const DAY_MS = 86_400_000;
 const report = (more: object) => ({
   namespace: "default",
   service: "orders",
-  ...SERVED_NOTHING,
+  ...EMPTY_INBOUND,
   ...more,
 });
 const caller = (more: object) => ({

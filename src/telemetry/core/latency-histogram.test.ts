@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { AttemptCounter } from "./attempt-counter.ts";
 import { LATENCY_BOUNDS_MS, percentilesOf, toWholeBuckets } from "./latency-histogram.ts";
-import { ServedCounter } from "./served-counter.ts";
+import { InboundCounter } from "./served-counter.ts";
 
 test("the histogram counts a latency in the first bucket whose upper bound is at least that latency", () => {
   fc.assert(
@@ -26,7 +26,7 @@ test("quantiles are accurate to 10 %, even after histograms are merged", () => {
     fc.property(latencies, fc.constantFrom(50, 95, 99), (all, percent) => {
       const sum = new AttemptCounter();
       for (const ms of all) {
-        const counter = new ServedCounter();
+        const counter = new InboundCounter();
         counter.begin();
         counter.end("success", ms);
         const taken = counter.take("a");

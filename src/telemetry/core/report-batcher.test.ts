@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport, latenciesOf } from "../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport, equalLatencies } from "../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { NO_CONNECTIONS } from "./connection-counts.ts";
 import { ReportBatcher, reportSecondsFor } from "./report-batcher.ts";
@@ -10,8 +10,8 @@ import { TrafficTally } from "./traffic-tally.ts";
 import { UnreportedTraffic } from "./unreported-traffic.ts";
 
 const connections = { ...NO_CONNECTIONS, open: 2, sentBytes: 100 };
-const endpoints = [{ succeeded: 7, failed: 1, inFlight: 2, connections, ...latenciesOf(8, 4) }];
-const REPORT = aReport({ endpoints });
+const endpoints = [{ succeeded: 7, failed: 1, inFlight: 2, connections, ...equalLatencies(8, 4) }];
+const REPORT = aTrafficReport({ endpoints });
 
 function aBatcher(seconds: number): ReportBatcher {
   const batcher = new ReportBatcher();
@@ -56,13 +56,13 @@ test("ReportBatcher merges several reports per second, and loses none when its i
 
 test("a report with routed traffic, which rollouts evaluate, is not batched", () => {
   const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
-  const routed = aReport({ routes });
+  const routed = aTrafficReport({ routes });
   expect(aBatcher(3).pass([REPORT, routed], 0)).toEqual([routed]);
 });
 
 test("a request counts once although its caller's report arrives late", () => {
   const unreported = new UnreportedTraffic();
-  unreported.add(aReport({ endpoints, isServed: true, seconds: 3 }), 0);
+  unreported.add(aTrafficReport({ endpoints, isServed: true, seconds: 3 }), 0);
   expect(unreported.take(4_000)).toEqual([]);
   unreported.add({ ...REPORT, seconds: 3 }, 4_500);
   expect(unreported.take(5_000)).toEqual([]);
@@ -73,7 +73,7 @@ test("open connections are counted correctly if only some seconds have routed re
   const pool = [{ inFlight: 30, connections: { ...NO_CONNECTIONS, open: 30 } }];
   const [batcher, store] = [aBatcher(3), new TrafficStore()];
   for (let nowMs = 0; nowMs <= 15_000; nowMs += 1_000) {
-    const report = aReport({ endpoints: pool, routes: nowMs % 3_000 === 0 ? routes : [] });
+    const report = aTrafficReport({ endpoints: pool, routes: nowMs % 3_000 === 0 ? routes : [] });
     for (const sent of batcher.pass([report], nowMs)) store.record(sent, "all", nowMs);
     store.secondPassed(nowMs);
   }

@@ -69,7 +69,7 @@ export function requestsOfAttempts(
   return rows.filter(({ count }) => count > 0);
 }
 
-export function findsNoInstance(traffic: ServiceTraffic): boolean {
+export function hasNoInstanceResult(traffic: ServiceTraffic): boolean {
   return traffic.requests.some(({ cause }) => cause === NO_INSTANCE.cause);
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../test/support/telemetry/traffic-reports.ts";
 import { resultOfCall } from "../../proxy/core/outcome.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { type RequestResult, SUCCESS } from "../../shared/core/request-outcome.ts";
@@ -17,7 +17,7 @@ function report(...rows: [operation: string, RequestResult, count: number][]): S
   for (const [operation, result, count] of rows)
     for (let i = 0; i < count; i++)
       counter.add(operation, "a", result, result === SUCCESS ? 100 : 1);
-  return aReport({ requests: counter.take() });
+  return aTrafficReport({ requests: counter.take() });
 }
 
 test("failing operations are listed first, and fast failures do not lower the latency percentiles", () => {
@@ -75,13 +75,13 @@ test("unreported traffic contains only the served requests that no caller report
   const unreported = new UnreportedTraffic();
   // One request that succeeded on a retry, and two rejected requests.
   const sent = report(["Get", SUCCESS, 1], ["Get", REFUSED, 2]);
-  unreported.add(aReport({ ...sent, endpoints: [{ succeeded: 1, failed: 3 }] }), 0);
+  unreported.add(aTrafficReport({ ...sent, endpoints: [{ succeeded: 1, failed: 3 }] }), 0);
   const served = report(["Get", SUCCESS, 4], ["Get", INTERNAL, 1], ["Get", REFUSED, 2]);
   unreported.add(
-    aReport({ ...served, endpoints: [{ succeeded: 4, failed: 1 }], isServed: true }),
+    aTrafficReport({ ...served, endpoints: [{ succeeded: 4, failed: 1 }], isServed: true }),
     0,
   );
   expect(unreported.take(3_000)[0]?.requests).toMatchObject([{ outcome: "success", count: 3 }]);
-  unreported.add(aReport({ ...report(["Get", REFUSED, 7]), isServed: true }), 10_000);
+  unreported.add(aTrafficReport({ ...report(["Get", REFUSED, 7]), isServed: true }), 10_000);
   expect(unreported.take(13_000)[0]?.requests).toMatchObject([{ ...REFUSED, count: 7 }]);
 });

@@ -42,7 +42,7 @@ export function requestStatsOf(sums: readonly RequestSum[], seconds: number): Re
   const results = mergedResults(sums.flatMap((sum) => sum.results));
   const times: LatencySum = { latency: [], latencySumMs: 0 };
   for (const sum of sums) addLatencies(times, sum);
-  const all = countOf(results);
+  const all = totalCount(results);
   const shares = emptyOutcomeCounts();
   for (const { outcome, count } of results) shares[outcome] += count / all;
   const causes = results.filter(({ outcome }) => outcome !== "success").sort(worstFirst);
@@ -69,7 +69,7 @@ export function unansweredShare(
   return Math.min(1, serverErrorShare + refusedShare + abandonedShare + noResponseShare);
 }
 
-export function countOf(results: readonly ResultCount[]): number {
+export function totalCount(results: readonly ResultCount[]): number {
   return results.reduce((sum, { count }) => sum + count, 0);
 }
 

@@ -5,7 +5,7 @@ import { ConnectionTracker } from "./connection-tracker.ts";
 import { RequestCounter } from "./request-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
 
-export class ServedCounter {
+export class InboundCounter {
   /** Includes requests that the mesh rejected. The rows have no endpoint. */
   readonly requests = new RequestCounter();
   readonly connections = new ConnectionTracker();

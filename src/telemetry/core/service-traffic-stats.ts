@@ -11,7 +11,7 @@ import { OperationNames } from "./operation-names.ts";
 import type { BrokenConnections } from "./recent-connections.ts";
 import { type CurrentTrafficFigures, RecentTraffic } from "./recent-traffic.ts";
 import { countsOfRequests } from "./request-rows.ts";
-import { countOf, type RequestStats, unansweredShare } from "./request-stats.ts";
+import { type RequestStats, totalCount, unansweredShare } from "./request-stats.ts";
 import { RouteStatsStore } from "./route-stats-store.ts";
 import {
   MAX_CALLERS,
@@ -160,7 +160,7 @@ export class ServiceTrafficStats {
       const bad = results.filter(({ outcome }) => outcomes.includes(outcome));
       const [first] = bad.sort((a, b) => b.count - a.count);
       const worst = first && { outcome: first.outcome, cause: first.cause, operation };
-      return worst && { count: countOf(bad), ended: countOf(results), worst };
+      return worst && { count: totalCount(bad), ended: totalCount(results), worst };
     };
     const all = badOf("", this.#all);
     const [worst = all] = [...this.#operations]

@@ -91,7 +91,7 @@ export function isToUnknownService(
   return !traffic.isServed && traffic.isUnknown === true;
 }
 
-export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
+export const EMPTY_OUTBOUND: Omit<OutboundTraffic, "namespace" | "service"> = {
   isServed: false,
   seconds: 1,
   endpoints: [],
@@ -104,7 +104,7 @@ export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
   isEncrypted: false,
 };
 
-export const SERVED_NOTHING: Omit<InboundTraffic, "namespace" | "service"> = {
+export const EMPTY_INBOUND: Omit<InboundTraffic, "namespace" | "service"> = {
   isServed: true,
   seconds: 1,
   endpoints: [],

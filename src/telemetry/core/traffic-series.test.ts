@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { latenciesOf } from "../../../test/support/telemetry/traffic-reports.ts";
+import { equalLatencies } from "../../../test/support/telemetry/traffic-reports.ts";
 import type { AttemptCounts } from "./attempt-counter.ts";
 import { TrafficSeries } from "./traffic-series.ts";
 
@@ -10,7 +10,7 @@ function counts(succeeded: number, failed: number, latencyMs: number): AttemptCo
     clientErrors: 0,
     failed,
     cancelled: 0,
-    ...latenciesOf(succeeded + failed, latencyMs),
+    ...equalLatencies(succeeded + failed, latencyMs),
   };
 }
 

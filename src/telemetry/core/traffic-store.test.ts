@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../test/support/telemetry/traffic-reports.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { EndpointTraffic, ServiceTraffic } from "./traffic-report.ts";
 import { TrafficStore } from "./traffic-store.ts";
@@ -23,7 +23,7 @@ function endpoint(id: string, more: Partial<EndpointTraffic> = {}): EndpointTraf
 }
 
 function report(source: string, ...endpoints: EndpointTraffic[]): ServiceTraffic {
-  return aReport({
+  return aTrafficReport({
     namespace: "default",
     service: "orders",
     source,
@@ -60,7 +60,7 @@ test("a service's statistics are the sum over its endpoints and callers", () => 
 
 test("requests that found no endpoint count as failures of the service", () => {
   const statsStore = new TrafficStore();
-  record(statsStore, aReport({ ...report("", endpoint("a")), unavailable: 10 }));
+  record(statsStore, aTrafficReport({ ...report("", endpoint("a")), unavailable: 10 }));
   expect(statsStore.of(ORDERS, 0)?.figures(10_000).traffic).toMatchObject({
     perSecond: 20,
     failedShare: 0.5,

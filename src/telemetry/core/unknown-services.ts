@@ -2,7 +2,7 @@ import { isName, type ServiceKey, serviceKey } from "../../shared/core/names.ts"
 import { BoundedTable } from "./bounded-table.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW } from "./stats-windows.ts";
-import { type OutboundTraffic, SENT_NOTHING } from "./traffic-report.ts";
+import { EMPTY_OUTBOUND, type OutboundTraffic } from "./traffic-report.ts";
 
 /** Limits the unknown names, because callers choose them, and each adds a metric series and possibly an alarm. */
 const MAX_NAMES = 20;
@@ -38,7 +38,7 @@ export class UnknownServices {
     const { source, unavailable } = traffic;
     const isOther = this.#rowOf(traffic, nowMs) === this.#other;
     const { namespace, service } = isOther ? { namespace: "", service: "" } : traffic;
-    return { ...SENT_NOTHING, namespace, service, source, unavailable, isUnknown: true };
+    return { ...EMPTY_OUTBOUND, namespace, service, source, unavailable, isUnknown: true };
   }
 
   record(traffic: OutboundTraffic, isOwn: boolean, nowMs: number): void {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../test/support/telemetry/traffic-reports.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
 import { UnreportedTraffic } from "./unreported-traffic.ts";
@@ -17,7 +17,7 @@ function unreportedOf(reports: readonly Report[]): AttemptCounter {
       const endpoints = [{ id: "a", succeeded, failed, ...times, ...gauges, ...counts }];
       const names = { namespace: "default", service: "orders", source: "" };
       const rest = { retries: 0, unavailable: 0, isServed: side === "served" };
-      traffic.add(aReport({ ...names, endpoints, ...rest }), second * 1_000);
+      traffic.add(aTrafficReport({ ...names, endpoints, ...rest }), second * 1_000);
     }
     for (const one of traffic.take(second * 1_000).flatMap((rest) => rest.endpoints)) sum.add(one);
   }

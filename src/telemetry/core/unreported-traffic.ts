@@ -1,13 +1,13 @@
 import { isAnswered } from "../../shared/core/request-outcome.ts";
 import { scaleCounts } from "./request-rows.ts";
-import { countOf } from "./request-stats.ts";
+import { totalCount } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW } from "./stats-windows.ts";
 import {
+  EMPTY_OUTBOUND,
   type EndpointTraffic,
   type OutboundTraffic,
   type RequestCount,
-  SENT_NOTHING,
   type ServiceTraffic,
 } from "./traffic-report.ts";
 
@@ -95,7 +95,7 @@ export class UnreportedTraffic {
       const { namespace, service, seconds } = traffic;
       const endpoints = rests.map(({ rest }) => rest);
       const requests = rests.flatMap((one) => one.requests);
-      return { ...SENT_NOTHING, namespace, service, seconds, endpoints, requests, isOwn };
+      return { ...EMPTY_OUTBOUND, namespace, service, seconds, endpoints, requests, isOwn };
     });
   }
 
@@ -143,7 +143,7 @@ function countsOf({ succeeded, failed, cancelled, inFlight }: EndpointTraffic): 
 
 /** Adds rejected requests to an instance's failures: the application never saw them, but callers count them as failed. */
 function withRefusals(served: EndpointTraffic, rows: readonly RequestCount[]): EndpointTraffic {
-  const refused = countOf(rows.filter(({ outcome }) => outcome === "refused"));
+  const refused = totalCount(rows.filter(({ outcome }) => outcome === "refused"));
   return { ...served, failed: served.failed + refused };
 }
 

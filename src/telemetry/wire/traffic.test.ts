@@ -1,18 +1,21 @@
 import { expect, test } from "vitest";
-import { aReport, latenciesOf } from "../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport, equalLatencies } from "../../../test/support/telemetry/traffic-reports.ts";
 import { trafficCodec, trafficFromWire, trafficToWire } from "./traffic.ts";
 
 const endpoints = [
-  { succeeded: 5, clientErrors: 1, failed: 2, cancelled: 1, ...latenciesOf(7, 3) },
+  { succeeded: 5, clientErrors: 1, failed: 2, cancelled: 1, ...equalLatencies(7, 3) },
 ];
 
 test("inbound and outbound traffic reports are unchanged by encoding and decoding", () => {
-  const reports = [aReport({ endpoints, retries: 2 }), aReport({ endpoints, isServed: true })];
+  const reports = [
+    aTrafficReport({ endpoints, retries: 2 }),
+    aTrafficReport({ endpoints, isServed: true }),
+  ];
   expect([...trafficCodec.encode(reports)].flatMap(trafficCodec.decode)).toEqual(reports);
 });
 
 test("request counts are derived from attempt counts in a report from an earlier release", () => {
-  const message = trafficToWire([aReport({ endpoints, unavailable: 1, requests: [] })]);
+  const message = trafficToWire([aTrafficReport({ endpoints, unavailable: 1, requests: [] })]);
   const services = message.services.map((service) => ({ ...service, countsRequests: false }));
   const [report] = trafficFromWire({ ...message, services });
   expect(report?.requests.map(({ outcome, count }) => `${count} ${outcome}`)).toEqual([

@@ -12,13 +12,13 @@ import { halfBucketsOf, LATENCY_BUCKETS, toWholeBuckets } from "../core/latency-
 import { validReportSeconds } from "../core/report-batcher.ts";
 import { requestsOfAttempts } from "../core/request-rows.ts";
 import {
+  EMPTY_INBOUND,
+  EMPTY_OUTBOUND,
   type EndpointTraffic,
   type InboundTraffic,
   isToUnknownService,
   type OutboundTraffic,
   type RequestCount,
-  SENT_NOTHING,
-  SERVED_NOTHING,
   type ServiceTraffic,
 } from "../core/traffic-report.ts";
 import type { TrafficCodec } from "./traffic-codec.ts";
@@ -41,7 +41,7 @@ export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
 
 function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
   // Inbound and outbound traffic use the same message type, so fill in the other direction's fields.
-  const fields = { ...SENT_NOTHING, ...SERVED_NOTHING, ...traffic };
+  const fields = { ...EMPTY_OUTBOUND, ...EMPTY_INBOUND, ...traffic };
   return {
     ...fields,
     requests: traffic.requests.map((row) => ({

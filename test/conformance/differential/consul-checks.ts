@@ -21,7 +21,7 @@ function statusFor({ url = "", method, headers }: IncomingMessage): number {
 }
 
 /** Compares the health checks that the registries run, against one test server with a path per case. */
-export async function checkProbes({ write, read, prepare }: Prober): Promise<void> {
+export async function healthCheckProbes({ write, read, prepare }: Prober): Promise<void> {
   const server = createServer((request, response) => {
     const location = request.url === "/loop" ? "/loop" : (request.url ?? "").replace("/to", "");
     response.writeHead(statusFor(request), { location }).end();

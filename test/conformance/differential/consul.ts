@@ -5,7 +5,7 @@ import type { Stage } from "../../e2e/harness/stage.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Comparison } from "./comparison.ts";
-import { checkProbes } from "./consul-checks.ts";
+import { healthCheckProbes } from "./consul-checks.ts";
 import { commandProbes, dnsProbes } from "./consul-clients.ts";
 import { catalogProbes, queryProbes, registrationProbes } from "./consul-reference.ts";
 import { sequenceProbes } from "./consul-sequences.ts";
@@ -14,7 +14,7 @@ import { ConsulTestClient, type Prober } from "./consul-side.ts";
 /** The time to wait for a real Consul agent, which updates its catalog shortly after responding. */
 const SYNC_MS = 1_500;
 
-export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
+export async function compareWithConsul(stage: Stage): Promise<Comparison[]> {
   const program = await condaProgram("consul", "1.7.3");
   const [real, weir] = [await startConsul(stage, program), await startWeir(stage, program)];
   const all: Comparison[] = [];
@@ -42,7 +42,7 @@ export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
     registrationProbes,
     queryProbes,
     catalogProbes,
-    checkProbes,
+    healthCheckProbes,
     dnsProbes,
     commandProbes,
     sequenceProbes,

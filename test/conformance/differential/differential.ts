@@ -2,12 +2,12 @@ import { readFileSync } from "node:fs";
 import { buildRunOutcome, type Run } from "../../e2e/harness/scale.ts";
 import { Stage } from "../../e2e/harness/stage.ts";
 import { type Comparison, type Differential, differenceIn } from "./comparison.ts";
-import { consulDifferential } from "./consul.ts";
-import { eurekaDifferential } from "./eureka.ts";
+import { compareWithConsul } from "./consul.ts";
+import { compareWithEureka } from "./eureka.ts";
 
 const SYSTEMS: Readonly<Record<string, Differential>> = {
-  consul: consulDifferential,
-  eureka: eurekaDifferential,
+  consul: compareWithConsul,
+  eureka: compareWithEureka,
 };
 
 const TABLE = new URL("../../../docs/reference/registry-differences.md", import.meta.url);
@@ -16,7 +16,10 @@ const MIN_PROBES = 300;
 const MAX_DOCUMENTED_SHARE = 0.05;
 
 /** Compares Weir with real registry servers. @param only restricts the run to `consul` or `eureka` */
-export function differential(only: string | undefined, say: (line: string) => void): Promise<Run> {
+export function runDifferential(
+  only: string | undefined,
+  say: (line: string) => void,
+): Promise<Run> {
   const systems = Object.entries(SYSTEMS).filter(([name]) => (only ?? name) === name);
   if (systems.length === 0) throw new Error(`--only takes ${Object.keys(SYSTEMS).join(" or ")}`);
   return Stage.run(say, async (stage) => {

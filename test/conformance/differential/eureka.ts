@@ -75,7 +75,7 @@ const INSTANCES: Readonly<
   "odd-host": { hostName: "Dev_Laptop" },
 };
 
-export async function eurekaDifferential(stage: Stage): Promise<Comparison[]> {
+export async function compareWithEureka(stage: Stage): Promise<Comparison[]> {
   const address = `127.0.0.1:${await freePort()}`;
   await startControlPlane(stage, {
     settleAfter: "0s",

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -54,7 +54,7 @@ export function builtInImages(folder: string): Record<string, Image> {
       files: {
         ...NODE,
         "/usr/local/bin/weir": command,
-        "/opt/weir/dist": join(MAIN, "../../.."),
+        "/opt/weir/dist": join(WEIR_BUNDLE_PATH, "../../.."),
         "/opt/weir/node_modules": join(ROOT, "node_modules"),
         "/opt/weir/package.json": join(ROOT, "package.json"),
         "/opt/weir/health.mjs": join(ROOT, "packaging/container/health.mjs"),

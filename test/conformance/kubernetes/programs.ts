@@ -26,17 +26,19 @@ const PROGRAMS = [
 ];
 
 /** Where Debian's packages for the real node are unpacked. */
-export const RUNTIME = join(tmpdir(), `weir-container-runtime-${userInfo().uid}`);
+export const CONTAINER_RUNTIME_DIR = join(tmpdir(), `weir-container-runtime-${userInfo().uid}`);
 
 /** Downloads and unpacks the container runtime, unless cached. Nothing is installed, so no daemon starts. */
-export async function containerRuntime(): Promise<void> {
-  if (existsSync(join(RUNTIME, "complete"))) return;
-  mkdirSync(RUNTIME, { recursive: true });
+export async function fetchContainerRuntime(): Promise<void> {
+  if (existsSync(join(CONTAINER_RUNTIME_DIR, "complete"))) return;
+  mkdirSync(CONTAINER_RUNTIME_DIR, { recursive: true });
   const script = `apt-get download busybox-static containerd containernetworking-plugins runc
     for one in *.deb; do dpkg-deb --extract "$one" .; done; rm *.deb; touch complete`;
-  await promisify(execFile)("sh", ["-ec", script], { cwd: RUNTIME }).catch((cause: unknown) => {
-    throw new Error("the real node needs Debian 12, after `apt-get update`", { cause });
-  });
+  await promisify(execFile)("sh", ["-ec", script], { cwd: CONTAINER_RUNTIME_DIR }).catch(
+    (cause: unknown) => {
+      throw new Error("the real node needs Debian 12, after `apt-get update`", { cause });
+    },
+  );
 }
 
 /**

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { AlarmMesh, LoneServer } from "./alarm-mesh.ts";
+import type { AlarmMesh, StandaloneServer } from "./alarm-mesh.ts";
 
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
@@ -119,7 +119,7 @@ export function clusterFaults({ replicas, nats, permit, time }: AlarmMesh): Faul
 }
 
 /** Returns faults of a standalone server. */
-export function loneFaults({ certify, disk, change }: LoneServer): Fault[] {
+export function standaloneFaults({ certify, disk, change }: StandaloneServer): Fault[] {
   return [
     {
       name: "a certificate ends in five days",

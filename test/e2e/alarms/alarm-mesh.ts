@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type PairFiles, TestCa } from "../../support/identity/certificates.ts";
+import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { SmallDisk } from "../../support/programs/small-disk.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { type Replica, startReplica } from "../harness/cluster.ts";
@@ -16,7 +16,7 @@ import { FakedTime } from "./faked-time.ts";
 const CALL_EVERY_MS = 50;
 
 /** Returns a NATS config in which the user `weir` may publish to every subject except `denied`. */
-export function permissions(denied: string): string {
+export function natsUserConfig(denied: string): string {
   return `authorization { users: [
     { user: "weir", password: "weir", permissions: { publish: { allow: [">"], deny: [${denied}] } } }
   ] }`;
@@ -41,7 +41,7 @@ export async function startAlarmMesh(stage: Stage, alarms: string): Promise<Alar
   const configOf = (index: number, denied: string): string =>
     `server_name: "nats-${index}"
 cluster { name: "weir", listen: "127.0.0.1:${routes[index]}", routes: [${urls}], no_advertise: true }
-${permissions(denied)}`;
+${natsUserConfig(denied)}`;
   const starting = routes.map((_, index) =>
     NatsServerProcess.start({ hasJetStream: true, config: configOf(index, "") }),
   );
@@ -137,7 +137,7 @@ export class OrdersService {
 }
 
 /** A standalone server with its own certificate and disk. */
-export interface LoneServer {
+export interface StandaloneServer {
   readonly adminAddress: string;
   readonly disk: SmallDisk;
   /** Installs a new certificate that is valid for `days` days. */
@@ -146,7 +146,10 @@ export interface LoneServer {
   readonly change: () => Promise<void>;
 }
 
-export async function startLoneServer(stage: Stage, alarms: string): Promise<LoneServer> {
+export async function startStandaloneServer(
+  stage: Stage,
+  alarms: string,
+): Promise<StandaloneServer> {
   const folder = join(stage.directory, "disk");
   const disk = new SmallDisk(folder);
   stage.onClose(async () => disk.unmount());
@@ -176,7 +179,7 @@ export async function startLoneServer(stage: Stage, alarms: string): Promise<Lon
   };
 }
 
-function replace(pair: PairFiles, by: PairFiles, program: Program): void {
+function replace(pair: KeyPairFiles, by: KeyPairFiles, program: Program): void {
   spawnSync("cp", [by.key, pair.key]);
   spawnSync("cp", [by.cert, pair.cert]);
   process.kill(program.pid, "SIGHUP");

@@ -5,11 +5,11 @@ import {
   clientFaults,
   clusterFaults,
   type Fault,
-  loneFaults,
   serviceFaults,
+  standaloneFaults,
 } from "./alarm-faults.ts";
-import { startAlarmMesh, startLoneServer } from "./alarm-mesh.ts";
-import { type AlertTracker, prometheusAlerts, weirAlarms } from "./alert-trackers.ts";
+import { startAlarmMesh, startStandaloneServer } from "./alarm-mesh.ts";
+import { type AlertTracker, trackPrometheusAlerts, trackWeirAlarms } from "./alert-trackers.ts";
 
 /** The target time from a fault to its alert. */
 const FIRES_WITHIN_MS = 30_000;
@@ -23,12 +23,12 @@ const QUIET_MS = 90_000;
  * Injects real faults one at a time. For each, waits until the shipped Prometheus alert and Weir's own alarm fire and
  * then resolve. No other alert may fire.
  */
-export function alarms({ alarms: scale }: Scale, say: (line: string) => void): Promise<Run> {
+export function runAlarmsTest({ alarms: scale }: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
-    const weir = await weirAlarms(stage);
+    const weir = await trackWeirAlarms(stage);
     const mesh = await startAlarmMesh(stage, weir.path);
-    const lone = scale.isSmall ? undefined : await startLoneServer(stage, weir.path);
-    const prometheus = await prometheusAlerts(stage, [
+    const lone = scale.isSmall ? undefined : await startStandaloneServer(stage, weir.path);
+    const prometheus = await trackPrometheusAlerts(stage, [
       {
         job_name: "weir",
         static_configs: [{ targets: mesh.replicas.map(({ adminAddress }) => adminAddress) }],
@@ -39,7 +39,7 @@ export function alarms({ alarms: scale }: Scale, say: (line: string) => void): P
       ...serviceFaults(mesh),
       ...(scale.isSmall ? [] : await clientFaults(stage, mesh)),
       ...(scale.isSmall ? [] : clusterFaults(mesh)),
-      ...(lone === undefined ? [] : loneFaults(lone)),
+      ...(lone === undefined ? [] : standaloneFaults(lone)),
     ];
     const told = { prometheus, weir };
     await waitUntilNoAlerts(told);

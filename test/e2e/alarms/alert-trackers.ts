@@ -25,7 +25,9 @@ export interface AlertTracker {
 }
 
 /** Starts a webhook receiver for Weir's alarms. `path` in the result is an alarms file that targets the receiver. */
-export async function weirAlarms(stage: Stage): Promise<AlertTracker & { readonly path: string }> {
+export async function trackWeirAlarms(
+  stage: Stage,
+): Promise<AlertTracker & { readonly path: string }> {
   const seen = new Set<string>();
   const present = new Map<string, string>();
   const server = createServer(async (request, response) => {
@@ -61,7 +63,7 @@ export async function weirAlarms(stage: Stage): Promise<AlertTracker & { readonl
 }
 
 /** Starts Prometheus with the shipped alerts, evaluated every second. @param scrapes the `scrape_configs` entries */
-export async function prometheusWithAlerts(
+export async function startAlertPrometheus(
   stage: Stage,
   scrapes: readonly object[],
 ): Promise<Prometheus> {
@@ -84,11 +86,11 @@ export async function prometheusWithAlerts(
   return prometheus;
 }
 
-export async function prometheusAlerts(
+export async function trackPrometheusAlerts(
   stage: Stage,
   scrapes: readonly object[],
 ): Promise<AlertTracker> {
-  const prometheus = await prometheusWithAlerts(stage, scrapes);
+  const prometheus = await startAlertPrometheus(stage, scrapes);
   let isOver = false;
   stage.onClose(async () => {
     isOver = true;

@@ -3,7 +3,7 @@ import { Network } from "../cluster/network.ts";
 import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { type SpawnedProgram, Stage } from "../harness/stage.ts";
 import { Caller, CLIENTS, type Client, speaksHttp } from "./callers.ts";
-import { type Container, outputOf } from "./containers.ts";
+import { type Container, runInContainer } from "./containers.ts";
 import { findFailingMethod } from "./failing-method.ts";
 import { type Mesh, SERVICES, type Service, startMesh, WAIT_TIMEOUT_MS } from "./mesh.ts";
 
@@ -25,7 +25,7 @@ interface Instance {
  * Runs an application with unchanged addresses through a rolling deploy, in a strict mesh on three hosts: first without
  * privileges, and then with `--capture`. Needs root to create the hosts.
  */
-export function application(say: (line: string) => void): Promise<Run> {
+export function runApplicationTest(say: (line: string) => void): Promise<Run> {
   const whyNot = Network.whyNot();
   if (whyNot !== undefined) throw new Error(whyNot);
   return Stage.run(say, async (stage) => {
@@ -200,7 +200,7 @@ class Round {
     ];
     for (const [{ name, ip, host }, port] of ports) {
       const connect = ["bash", "-c", `: < /dev/tcp/${ip}/${port} && echo open`];
-      const outcome = await outputOf(strangers[host === 0 ? 1 : 0], connect);
+      const outcome = await runInContainer(strangers[host === 0 ? 1 : 0], connect);
       if (!outcome.includes(this.#mode === "capture" ? "Connection refused" : "open\n"))
         this.shortfalls.push(`a direct connection to ${name}:${port}: ${outcome.trim()}`);
     }

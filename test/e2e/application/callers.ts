@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { SpawnedProgram } from "../harness/stage.ts";
-import { type Container, outputOf } from "./containers.ts";
+import { type Container, runInContainer } from "./containers.ts";
 import { type Service, WAIT_TIMEOUT_MS } from "./mesh.ts";
 
 /** A client program that is unaware of Weir. */
@@ -94,7 +94,13 @@ export class Caller {
 
   /** Returns the client's connections to its agent, each as `FROM TO`. */
   async connections(): Promise<string[]> {
-    const table = await outputOf(this.container, ["ss", "-Htn", "state", "established", TO_AGENT]);
+    const table = await runInContainer(this.container, [
+      "ss",
+      "-Htn",
+      "state",
+      "established",
+      TO_AGENT,
+    ]);
     return Array.from(
       table.matchAll(/^\d+\s+\d+\s+(\S+)\s+(\S+)/gm),
       (row) => `${row[1]} ${row[2]}`,

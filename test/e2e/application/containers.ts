@@ -16,7 +16,7 @@ const HOSTS = 3;
 const FIRST_ADDRESS = 20;
 
 /** The uid and gid of `nobody`. */
-export const USER_ID = 65_534;
+export const NOBODY_UID = 65_534;
 
 /** A network namespace on a host's bridge. Commands in it run unprivileged, with `name` as their host name. */
 export interface Container {
@@ -103,7 +103,7 @@ export class Containers {
       ...["ip", "netns", "exec", namespace, "unshare", "--uts", "--ipc"],
       ...["env", "--chdir", this.#folder],
       ...["sh", "-c", prepare.join(" && "), NODE_MODULES],
-      ...["setpriv", `--reuid=${USER_ID}`, `--regid=${USER_ID}`, "--clear-groups"],
+      ...["setpriv", `--reuid=${NOBODY_UID}`, `--regid=${NOBODY_UID}`, "--clear-groups"],
       ...[`--inh-caps=${kept}`, `--ambient-caps=${kept}`, `--bounding-set=${kept}`],
       ...["env", "-i", ...this.#variables],
     ];
@@ -118,7 +118,10 @@ async function ip(namespace: string, commands: readonly string[]): Promise<void>
 }
 
 /** Runs a command in a container to its end. @returns all its output, whatever its exit code */
-export async function outputOf(container: Container, command: readonly string[]): Promise<string> {
+export async function runInContainer(
+  container: Container,
+  command: readonly string[],
+): Promise<string> {
   const [program = "", ...args] = [...container.within(), ...command];
   const { stdout, stderr } = await run(program, args).catch(
     (error: { stdout: string; stderr: string }) => error,

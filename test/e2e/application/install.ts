@@ -4,7 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { findPostgres } from "../../support/third-party/postgres.ts";
 import { condaProgram } from "../harness/conda-program.ts";
 import { buildGo } from "../harness/grpc-programs.ts";
@@ -29,7 +29,7 @@ const PYTHON_PACKAGES = [
  * Copies Weir and the application's programs into `folder`, because an unprivileged user cannot read the builds.
  * @returns the environment variables that locate them @throws Error that names a missing tool
  */
-export async function install(folder: string): Promise<string[]> {
+export async function installApplication(folder: string): Promise<string[]> {
   const postgres = findPostgres();
   if (postgres === undefined)
     throw new Error("PostgreSQL is not installed; try: apt-get install postgresql");
@@ -44,7 +44,7 @@ export async function install(folder: string): Promise<string[]> {
   await mkdir(join(folder, "node_modules"));
   const copies = {
     programs: SOURCES,
-    weir: join(MAIN, "../../../.."),
+    weir: join(WEIR_BUNDLE_PATH, "../../../.."),
     "bin/node": process.execPath,
     "bin/caller": go,
     java: classPath.split(":")[0] ?? "",

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { SpawnedProgram, Stage } from "../harness/stage.ts";
-import { type Container, Containers, USER_ID } from "./containers.ts";
-import { install } from "./install.ts";
+import { type Container, Containers, NOBODY_UID } from "./containers.ts";
+import { installApplication } from "./install.ts";
 
 /** A generous timeout, because many programs start concurrently. */
 export const WAIT_TIMEOUT_MS = 180_000;
@@ -46,10 +46,10 @@ export interface Mesh {
 
 /** Installs the programs, and starts the control plane on the test machine. */
 export async function startMesh(stage: Stage): Promise<Mesh> {
-  const found = await install(stage.directory);
+  const found = await installApplication(stage.directory);
   const state = join(stage.directory, "state");
   await mkdir(state);
-  await chown(state, USER_ID, USER_ID);
+  await chown(state, NOBODY_UID, NOBODY_UID);
   const containers = new Containers(stage, [...found, `TMPDIR=${state}`]);
   await containers.bridgeHosts();
   const admin = `127.0.0.1:${await freePort()}`;

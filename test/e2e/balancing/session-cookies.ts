@@ -22,7 +22,7 @@ const POLICY = {
  * Clients with cookies send requests through two agents while the service doubles in size. One instance then drains,
  * and is killed once SAFE. No request may fail, and only the drained instance's clients may move.
  */
-export function sessionCookies(
+export function runSessionCookies(
   { sessions, settleAfter }: Scale,
   say: (line: string) => void,
 ): Promise<Run> {

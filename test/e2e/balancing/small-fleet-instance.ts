@@ -16,11 +16,11 @@ export interface Behaviour {
 }
 
 /** The behaviour by instance name. The key `all` applies to instances that are not listed. */
-export type Plan = Readonly<Record<string, Behaviour>>;
+export type ResponsePlan = Readonly<Record<string, Behaviour>>;
 
 async function listen(name: string): Promise<number> {
   const server = createServer((request, response) => {
-    const plan = JSON.parse(String(request.headers["x-plan"])) as Plan;
+    const plan = JSON.parse(String(request.headers["x-plan"])) as ResponsePlan;
     const { status = 200, afterMs = 20, bodyMs = 0, resets } = plan[name] ?? plan["all"] ?? {};
     setTimeout(() => {
       if (resets) return void request.socket.resetAndDestroy();

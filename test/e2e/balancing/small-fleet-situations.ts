@@ -1,7 +1,7 @@
 /** Scenarios for services of two or three instances, with the results expected from the default settings. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import type { Plan } from "./small-fleet-instance.ts";
+import type { ResponsePlan } from "./small-fleet-instance.ts";
 
 export interface Reply {
   readonly status: number;
@@ -11,7 +11,7 @@ export interface Reply {
   readonly cookies: string;
 }
 
-export type Send = (plan: Plan, cookies?: string) => Promise<Reply>;
+export type Send = (plan: ResponsePlan, cookies?: string) => Promise<Reply>;
 
 export interface Situation {
   /** The name of the situation and of its service. */
@@ -61,7 +61,7 @@ function quickRefusals(status: number, most: number): Situation {
 }
 
 /** A situation in which instance `b` mishandles one request. Measures the next 200 requests, which take 4 s. */
-function oneIncident(name: string, b: Plan[string]): Situation {
+function oneIncident(name: string, b: ResponsePlan[string]): Situation {
   return {
     name,
     weights: EQUAL,

@@ -13,7 +13,7 @@ import {
   waitUntilSettled,
 } from "../harness/control-plane.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
-import { smallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
+import { runSmallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Send, SITUATIONS } from "./small-fleet-situations.ts";
 
@@ -21,9 +21,9 @@ const INSTANCE = fileURLToPath(new URL("small-fleet-instance.ts", import.meta.ur
 
 const NAMES = ["a", "b", "c"];
 
-export async function smallFleet(_scale: Scale, say: (line: string) => void): Promise<Run> {
-  const { result, shortfalls } = await throughAgentAndLibrary(say);
-  const { requests, failed } = await smallFleetEnvoy(say);
+export async function runSmallFleet(_scale: Scale, say: (line: string) => void): Promise<Run> {
+  const { result, shortfalls } = await runWithAgentAndLibrary(say);
+  const { requests, failed } = await runSmallFleetEnvoy(say);
   const ofEnvoy = failed === 0 ? [] : [`crashed instance, Envoy: ${failed} of ${requests} failed`];
   const all = [...shortfalls, ...ofEnvoy];
   const counts = { situations: Object.keys(result.figures).length + 1, wrong: all.length };
@@ -35,7 +35,7 @@ export async function smallFleet(_scale: Scale, say: (line: string) => void): Pr
 }
 
 /** Runs each situation through an agent and through the library, with default settings and no load reports. */
-export function throughAgentAndLibrary(say: (line: string) => void): Promise<Run> {
+export function runWithAgentAndLibrary(say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     await registerAll(stage, plane);

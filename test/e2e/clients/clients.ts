@@ -4,7 +4,7 @@ import { Stage } from "../harness/stage.ts";
 import { type RegistrationClient, registrationClients, WATCH_CLIENTS } from "./programs.ts";
 import { registrationEvents, registrationFaults } from "./registration-suite.ts";
 import { FaultRound, type PreparedScenario, type Scenario } from "./round.ts";
-import { laggingReplica, watchFaults } from "./watch-suite.ts";
+import { laggingReplicaCases, watchFaults } from "./watch-suite.ts";
 
 interface Plan {
   readonly name: string;
@@ -26,7 +26,7 @@ const FAULTS: Record<string, Plan["fault"]> = {
   },
 };
 
-export async function clients(
+export async function runClientContracts(
   { isSmall, only = "" }: Scale,
   say: (line: string) => void,
 ): Promise<Run> {
@@ -78,7 +78,7 @@ const LAGGING: Plan = {
   scenarios({ victim, others }) {
     let returned: Promise<unknown> | undefined;
     // All scenarios observe equally many requests, so the first scenario to finish may end the fault for all.
-    return laggingReplica(() => {
+    return laggingReplicaCases(() => {
       victim.heal();
       returned ??= Promise.all(others.map((replica) => replica.restart()));
       return returned;

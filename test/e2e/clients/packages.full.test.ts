@@ -8,10 +8,10 @@ import { skipWithout } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
-import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
-import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
+import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { pythonPackage } from "./programs.ts";
 
 const PAGE = "docs/tasks/clients.md";
@@ -48,8 +48,8 @@ const EXAMPLES = {
 
 function shellIn(cwd: string, more: Record<string, string> = {}) {
   const env = terminalEnvironment({ WEIR_CLONE: repositoryFile(""), ...more });
-  const weir = `weir() { "${process.execPath}" "${MAIN}" "$@"; }`;
-  return (script: string) => runIn(cwd, "sh", ["-ec", `${weir}\n${script}`], env);
+  const weir = `weir() { "${process.execPath}" "${WEIR_BUNDLE_PATH}" "$@"; }`;
+  return (script: string) => runProgramIn(cwd, "sh", ["-ec", `${weir}\n${script}`], env);
 }
 
 function started(
@@ -75,7 +75,7 @@ test.each(Object.entries(EXAMPLES))(
   async (language, prepare) => {
     const cwd = scratchFolder();
     const command = await prepare(cwd, shellIn(cwd));
-    const cluster = await secureCluster();
+    const cluster = await startSecureCluster();
     const operator = shellIn(cwd, {
       WEIR_SERVER: cluster.address,
       WEIR_IDENTITY: cluster.operatorFolder,
@@ -110,7 +110,7 @@ test.each(Object.entries(EXAMPLES))(
       cwd,
     });
     await waitUntil(async () =>
-      expect((await ask({ port }, { headers: { host: "greetings.weir" } })).body).toBe(
+      expect((await sendRequestTo({ port }, { headers: { host: "greetings.weir" } })).body).toBe(
         `greetings from ${language}\n`,
       ),
     );

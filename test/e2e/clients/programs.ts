@@ -13,8 +13,8 @@ import {
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
-import { runIn } from "../../support/programs/npm.ts";
-import { MAIN as WEIR } from "../../support/programs/weir-process.ts";
+import { runProgramIn } from "../../support/programs/npm.ts";
+import { WEIR_BUNDLE_PATH as WEIR } from "../../support/programs/weir-process.ts";
 import { buildGo } from "../harness/grpc-programs.ts";
 
 const DRIVERS = repositoryFile("test/e2e/clients/drivers");
@@ -114,9 +114,9 @@ export async function registrationClients(): Promise<RegistrationClient[]> {
 
 /** Installs the package with its dependencies. @returns the folder for PYTHONPATH */
 export async function pythonPackage(): Promise<string> {
-  const version = await runIn(tmpdir(), "python3", ["--version"]);
+  const version = await runProgramIn(tmpdir(), "python3", ["--version"]);
   return cachedBuild(`python-${version.replace(/\D/g, "")}`, ["clients/python"], (folder) =>
-    runIn(folder, "python3", [
+    runProgramIn(folder, "python3", [
       "-m",
       "pip",
       "install",
@@ -136,7 +136,7 @@ function javaExample(): Promise<string> {
         recursive: true,
       });
     cpSync(join(DRIVERS, "Driver.java"), join(folder, "src/main/java/Driver.java"));
-    return runIn(folder, "mvn", [
+    return runProgramIn(folder, "mvn", [
       "-q",
       "-B",
       `-Dprotos=${repositoryFile("proto")}`,

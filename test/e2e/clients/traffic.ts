@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Registrant } from "./programs.ts";
 
@@ -78,7 +78,7 @@ export class Load {
     const asked = { method: "POST", body: "x", headers: { host: `${service}.${namespace}.weir` } };
     this.#timer = setInterval(() => {
       this.sentCount++;
-      const request = ask({ port: proxyPort }, asked)
+      const request = sendRequestTo({ port: proxyPort }, asked)
         .then(({ status, body }) => status === 200 || this.#failures.push(`${status} ${body}`))
         .catch((error: unknown) => this.#failures.push(String(error)))
         .finally(() => this.#open.delete(request));

@@ -4,7 +4,7 @@ import { DrainOutcome } from "../../../src/gen/weir/v1/registry.ts";
 import { Health } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { WATCH_CLIENTS, type WatchClient } from "./programs.ts";
 import type { FaultRound, PreparedScenario, Scenario } from "./round.ts";
@@ -40,7 +40,7 @@ class Subject {
     const headers = { host: `${service}.${namespace}.weir` };
     await waitUntil(
       "the agent serves",
-      async () => (await ask({ port }, { headers })).status === 200,
+      async () => (await sendRequestTo({ port }, { headers })).status === 200,
       { intervalMs: 250 },
     );
     return new Load(round.stage, port, backend);
@@ -132,7 +132,7 @@ const CHANGES: Record<string, (round: FaultRound, backend: Backend) => Promise<u
 };
 
 /** Returns scenarios in which one replica misses all changes, and is then the only replica for a while. */
-export function laggingReplica(othersReturn: () => Promise<unknown>): Scenario[] {
+export function laggingReplicaCases(othersReturn: () => Promise<unknown>): Scenario[] {
   return WATCH_CLIENTS.map((client) => ({
     name: `${client.name}, lagging replica`,
     async prepare(round) {

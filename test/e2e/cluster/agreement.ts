@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { WatcherCheck } from "../../support/client/watcher-check.ts";
 import type { MeshTruth } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
-import { differences, type ReplicaTable, tableOf } from "./replica-table.ts";
+import { differences, type ReplicaTable, readReplicaTable } from "./replica-table.ts";
 
 /** The polling interval. Together with the time to read three tables, it limits the timings' precision. */
 const POLL_MS = 200;
@@ -13,7 +13,7 @@ const LATE_MS = 5_000;
 /** The maximum number of differences in a failure message. */
 const QUOTED_LINES = 15;
 
-export interface Agreement {
+export interface ConvergenceInputs {
   readonly replicas: readonly Replica[];
   readonly truth: MeshTruth;
   readonly check: WatcherCheck;
@@ -35,7 +35,7 @@ export interface ConvergenceResult {
  * @param graceMs changes more recent than this may still be propagating, and are ignored
  */
 export async function waitUntilAgreed(
-  agreement: Agreement,
+  agreement: ConvergenceInputs,
   { graceMs, timeoutMs }: { graceMs: number; timeoutMs: number },
 ): Promise<ConvergenceResult> {
   const startedAt = performance.now();
@@ -55,12 +55,15 @@ export async function waitUntilAgreed(
   }
 }
 
-async function whatDiffers({ replicas, truth }: Agreement, graceMs: number): Promise<string[]> {
+async function whatDiffers(
+  { replicas, truth }: ConvergenceInputs,
+  graceMs: number,
+): Promise<string[]> {
   const startedAt = performance.now();
   const tables = new Map<string, ReplicaTable>();
   try {
     await Promise.all(
-      replicas.map(async (replica) => tables.set(replica.id, await tableOf(replica))),
+      replicas.map(async (replica) => tables.set(replica.id, await readReplicaTable(replica))),
     );
   } catch (error) {
     return [`a replica does not answer: ${String(error)}`];

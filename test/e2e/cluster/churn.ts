@@ -1,7 +1,11 @@
 import { status as Status } from "@grpc/grpc-js";
 import type { DrainResponse } from "../../../src/gen/weir/v1/registry.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import { keyOf, type MeshTruth, type TrueRegistration } from "../../support/registry/mesh-truth.ts";
+import {
+  instanceKeyOf,
+  type MeshTruth,
+  type TrueRegistration,
+} from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import type { Fleet } from "./fleet.ts";
@@ -103,7 +107,7 @@ export class Churn {
     const service = services[Math.floor(this.#random() * services.length)] ?? "";
     const live = truth.liveOf(service).filter((one) => {
       const replica = fleet.replicaOf(one);
-      const isLeftAlone = this.#busy.has(one.registrationId) || this.spared.has(keyOf(one));
+      const isLeftAlone = this.#busy.has(one.registrationId) || this.spared.has(instanceKeyOf(one));
       return !isLeftAlone && replica !== "" && !isSilent(replica);
     });
     return live[Math.floor(this.#random() * live.length)];
@@ -134,7 +138,10 @@ export class Churn {
   /** Whether the instance changed during the current partition, or shortly before it. */
   #isNews(one: TrueRegistration): boolean {
     if (this.#splitAtMs === undefined) return false;
-    return this.#options.truth.isRecent(keyOf(one), performance.now() - this.#splitAtMs + NEWS_MS);
+    return this.#options.truth.isRecent(
+      instanceKeyOf(one),
+      performance.now() - this.#splitAtMs + NEWS_MS,
+    );
   }
 
   #flipHealth(one: TrueRegistration): void {
@@ -184,7 +191,7 @@ export class Churn {
     return {
       service,
       id,
-      registrationId: `${keyOf({ service, id }).replace("/", ".")}.${++this.#names}`,
+      registrationId: `${instanceKeyOf({ service, id }).replace("/", ".")}.${++this.#names}`,
     };
   }
 }

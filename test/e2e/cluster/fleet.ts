@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { keyOf, type MeshTruth } from "../../support/registry/mesh-truth.ts";
+import { instanceKeyOf, type MeshTruth } from "../../support/registry/mesh-truth.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./fleet-protocol.ts";
 
@@ -51,7 +51,7 @@ export class Fleet {
   register(client: number, registrations: readonly Registration[]): void {
     for (const registration of registrations) {
       const { registrationId } = registration;
-      const slot = `${client} ${keyOf(registration)}`;
+      const slot = `${client} ${instanceKeyOf(registration)}`;
       const former = this.#keptBy.get(slot);
       this.#keptBy.set(slot, registrationId);
       // The same client replaces the former process, so no notification is expected.

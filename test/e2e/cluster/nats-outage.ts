@@ -6,7 +6,7 @@ import { type PartitionSide, populate } from "./populate.ts";
 import { Trial } from "./trial.ts";
 
 /** Tests two short NATS outages (killed, then unreachable) while every replica accepts changes. */
-export function natsOutage(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runNatsOutage(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const sizes = scale.natsOutage;
     const { nats, replicas } = await startCluster(stage, { settleAfter: scale.settleAfter });

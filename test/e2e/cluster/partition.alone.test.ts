@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { Network } from "./network.ts";
-import { partition } from "./partition.ts";
+import { runPartitionTest } from "./partition.ts";
 
 test("both sides of a network partition keep working, and converge after it heals", async (context) => {
   const whyNot = findNatsServer() === undefined ? "nats-server is not installed" : Network.whyNot();
   context.skip(whyNot !== undefined, whyNot);
-  const { result, shortfalls } = await partition(SMALL_SCALE, () => undefined);
+  const { result, shortfalls } = await runPartitionTest(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0, lost: 0, resurrected: 0 });
 });

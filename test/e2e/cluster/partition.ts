@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { keyOf } from "../../support/registry/mesh-truth.ts";
+import { instanceKeyOf } from "../../support/registry/mesh-truth.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { type Replica, startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
 import type { Run, Scale } from "../harness/scale.ts";
@@ -65,7 +65,7 @@ const CUTS: readonly Cut[] = [
  * Partitions three machines, each with a replica, a clustered NATS server, an agent and watchers. All sides keep making
  * changes, also to the same instances. Only the control plane is split: instances stay reachable.
  */
-export function partition(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runPartitionTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const sizes = scale.partition;
     const whyNot = Network.whyNot();
@@ -148,7 +148,7 @@ async function claimOnAllSides(
 ): Promise<number> {
   const contested = churned.slice(0, count).flatMap((service) => truth.liveOf(service).slice(0, 1));
   // Exclude these instances from churn, so that each winning registration still exists when the partition heals.
-  for (const one of contested) spared.add(keyOf(one));
+  for (const one of contested) spared.add(instanceKeyOf(one));
   for (let side = 0; side < sides.length; side++) {
     const claims = contested.map(({ service, id, registrationId }) => ({
       service,

@@ -32,7 +32,7 @@ export class ClientPlacements {
 }
 
 /** Starts a library client, and records the replicas to which its Watch stream and Attach session connect. */
-export async function startMember(
+export async function startLibraryClient(
   stage: Stage,
   id: string,
   controlPlane: readonly string[],

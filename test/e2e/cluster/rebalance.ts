@@ -7,7 +7,7 @@ import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { WatcherCrowd } from "./crowd.ts";
-import { ClientPlacements, startMember, startXdsClient } from "./rebalance-clients.ts";
+import { ClientPlacements, startLibraryClient, startXdsClient } from "./rebalance-clients.ts";
 
 const WITHIN_MS = 30_000;
 const MIN_SHARE = 0.8;
@@ -22,7 +22,7 @@ const MAX_MOVED_RATIO = 1.5;
 const FEWEST_MOVES = 5 / 3;
 
 /** Tests a rolling restart of three replicas while agents watch, register and send requests. */
-export function rebalance(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRebalanceTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const { replicas, addresses } = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(replicas);
@@ -100,7 +100,7 @@ async function startFleet(
     );
     await once(server.listen(0, "127.0.0.1"), "listening");
     stage.onClose(async () => server.close().closeAllConnections());
-    const mesh = await startMember(stage, `agent-${i}`, addresses, seen);
+    const mesh = await startLibraryClient(stage, `agent-${i}`, addresses, seen);
     const { port } = server.address() as AddressInfo;
     await mesh.register({ service: i < 3 ? "app" : "fleet", id: `instance-${i}`, port });
     meshes.push(mesh);

@@ -17,7 +17,7 @@ const AT_ONCE = 32;
 const CALL_TIMEOUT_MS = 5_000;
 
 /** One replica's view of one instance, with the fields on which all replicas must agree. */
-export interface Row {
+export interface InstanceRow {
   readonly registrationId: string;
   readonly state: string;
   readonly draining: boolean;
@@ -27,10 +27,12 @@ export interface Row {
 }
 
 /** A replica's instances by `SERVICE/ID`. */
-export type ReplicaTable = ReadonlyMap<string, Row>;
+export type ReplicaTable = ReadonlyMap<string, InstanceRow>;
 
 /** Reads everything that a replica holds, over its public API. */
-export async function tableOf({ registry }: Pick<Replica, "registry">): Promise<ReplicaTable> {
+export async function readReplicaTable({
+  registry,
+}: Pick<Replica, "registry">): Promise<ReplicaTable> {
   const services: string[] = [];
   for (let pageToken = ""; ; ) {
     const request = { namespace: "default", pageSize: PAGE_SIZE, pageToken };
@@ -41,7 +43,7 @@ export async function tableOf({ registry }: Pick<Replica, "registry">): Promise<
     if (page.nextPageToken === "") break;
     pageToken = page.nextPageToken;
   }
-  const table = new Map<string, Row>();
+  const table = new Map<string, InstanceRow>();
   const left = services.values();
   await Promise.all(
     Array.from({ length: AT_ONCE }, async () => {
@@ -54,7 +56,7 @@ export async function tableOf({ registry }: Pick<Replica, "registry">): Promise<
 async function readService(
   registry: Replica["registry"],
   service: string,
-  table: Map<string, Row>,
+  table: Map<string, InstanceRow>,
 ): Promise<void> {
   for (let pageToken = ""; ; ) {
     const request = { service, namespace: "default", metadata: new Map(), pageSize: PAGE_SIZE };
@@ -78,7 +80,7 @@ async function readService(
   }
 }
 
-function rowOf(view: InstanceView): Row {
+function rowOf(view: InstanceView): InstanceRow {
   const { instance, state, draining, operatorRevision, effectiveWeight } = view;
   const target = instance?.address?.target;
   return {
@@ -111,7 +113,7 @@ export function differences(
   return lines;
 }
 
-function describe(row: Row | undefined): string {
+function describe(row: InstanceRow | undefined): string {
   if (row === undefined) return "nothing";
   const { registrationId, state, draining, operatorRevision, weight, address } = row;
   return `${registrationId} ${state}${draining ? " draining" : ""} r${operatorRevision} w${weight} at ${address}`;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { replicas } from "./replicas.ts";
+import { runReplicaFaults } from "./replicas.ts";
 
 test("replica and NATS faults lose no instance, resurrect no instance and fail no request", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
-  const { result, shortfalls } = await replicas(SMALL_SCALE, () => undefined);
+  const { result, shortfalls } = await runReplicaFaults(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0, lost: 0, resurrected: 0, shrinks: 0 });
 });

@@ -6,7 +6,7 @@ import { type PartitionSide, populate } from "./populate.ts";
 import { Trial } from "./trial.ts";
 
 /** Kills each replica in turn, restarts NATS, freezes one replica, and cuts off another. */
-export function replicas(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runReplicaFaults(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const sizes = scale.replicas;
     const cluster = await startCluster(stage, { settleAfter: scale.settleAfter });

@@ -1,5 +1,5 @@
-import { Load } from "../../support/load/load.ts";
-import type { LoadReport } from "../../support/load/load-protocol.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
+import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { BODY_BYTES, HOST, POST_SHARE, SERVICE, SLOW_SHARE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
@@ -8,7 +8,7 @@ import type { PartitionSide } from "./populate.ts";
 /** Real agents under a steady load of real requests. */
 export interface Traffic {
   readonly agents: readonly Agent[];
-  finish(): Promise<LoadReport>;
+  finish(): Promise<LoadTestReport>;
 }
 
 /** @param sides the sides, each of which gets one agent */
@@ -28,7 +28,7 @@ export async function startTraffic(
       });
     }),
   );
-  const load = new Load({
+  const load = new LoadGenerator({
     targets: agents.map(({ id, origin }) => ({ name: id, origin })),
     requestsPerSecond,
     postShare: POST_SHARE,

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { LoadReport } from "../../support/load/load-protocol.ts";
+import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import { type Replica, waitUntilAllSettled } from "../harness/cluster.ts";
 import type { TrialScale } from "../harness/cluster-scale.ts";
 import { buildRunOutcome, failureLines, type Run, rateShortfall } from "../harness/scale.ts";
@@ -122,7 +122,7 @@ export class Trial {
     return { ...agreed, unconfirmed: unconfirmed.length };
   }
 
-  #figures(report: LoadReport, end: ConvergenceResult & { readonly unconfirmed: number }) {
+  #figures(report: LoadTestReport, end: ConvergenceResult & { readonly unconfirmed: number }) {
     const { check, fleet, crowd } = this.#options.mesh;
     const problems = [...this.#healed, end].flatMap((agreed) => agreed.problems);
     const lost = problems.filter((problem) => problem.includes(" lost ")).length;
@@ -147,7 +147,7 @@ export class Trial {
     };
   }
 
-  #shortfalls(report: LoadReport, end: ConvergenceResult): string[] {
+  #shortfalls(report: LoadTestReport, end: ConvergenceResult): string[] {
     const { mesh, scale } = this.#options;
     const { check, fleet } = mesh;
     const late = this.#healed.filter(({ watchersMs }) => watchersMs > scale.convergeLimitMs);

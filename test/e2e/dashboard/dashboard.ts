@@ -25,7 +25,7 @@ const SERVICE = "catalog";
  * Compares the dashboard in a browser with the API while a mesh grows from 0 to 50 services. Drains one instance and
  * evicts another from the page, and kills a third.
  */
-export function dashboard(
+export function runDashboardTest(
   { settleAfter, dashboard: scale }: Scale,
   say: (line: string) => void,
 ): Promise<Run> {

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { deploy } from "./deploy.ts";
+import { runDeployTest } from "./deploy.ts";
 
 test.skipIf(findNginx() === undefined)(
   "a rolling deploy without retries fails no request if each instance is killed after a SAFE drain",
   async () => {
-    const { result, shortfalls } = await deploy(SMALL_SCALE, () => undefined);
+    const { result, shortfalls } = await runDeployTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ failed: 0, retries: 0 });
   },

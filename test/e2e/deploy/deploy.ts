@@ -1,5 +1,5 @@
-import { Load } from "../../support/load/load.ts";
-import type { LoadReport } from "../../support/load/load-protocol.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
+import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import {
@@ -7,7 +7,7 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { type Drain, drainAndKill } from "../harness/drain-and-kill.ts";
+import { type DrainStats, drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
@@ -33,7 +33,7 @@ const CLAIMED_RATE = 1_000;
  * Replaces all instances one by one under load, without retries. Each instance is killed as soon as `weir drain`
  * reports SAFE. No request may fail.
  */
-export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runDeployTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const registrar = new Registrar(stage, plane, SERVICE);
@@ -47,7 +47,7 @@ export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> 
     const config = { subscribe: [SERVICE], retries: { attempts: 0 }, workers: scale.workers ?? 1 };
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: agents.map(({ id, origin }) => ({ name: id, origin })),
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
@@ -61,7 +61,7 @@ export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> 
     );
     await waitUntilSettled(plane);
     stage.note("the server is settled");
-    const drains: Drain[] = [];
+    const drains: DrainStats[] = [];
     for (const old of olds)
       drains.push(await replace({ stage, plane, registrar, load, agents }, old));
     const retries = await retriesOf(agents);
@@ -73,14 +73,14 @@ interface Setting {
   readonly stage: Stage;
   readonly plane: ControlPlane;
   readonly registrar: Registrar;
-  readonly load: Load;
+  readonly load: LoadGenerator;
   readonly agents: readonly Agent[];
 }
 
 async function replace(
   { stage, plane, registrar, load, agents }: Setting,
   old: Nginx,
-): Promise<Drain> {
+): Promise<DrainStats> {
   const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
   await registrar.register(replacement);
   await waitUntilServed(load, agents, [replacement.name]);
@@ -94,9 +94,9 @@ async function replace(
 
 function summarise(
   scale: Scale,
-  report: LoadReport,
+  report: LoadTestReport,
   retries: number,
-  drains: readonly Drain[],
+  drains: readonly DrainStats[],
 ): Run {
   const figures = {
     requests: report.requests,

@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { drain } from "./drain.ts";
+import { runDrainTest } from "./drain.ts";
 
 const isHere = findNginx() !== undefined && findNatsServer() !== undefined;
 
 test.skipIf(!isHere)(
   "a drain at any replica waits for the agents of all replicas, so that no request fails",
   async () => {
-    const { result, shortfalls } = await drain(SMALL_SCALE, () => undefined);
+    const { result, shortfalls } = await runDrainTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ failed: 0, pending_named: 2, drains: 3 });
   },

@@ -6,7 +6,7 @@ import {
   PendingReason,
 } from "../../../src/gen/weir/v1/registry.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { TcpRelay } from "../../support/proxy/tcp-relay.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
@@ -71,7 +71,7 @@ interface Setting {
   readonly live: Replica[];
   readonly random: () => number;
   readonly registrar: Registrar;
-  readonly load: Load;
+  readonly load: LoadGenerator;
   /** The agents under load, one per replica. */
   readonly relayed: readonly RelayedAgent[];
   /** An agent that receives no requests, so it can be suspended without failing any. */
@@ -84,7 +84,7 @@ interface Setting {
  * agent is disconnected, or a replica dies. A blocked drain must report its blocker. Each instance is killed as soon as
  * its drain is SAFE. No request may fail.
  */
-export function drain(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runDrainTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(cluster.replicas);
@@ -133,7 +133,7 @@ async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<S
   }
   const controlPlane = anyOf(live, random).address;
   const sleeper = await startAgent(stage, { id: "sleeper", controlPlane, config });
-  const load = new Load({
+  const load = new LoadGenerator({
     targets: relayed.map(({ agent }) => ({ name: agent.id, origin: agent.origin })),
     requestsPerSecond: scale.requestsPerSecond,
     postShare: POST_SHARE,

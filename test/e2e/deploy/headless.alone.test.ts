@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { headless } from "./headless.ts";
+import { runControlPlaneOutage } from "./headless.ts";
 
 test.skipIf(findNginx() === undefined)(
   "agents fail no request while the control plane is down, even if one agent restarts",
   async () => {
     // Longer than the lease renewal interval: a server that settles earlier would list no instances.
     const scale = { ...SMALL_SCALE, settleAfter: "15s" };
-    const { result, shortfalls } = await headless(scale, () => undefined);
+    const { result, shortfalls } = await runControlPlaneOutage(scale, () => undefined);
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ failed: 0 });
   },

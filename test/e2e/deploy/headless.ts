@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { IDLE_GRACE_MS } from "../../../src/apps/agent/runtime/listener-set.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
-import { startControlPlane, status, waitUntilSettled } from "../harness/control-plane.ts";
+import { getServerStatus, startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
@@ -34,7 +34,7 @@ const END_TIMEOUT_MS = 20_000;
  * Kills the control plane under keep-alive load, and restarts one of two agents from its last-known-good file during
  * the outage. No request may fail, even after the server returns.
  */
-export function headless(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runControlPlaneOutage(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const registrar = new Registrar(stage, plane, SERVICE);
@@ -45,7 +45,7 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
     const config = { subscribe: [SERVICE] };
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: agents.map(({ id, origin }) => ({ name: id, origin })),
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
@@ -66,7 +66,7 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
     await plane.restart();
     stage.note("the control plane is back");
     await waitUntil("the agents are back", async () => {
-      return (await status(plane)).watchCount >= AGENTS.length;
+      return (await getServerStatus(plane)).watchCount >= AGENTS.length;
     });
     // Once the server is settled, agents remove any instance that has not registered again.
     await waitUntilSettled(plane);
@@ -95,7 +95,7 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
  * Restarts an agent. The load continues briefly so that open connections receive `connection: close`. It stops before
  * the agent closes idle connections, because a request racing that close fails with any HTTP/1.1 server.
  */
-async function restartUnderLoad(stage: Stage, load: Load, agent: Agent): Promise<void> {
+async function restartUnderLoad(stage: Stage, load: LoadGenerator, agent: Agent): Promise<void> {
   const program = agent.program();
   load.setMode(agent.id, "restarting");
   program.signal("SIGTERM");

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { Load } from "../../support/load/load.ts";
-import type { LoadReport } from "../../support/load/load-protocol.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
+import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
-import { type ControlPlane, startControlPlane, status } from "../harness/control-plane.ts";
+import { type ControlPlane, getServerStatus, startControlPlane } from "../harness/control-plane.ts";
 import {
   BODY_BYTES,
   buildRunOutcome,
@@ -18,7 +18,7 @@ import {
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Host, startHost } from "./hosts.ts";
-import { PickWatch } from "./pick-watch.ts";
+import { EndpointPickTracker } from "./pick-watch.ts";
 
 const AGENTS = ["agent-a", "agent-b", "agent-c"];
 
@@ -40,7 +40,7 @@ interface Death {
  * hosts, including the agent, so that leases must expire. No GET may fail, and no agent may pick a dead instance for
  * longer than its lease.
  */
-export function kill(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runKillTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const names = Array.from({ length: scale.instances }, (_, index) => `old-${index + 1}`);
@@ -49,7 +49,7 @@ export function kill(scale: Scale, say: (line: string) => void): Promise<Run> {
     const config = { subscribe: [SERVICE], retries: { attempts: 2 } };
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: agents.map(({ id, origin }) => ({ name: id, origin })),
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
@@ -58,7 +58,7 @@ export function kill(scale: Scale, say: (line: string) => void): Promise<Run> {
       host: HOST,
     });
     stage.onClose(() => load.stop() as undefined);
-    const picks = new PickWatch(stage, agents);
+    const picks = new EndpointPickTracker(stage, agents);
     const freezes = watchFreezes(stage, plane);
     await waitUntilServed(load, agents, names);
     stage.note(
@@ -100,7 +100,7 @@ async function die(stage: Stage, instance: Nginx): Promise<Death> {
 function watchFreezes(stage: Stage, plane: ControlPlane): Set<string> {
   const scopes = new Set<string>();
   const timer = setInterval(() => {
-    status(plane).then(
+    getServerStatus(plane).then(
       ({ frozen }) => {
         for (const { scope, reason } of frozen) {
           if (!scopes.has(scope)) stage.note(`expiry of ${scope} is frozen: ${reason}`);
@@ -119,10 +119,10 @@ function watchFreezes(stage: Stage, plane: ControlPlane): Set<string> {
 
 interface Findings {
   readonly scale: Scale;
-  readonly report: LoadReport;
+  readonly report: LoadTestReport;
   readonly retries: number;
   readonly deaths: readonly Death[];
-  readonly picks: PickWatch;
+  readonly picks: EndpointPickTracker;
   readonly frozenScopes: number;
 }
 

@@ -1,4 +1,4 @@
-import { type Agent, metrics } from "../harness/agents.ts";
+import { type Agent, fetchMetrics } from "../harness/agents.ts";
 import { startPeriodicTask } from "../harness/periodic-task.ts";
 import type { Stage } from "../harness/stage.ts";
 
@@ -9,7 +9,7 @@ const SAMPLE_MS = 100;
 const COUNTER = "weir_agent_endpoint_attempts_total";
 
 /** Polls the agents' metrics to find when each endpoint was last sent a request. */
-export class PickWatch {
+export class EndpointPickTracker {
   readonly #agents: readonly Agent[];
   /** The counter's value and the time of its last increase, keyed by agent and labels. */
   readonly #counts = new Map<string, { endpoint: string; value: number; grewAtMs: number }>();
@@ -31,7 +31,7 @@ export class PickWatch {
   async #sample(): Promise<void> {
     const sampledAtMs = Date.now();
     for (const agent of this.#agents) {
-      for (const { name, labels, value } of await metrics(agent)) {
+      for (const { name, labels, value } of await fetchMetrics(agent)) {
         if (name === COUNTER) this.#count(`${agent.id} ${labels}`, labels, value, sampledAtMs);
       }
     }

@@ -3,11 +3,11 @@ import { writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** A shell block of a page, and the output blocks that follow it. */
-export interface Step {
+export interface ShellStep {
   readonly code: string;
   readonly outputs: string[];
 }
@@ -17,8 +17,8 @@ const VARYING = new Set(["registrationId", "version"]);
 
 const WAIT_MS = 60_000;
 
-export function stepsOf(markdown: string): Step[] {
-  const steps: Step[] = [];
+export function parseShellSteps(markdown: string): ShellStep[] {
+  const steps: ShellStep[] = [];
   for (const [, language, code = ""] of markdown.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)) {
     if (language === "sh") steps.push({ code, outputs: [] });
     else if (language === "json" || language === "text") steps.at(-1)?.outputs.push(code);
@@ -57,12 +57,12 @@ export class GrpcurlShell {
     this.#stage = stage;
     this.#path = [stage.directory, dirname(grpcurl), process.env["PATH"]].join(delimiter);
     // The commands run outside the checkout, where the real npx would not find weir.
-    const npx = `#!/bin/sh\nshift\nexec "${process.execPath}" "${MAIN}" "$@"\n`;
+    const npx = `#!/bin/sh\nshift\nexec "${process.execPath}" "${WEIR_BUNDLE_PATH}" "$@"\n`;
     writeFileSync(join(stage.directory, "npx"), npx, { mode: 0o755 });
   }
 
   /** Runs a step. Watches and servers keep running. Output with `update` is matched against the latest watch. */
-  async run({ code, outputs }: Step): Promise<void> {
+  async run({ code, outputs }: ShellStep): Promise<void> {
     this.commands += code.match(/\b(grpcurl|npx) /g)?.length ?? 0;
     const shell = new RunningProcess("bash", ["-ec", `${code}\nwait`], {
       cwd: this.#stage.directory,

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { findProgram, GRPCURL } from "../../../scripts/pinned-programs.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
-import { grpcurl } from "./grpcurl.ts";
+import { runGrpcurlDocs } from "./grpcurl.ts";
 import { matchesDocumentedOutput } from "./grpcurl-shell.ts";
 
 test.skipIf(!findProgram(GRPCURL) || !findNatsServer())(
   "the grpcurl commands print what the manual shows",
   async () => {
-    expect((await grpcurl(() => undefined)).shortfalls).toEqual([]);
+    expect((await runGrpcurlDocs(() => undefined)).shortfalls).toEqual([]);
   },
 );
 

@@ -7,7 +7,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
 import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { GrpcurlShell, type Step, stepsOf } from "./grpcurl-shell.ts";
+import { GrpcurlShell, parseShellSteps, type ShellStep } from "./grpcurl-shell.ts";
 
 const [API, ADMIN] = ["127.0.0.1:7400", "127.0.0.1:7401"];
 const START_MS = 90_000;
@@ -15,19 +15,19 @@ const START_MS = 90_000;
 const read = (path: string) => readFileSync(repositoryFile(path), "utf8");
 const freeAddress = async () => `127.0.0.1:${await freePort()}`;
 
-export function grpcurl(say: (line: string) => void): Promise<Run> {
-  const readme = stepsOf(read("README.md")).filter(({ code }) => code.includes("grpcurl"));
+export function runGrpcurlDocs(say: (line: string) => void): Promise<Run> {
+  const readme = parseShellSteps(read("README.md")).filter(({ code }) => code.includes("grpcurl"));
   const [plainText = "", securedText = ""] = read("docs/start/grpc-api.md").split(
     "## Use a secured cluster",
   );
-  const [guide, secured] = [stepsOf(plainText), stepsOf(securedText)];
+  const [guide, secured] = [parseShellSteps(plainText), parseShellSteps(securedText)];
   const [tlsFlags] = /-cacert .* -authority \S+/.exec(securedText) ?? [];
   if (!tlsFlags || [readme, guide, secured].some((steps) => steps.length === 0))
     throw new Error("the README or the API guide lacks its grpcurl commands");
 
   return Stage.run(say, async (stage) => {
     const shell = new GrpcurlShell(stage, await installProgram(GRPCURL));
-    const run = async (steps: Step[], edit: (code: string) => string) => {
+    const run = async (steps: ShellStep[], edit: (code: string) => string) => {
       for (const step of steps) await shell.run({ ...step, code: edit(step.code) });
     };
     const succeeds = (...args: string[]) =>

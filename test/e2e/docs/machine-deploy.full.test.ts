@@ -7,14 +7,14 @@ import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 test("the manual's deploy procedure replaces a version without a failed request", async () => {
   const recipe = markedCodeBlocksIn("docs/tasks/machine.md", "deploy");
-  const [cluster, cwd, port] = [await secureCluster(), scratchFolder(), await freePort()];
+  const [cluster, cwd, port] = [await startSecureCluster(), scratchFolder(), await freePort()];
   const [v1, v2] = [
     await aServer((_, response) => response.end("v1")),
     await aServer((_, response) => response.end("v2")),
@@ -29,7 +29,7 @@ test("the manual's deploy procedure replaces a version without a failed request"
   write(both.replace(/.*web-v2.*\n/, ""));
   const agent = new WeirProcess(["agent", "--config", "agent.yaml"], { cwd });
   const call = () =>
-    ask({ port }, { method: "POST", headers: { host: "web.weir" } }).then(
+    sendRequestTo({ port }, { method: "POST", headers: { host: "web.weir" } }).then(
       ({ body }) => body,
       String,
     );
@@ -43,7 +43,7 @@ test("the manual's deploy procedure replaces a version without a failed request"
   write(both);
   const commands = [
     `systemctl() { kill -HUP ${agent.child.pid}; }`,
-    `weir() { "${process.execPath}" "${MAIN}" "$@" --server ${cluster.address} --identity state/identity; }`,
+    `weir() { "${process.execPath}" "${WEIR_BUNDLE_PATH}" "$@" --server ${cluster.address} --identity state/identity; }`,
     recipe.get("switch"),
   ];
   const { stdout } = await promisify(execFile)("sh", ["-ec", commands.join("\n")], { cwd });

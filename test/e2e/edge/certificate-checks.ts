@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Stage } from "../harness/stage.ts";
-import { MISDIRECTED, type Pebble, startPebble } from "./pebble.ts";
+import { type Pebble, startPebble, UNREACHABLE_HOST } from "./pebble.ts";
 import {
   type Gateway,
   type Mesh,
-  STEP_MS,
+  STEP_TIMEOUT_MS,
   startBalancer,
   startGateway,
   startMesh,
@@ -28,7 +28,7 @@ const [SHOP, BLOG, ADDED, LAST] = [
  * Checks that two gateways behind HAProxy, each on a different replica, obtain and renew certificates from Pebble while
  * processes restart and fail.
  */
-export async function certificateChecks(stage: Stage) {
+export async function checkCertificates(stage: Stage) {
   const httpPort = await freePort();
   const pebble = await startPebble(stage, httpPort, LIFE_SECONDS);
   const mesh = await startMesh(stage);
@@ -40,14 +40,14 @@ export async function certificateChecks(stage: Stage) {
   const balancer = await startBalancer(stage, httpPort, [a, b]);
   const judge = new Judge(stage, pebble, [a, b]);
 
-  await mesh.route([SHOP, BLOG, MISDIRECTED]);
+  await mesh.route([SHOP, BLOG, UNREACHABLE_HOST]);
   const first = await judge.checkSharedCertificates("beside a host that fails validation", [
     SHOP,
     BLOG,
   ]);
   const visitors = new Visitors(balancer.httpsPort, pebble.root, [SHOP, BLOG]);
   stage.onClose(() => visitors.stop());
-  await mesh.route([SHOP, BLOG, MISDIRECTED, ADDED]);
+  await mesh.route([SHOP, BLOG, UNREACHABLE_HOST, ADDED]);
   await judge.checkSharedCertificates("after the Route got a host", [ADDED]);
   visitors.hosts.push(ADDED);
   await a.takeOver();
@@ -65,7 +65,7 @@ export async function certificateChecks(stage: Stage) {
   const second = await judge.checkSharedCertificates(
     "after a renewal",
     [SHOP, BLOG],
-    STEP_MS,
+    STEP_TIMEOUT_MS,
     first,
   );
   await judge.checkAlarmsAndMetrics(mesh);
@@ -73,7 +73,7 @@ export async function certificateChecks(stage: Stage) {
   await judge.checkSharedCertificates(
     "after a renewal without the first replica",
     [SHOP, BLOG],
-    STEP_MS,
+    STEP_TIMEOUT_MS,
     second,
   );
   await judge.orderedOnce(visitors.hosts);
@@ -108,7 +108,7 @@ class Judge {
   async checkSharedCertificates(
     when: string,
     hosts: readonly string[],
-    withinMs = STEP_MS,
+    withinMs = STEP_TIMEOUT_MS,
     former: string[] = [],
   ) {
     const serials: string[] = [];
@@ -139,19 +139,19 @@ class Judge {
         gaps.length > 0 && gaps.every((seconds) => seconds >= (LIFE_SECONDS * 2) / 3 - 2);
       this.#check(isOnce, `${host} was renewed only when it was due: after ${gaps.join(", ")} s`);
     }
-    const attempts = (await this.#orders(MISDIRECTED)).length;
+    const attempts = (await this.#orders(UNREACHABLE_HOST)).length;
     this.#check(attempts > 0 && attempts <= 2, `the failing host backs off: ${attempts} orders`);
   }
 
   async checkAlarmsAndMetrics(mesh: Mesh): Promise<void> {
     const alarms = await mesh.findings();
-    const isNamed = alarms.includes(`acme:${MISDIRECTED} of gateway default/edge`);
+    const isNamed = alarms.includes(`acme:${UNREACHABLE_HOST} of gateway default/edge`);
     this.#check(isNamed && alarms.includes("validation failed"), "an alarm has the failing host");
     this.#check(!alarms.includes(SHOP), "no alarm has a host that is renewed in time");
     for (const { name, admin } of this.#gateways) {
       const page = await (await fetch(`http://${admin}/metrics`)).text();
       const endOf = (host: string) => Number(page.split(`{id="acme:${host}"} `)[1]?.split("\n")[0]);
-      const isTold = endOf(SHOP) > Date.now() / 1_000 && endOf(MISDIRECTED) === 0;
+      const isTold = endOf(SHOP) > Date.now() / 1_000 && endOf(UNREACHABLE_HOST) === 0;
       this.#check(isTold, `the metrics of ${name} have the end of each certificate`);
     }
   }
@@ -161,7 +161,7 @@ class Judge {
     const all = this.#gateways;
     const [victim] = await Promise.all([
       waitUntil("an order begins", async () => (await this.#orders(LAST))[0], {
-        timeoutMs: STEP_MS,
+        timeoutMs: STEP_TIMEOUT_MS,
       }),
       addHost(),
     ]);

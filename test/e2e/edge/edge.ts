@@ -1,9 +1,9 @@
 /** `npm run e2e -- edge`: tests internet-facing gateways. Needs Pebble, HAProxy, NATS and Chromium. */
 import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { certificateChecks } from "./certificate-checks.ts";
-import { entryChecks } from "./entry-checks.ts";
-import { crashChecks, pebbleChecks } from "./order-checks.ts";
+import { checkCertificates } from "./certificate-checks.ts";
+import { checkGatewayAccess } from "./entry-checks.ts";
+import { checkAcmeCrashes, checkPebbleOrders } from "./order-checks.ts";
 
 interface PartResult {
   readonly checks: number;
@@ -13,14 +13,14 @@ interface PartResult {
 }
 
 const PARTS: Readonly<Record<string, (stage: Stage) => Promise<PartResult>>> = {
-  entry: entryChecks,
-  pebble: pebbleChecks,
-  crashes: crashChecks,
-  certificates: certificateChecks,
+  entry: checkGatewayAccess,
+  pebble: checkPebbleOrders,
+  crashes: checkAcmeCrashes,
+  certificates: checkCertificates,
 };
 
 /** Runs all parts, or the part that `only` names. */
-export function edge(only: string | undefined, say: (line: string) => void): Promise<Run> {
+export function runEdgeTest(only: string | undefined, say: (line: string) => void): Promise<Run> {
   const parts = Object.entries(PARTS).filter(([name]) => name === (only ?? name));
   if (parts.length === 0) throw new Error(`--only takes one of ${Object.keys(PARTS).join(", ")}`);
   return Stage.run(say, async (stage) => {

@@ -1,8 +1,8 @@
 import { chromium } from "playwright-core";
-import { bearer } from "../../support/identity/token-issuer.ts";
+import { bearerHeader } from "../../support/identity/token-issuer.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 import type { Stage } from "../harness/stage.ts";
-import { type EntrySite, startStageHttpServer } from "./entry-checks-site.ts";
+import { type AccessTestSite, startStageHttpServer } from "./entry-checks-site.ts";
 
 interface Init {
   readonly method?: string;
@@ -20,9 +20,9 @@ async function fetchInBrowser([url, init]: readonly [string, Init]): Promise<str
 }
 
 /** Tests the gateway's CORS handling in Chromium. @param guarded a route rule that requires `token` */
-export async function browserChecks(
+export async function checkCorsInBrowser(
   stage: Stage,
-  site: EntrySite,
+  site: AccessTestSite,
   guarded: object,
   token: string,
 ): Promise<void> {
@@ -53,7 +53,7 @@ export async function browserChecks(
       at("/plain"),
     ],
   });
-  const headers = bearer(token);
+  const headers = bearerHeader(token);
   const put = { method: "PUT", headers, credentials: "include" } as const;
   const cases: readonly (readonly [what: string, page: string, path: string, Init, string])[] = [
     ["a PUT with a token and cookies", own, "/api/1", put, "200 x-total"],

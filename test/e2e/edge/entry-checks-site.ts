@@ -13,7 +13,7 @@ import { applyRoutes } from "../routes/versions.ts";
 
 const PATIENCE_MS = 60_000;
 
-export type EntrySite = Awaited<ReturnType<typeof startEntrySite>>;
+export type AccessTestSite = Awaited<ReturnType<typeof startAccessTestSite>>;
 
 /** Starts a local HTTP server that is closed with the stage. */
 export async function startStageHttpServer(stage: Stage, listener: RequestListener) {
@@ -25,7 +25,7 @@ export async function startStageHttpServer(stage: Stage, listener: RequestListen
 }
 
 /** Starts a control plane, a gateway, and the service `shop`, which echoes the `x-user` request header. */
-export async function startEntrySite(stage: Stage) {
+export async function startAccessTestSite(stage: Stage) {
   const plane = await startControlPlane(stage, { settleAfter: "1s", name: "entry-server" });
   await waitUntilSettled(plane);
   const register = (service: string, port: number) =>

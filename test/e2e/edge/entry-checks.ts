@@ -6,13 +6,17 @@ import { WebSocket } from "ws";
 import {
   aKeyServer,
   aSigningKey,
-  bearer,
+  bearerHeader,
   validClaims,
 } from "../../support/identity/token-issuer.ts";
 import { askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.ts";
 import type { Stage } from "../harness/stage.ts";
-import { browserChecks } from "./entry-checks-browser.ts";
-import { type EntrySite, startEntrySite, startStageHttpServer } from "./entry-checks-site.ts";
+import { checkCorsInBrowser } from "./entry-checks-browser.ts";
+import {
+  type AccessTestSite,
+  startAccessTestSite,
+  startStageHttpServer,
+} from "./entry-checks-site.ts";
 
 type SigningKey = Awaited<ReturnType<typeof aSigningKey>>;
 type KeyServer = Awaited<ReturnType<typeof aKeyServer>>;
@@ -21,13 +25,15 @@ const TO_SHOP = { backends: [{ service: "shop" }] };
 const CLAIM_HEADERS = { "x-user": "sub" };
 
 /** Tests a gateway's access control: JWTs, external authentication and CORS. Needs Chromium. */
-export async function entryChecks(stage: Stage): Promise<{ checks: number; wrong: string[] }> {
-  const site = await startEntrySite(stage);
+export async function checkGatewayAccess(
+  stage: Stage,
+): Promise<{ checks: number; wrong: string[] }> {
+  const site = await startAccessTestSite(stage);
   const key = await aSigningKey("first", "RS256");
   const keys = await aKeyServer([key.jwk]);
   stage.onClose(keys.stop);
   const jwt = { ...keys.jwt, claimHeaders: CLAIM_HEADERS, refresh: "5s" };
-  await browserChecks(stage, site, { ...TO_SHOP, jwt }, await key.sign());
+  await checkCorsInBrowser(stage, site, { ...TO_SHOP, jwt }, await key.sign());
   await site.apply({ rules: [{ ...TO_SHOP, jwt }] });
   await tokenChecks(site, key);
   await keyChecks(site, keys, key);
@@ -37,13 +43,17 @@ export async function entryChecks(stage: Stage): Promise<{ checks: number; wrong
 }
 
 /** Sends a request. Returns the status and, for a 200, the user that the service received. */
-async function outcome({ ask }: EntrySite, headers: Record<string, string>, client = askHttp1) {
+async function outcome(
+  { ask }: AccessTestSite,
+  headers: Record<string, string>,
+  client = askHttp1,
+) {
   const { status, body } = await ask("/", { headers }, client);
   return status === 200 ? `200 ${body}` : String(status);
 }
 
 function webSocketOutcome(
-  { gateway }: EntrySite,
+  { gateway }: AccessTestSite,
   headers: Record<string, string>,
 ): Promise<string> {
   return new Promise((resolve) => {
@@ -54,7 +64,7 @@ function webSocketOutcome(
   });
 }
 
-async function tokenChecks(site: EntrySite, key: SigningKey): Promise<void> {
+async function tokenChecks(site: AccessTestSite, key: SigningKey): Promise<void> {
   const nowSeconds = Math.floor(Date.now() / 1_000);
   const good = await key.sign();
   const [header, , signature] = good.split(".");
@@ -79,25 +89,28 @@ async function tokenChecks(site: EntrySite, key: SigningKey): Promise<void> {
     ["HTTP/1.1", askHttp1],
     ["HTTP/2", askHttp2],
   ] as const) {
-    const forged = { ...bearer(good), "x-user": "root" };
+    const forged = { ...bearerHeader(good), "x-user": "root" };
     site.check(`a good token by ${protocol}`, await outcome(site, forged, client), "200 ann");
     site.check(`no token by ${protocol}`, await outcome(site, {}, client), "401");
     for (const [what, token] of Object.entries(refused))
       site.check(
         `a token ${what} by ${protocol}`,
-        await outcome(site, bearer(token), client),
+        await outcome(site, bearerHeader(token), client),
         "401",
       );
   }
-  const sockets = [await webSocketOutcome(site, bearer(good)), await webSocketOutcome(site, {})];
+  const sockets = [
+    await webSocketOutcome(site, bearerHeader(good)),
+    await webSocketOutcome(site, {}),
+  ];
   site.check("a WebSocket with and without a token", sockets, ["ann", "401"]);
 }
 
-async function keyChecks(site: EntrySite, keys: KeyServer, first: SigningKey): Promise<void> {
+async function keyChecks(site: AccessTestSite, keys: KeyServer, first: SigningKey): Promise<void> {
   const [second, unknown] = [await aSigningKey("second"), await aSigningKey("unknown")];
   const by = async (key: SigningKey, header?: object) =>
-    outcome(site, bearer(await key.sign({ jti: crypto.randomUUID() }, header)));
-  const cached = bearer(await first.sign());
+    outcome(site, bearerHeader(await key.sign({ jti: crypto.randomUUID() }, header)));
+  const cached = bearerHeader(await first.sign());
   keys.keys = [first.jwk, second.jwk];
   await site.checkSoon("a token of a new key", () => by(second), "200 ann");
   site.check("a token of the former key", await outcome(site, cached), "200 ann");
@@ -128,7 +141,7 @@ async function keyChecks(site: EntrySite, keys: KeyServer, first: SigningKey): P
   site.check("a key server that was never up", await by(second), "503");
 }
 
-async function keyServiceChecks(stage: Stage, site: EntrySite, jwt: object): Promise<void> {
+async function keyServiceChecks(stage: Stage, site: AccessTestSite, jwt: object): Promise<void> {
   const key = await aSigningKey("inner", "EdDSA");
   const keys = await aKeyServer([key.jwk]);
   stage.onClose(keys.stop);
@@ -143,7 +156,7 @@ async function keyServiceChecks(stage: Stage, site: EntrySite, jwt: object): Pro
   );
 }
 
-async function serviceChecks(stage: Stage, site: EntrySite): Promise<void> {
+async function serviceChecks(stage: Stage, site: AccessTestSite): Promise<void> {
   const slow = Promise.withResolvers<() => void>();
   const login = await startStageHttpServer(stage, ({ headers: { cookie } }, response) => {
     const admit = () => void response.writeHead(202, { "x-user": "bob" }).end();

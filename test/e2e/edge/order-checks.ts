@@ -8,14 +8,14 @@ import type { Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";
 import { createCheckRecorder } from "./entry-checks-site.ts";
 import { startPebble } from "./pebble.ts";
-import { type Gateway, STEP_MS, startGateway } from "./site.ts";
+import { type Gateway, STEP_TIMEOUT_MS, startGateway } from "./site.ts";
 
 const [SHOP, BLOG] = ["shop.example.com", "blog.example.com"];
 
 type Verdicts = ReturnType<typeof createCheckRecorder>;
 
 /** Checks that a gateway without an email address obtains Pebble certificates before and after a restart. */
-export async function pebbleChecks(stage: Stage): Promise<Verdicts["result"]> {
+export async function checkPebbleOrders(stage: Stage): Promise<Verdicts["result"]> {
   const { check, result } = createCheckRecorder(stage);
   const httpPort = await freePort();
   const pebble = await startPebble(stage, httpPort, 3_600, "single-pebble");
@@ -34,7 +34,7 @@ export async function pebbleChecks(stage: Stage): Promise<Verdicts["result"]> {
 }
 
 /** For each step of an ACME order, kills a gateway after the CA has acted and before the response arrives. */
-export async function crashChecks(stage: Stage): Promise<Verdicts["result"]> {
+export async function checkAcmeCrashes(stage: Stage): Promise<Verdicts["result"]> {
   const { check, result } = createCheckRecorder(stage);
   const address = await startServer(stage, "crash-server");
   const applyToAll = (route: object): Promise<unknown> =>
@@ -70,7 +70,9 @@ async function prepareCrash(
     return reply;
   };
   return async () => {
-    await waitUntil(`an order reaches the step ${step}`, () => wasKilled, { timeoutMs: STEP_MS });
+    await waitUntil(`an order reaches the step ${step}`, () => wasKilled, {
+      timeoutMs: STEP_TIMEOUT_MS,
+    });
     await gateway.start();
     check(
       `a gateway that was killed at the step ${step} gets its certificate`,
@@ -106,5 +108,5 @@ function serves(gateway: Gateway, host: string, ca: string): Promise<boolean> {
   // The pause prevents failing handshakes from saturating a CPU core.
   const serial = async (): Promise<string | undefined> =>
     (await gateway.serialFor(host, ca)) ?? setTimeout(500, undefined);
-  return waitUntil(host, serial, { timeoutMs: STEP_MS }).then(Boolean, () => false);
+  return waitUntil(host, serial, { timeoutMs: STEP_TIMEOUT_MS }).then(Boolean, () => false);
 }

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { skipWithout } from "../../support/harness/requirements.ts";
-import { edge } from "./edge.ts";
+import { runEdgeTest } from "./edge.ts";
 
 test("a gateway without an email address gets certificates from Pebble, also after a restart", async () => {
   skipWithout("pebble");
-  expect((await edge("pebble", () => undefined)).shortfalls).toEqual([]);
+  expect((await runEdgeTest("pebble", () => undefined)).shortfalls).toEqual([]);
 }, 300_000);

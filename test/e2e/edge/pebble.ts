@@ -8,7 +8,7 @@ import { TestCa } from "../../support/identity/certificates.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** A host name that resolves to an address at which no program listens. */
-export const MISDIRECTED = "misdirected.example.com";
+export const UNREACHABLE_HOST = "misdirected.example.com";
 
 const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
@@ -66,7 +66,7 @@ async function startDns(stage: Stage): Promise<string> {
   const off = ["-defaultIPv6", "-http01", "-https01", "-tlsalpn01"].flatMap((flag) => [flag, ""]);
   const flags = ["-dns01", dns, "-management", management, ...off];
   stage.spawnCommand("dns", ["env", "pebble-challtestsrv", ...flags]);
-  const body = JSON.stringify({ host: MISDIRECTED, addresses: ["127.0.0.9"] });
+  const body = JSON.stringify({ host: UNREACHABLE_HOST, addresses: ["127.0.0.9"] });
   await waitUntil(
     "pebble-challtestsrv answers (apt-get install pebble)",
     async () => (await fetch(`http://${management}/add-a`, { method: "POST", body })).ok,

@@ -12,7 +12,7 @@ import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { startReplica } from "../harness/cluster.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 
-export const STEP_MS = 90_000;
+export const STEP_TIMEOUT_MS = 90_000;
 
 /** The load balancer's source address. It is not 127.0.0.1, so that direct clients need no PROXY header. */
 const BALANCER = "127.0.0.2";
@@ -42,7 +42,7 @@ export async function startMesh(stage: Stage) {
       heal: () => undefined,
     });
   const token = (...flags: string[]) =>
-    waitUntil("a token", () => weir("token", "create", ...flags), { timeoutMs: STEP_MS });
+    waitUntil("a token", () => weir("token", "create", ...flags), { timeoutMs: STEP_TIMEOUT_MS });
   await run("init", "--state-dir", "replica-1");
   const first = await replica("replica-1", addresses[0], []);
   await replica("replica-2", addresses[1], ["--join", await token("--role", "replica")]);
@@ -95,10 +95,10 @@ export async function startGateway(stage: Stage, name: string, more: object) {
         if (!said.includes("the agent is up")) said += piece;
       });
     await waitUntil(`${name} is up`, () => said.includes("the agent is up"), {
-      timeoutMs: STEP_MS,
+      timeoutMs: STEP_TIMEOUT_MS,
     });
     await waitUntil(`${name} is ready`, async () => (await fetch(`http://${admin}/ready`)).ok, {
-      timeoutMs: STEP_MS,
+      timeoutMs: STEP_TIMEOUT_MS,
     });
   };
   const end = async (one: Program, signal: NodeJS.Signals): Promise<void> => {
@@ -148,7 +148,7 @@ export async function startBalancer(stage: Stage, httpPort: number, gateways: re
   await writeFile(join(stage.directory, "haproxy.cfg"), `${lines.join("\n")}\n`);
   stage.spawnCommand("haproxy", ["env", findHaproxy() ?? "haproxy", "-db", "-f", "haproxy.cfg"]);
   const tell = (command: string) => text(connect(controlPort, "127.0.0.1").end(`${command}\n`));
-  await waitUntil("HAProxy answers", () => tell("show info"), { timeoutMs: STEP_MS });
+  await waitUntil("HAProxy answers", () => tell("show info"), { timeoutMs: STEP_TIMEOUT_MS });
   return {
     httpsPort,
     set: ({ name }: Gateway, state: "drain" | "ready") =>

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Stage } from "../harness/stage.ts";
-import type { CalledService, ServiceClientPath } from "./callers.ts";
+import type { CalledService, ServiceClient } from "./callers.ts";
 import { type Send, tcpClient } from "./clients.ts";
 import { Instance } from "./instance.ts";
 import type { Caller, CallerProtocol } from "./scenarios.ts";
@@ -15,10 +15,10 @@ const OVERLOAD = { requests: 3_000, pauseMs: 200, runMs: 10, maxMs: 8_000 };
 export interface Burst extends CalledService {
   readonly count: number;
   /** Resolves with the number of requests that were served. */
-  run(way: ServiceClientPath): Promise<number>;
+  run(way: ServiceClient): Promise<number>;
 }
 
-type Kind = (way: ServiceClientPath, count: number) => Promise<number>;
+type Kind = (way: ServiceClient, count: number) => Promise<number>;
 
 /** Starts an instance for each burst, and returns the bursts ready to run. */
 export function prepareBursts(stage: Stage, isSmall: boolean): Promise<Burst[]> {
@@ -53,7 +53,7 @@ async function served(send: Send, count: number): Promise<number> {
 }
 
 /** Holds all connections open until each has a reply, like a database pool. @returns how many stayed open */
-async function heldConnections({ proxy }: ServiceClientPath, count: number): Promise<number> {
+async function heldConnections({ proxy }: ServiceClient, count: number): Promise<number> {
   const sockets: Socket[] = [];
   const send = tcpClient(proxy?.port ?? 0, (socket) => sockets.push(socket));
   await served(send, count);
@@ -63,7 +63,7 @@ async function heldConnections({ proxy }: ServiceClientPath, count: number): Pro
 }
 
 /** Overloads the proxy by suspending it for 95 % of the time during a batch. Sends the burst one second later. */
-async function afterOverload({ send, proxy }: ServiceClientPath, count: number): Promise<number> {
+async function afterOverload({ send, proxy }: ServiceClient, count: number): Promise<number> {
   const endMs = performance.now() + OVERLOAD.maxMs;
   let isDone = false;
   const batch = served(send, OVERLOAD.requests).then(() => {

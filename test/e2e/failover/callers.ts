@@ -23,7 +23,7 @@ export interface CalledService {
   readonly instances: readonly Instance[];
 }
 
-export interface ServiceClientPath {
+export interface ServiceClient {
   readonly send: Send;
   /** The proxy's port and process, or `undefined` if the library sends the requests. */
   readonly proxy?: { readonly port: number; readonly program: Program };
@@ -36,7 +36,7 @@ const SERVICES_PER_AGENT = 16;
 export async function startCallers(
   stage: Stage,
   all: readonly CalledService[],
-): Promise<ReadonlyMap<string, ServiceClientPath>> {
+): Promise<ReadonlyMap<string, ServiceClient>> {
   const isSecure = ({ caller }: CalledService): boolean => caller === "mtls";
   const plain = all.filter((one) => !isSecure(one));
   const ways = await Promise.all([
@@ -49,7 +49,7 @@ export async function startCallers(
 async function plainWays(
   stage: Stage,
   all: readonly CalledService[],
-): Promise<[string, ServiceClientPath][]> {
+): Promise<[string, ServiceClient][]> {
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });
   const api = connectApi(address);
   stage.onClose(() => void api.close());
@@ -89,7 +89,7 @@ async function plainWays(
 async function secureWays(
   stage: Stage,
   all: readonly CalledService[],
-): Promise<[string, ServiceClientPath][]> {
+): Promise<[string, ServiceClient][]> {
   const address = `127.0.0.1:${await freePort()}`;
   const access = ["--server", address, "--identity", "operator"];
   await weir(stage, ["init", "--state-dir", "secure", "--identity", "operator"]);
@@ -139,7 +139,7 @@ async function agentWays(
   name: string,
   all: readonly CalledService[],
   settings: object,
-): Promise<[string, ServiceClientPath][]> {
+): Promise<[string, ServiceClient][]> {
   const requestPort = await freePort();
   const placed = await Promise.all(
     all.map(async (one) => ({
@@ -162,7 +162,7 @@ async function gatewayWays(
   stage: Stage,
   controlPlane: string,
   all: readonly CalledService[],
-): Promise<[string, ServiceClientPath][]> {
+): Promise<[string, ServiceClient][]> {
   const port = await freePort();
   const settings = { controlPlane, route: "edge", http: `127.0.0.1:${port}` };
   const program = await startProxy(stage, "gateway", "gateway", settings);
@@ -176,7 +176,7 @@ async function libraryWays(
   stage: Stage,
   controlPlane: string,
   all: readonly CalledService[],
-): Promise<[string, ServiceClientPath][]> {
+): Promise<[string, ServiceClient][]> {
   const mesh = await Mesh.connect({ controlPlane: [controlPlane] });
   stage.onClose(() => mesh.close(0));
   return all.map(({ service, protocol }) => {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { failover } from "./failover.ts";
+import { runFailoverTest } from "./failover.ts";
 
 test("every kind of caller moves to healthy instances, and returns after their recovery", async () => {
-  const { result, shortfalls } = await failover(SMALL_SCALE, () => undefined);
+  const { result, shortfalls } = await runFailoverTest(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ scenarios: 7, bursts: 1 });
 });

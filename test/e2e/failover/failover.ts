@@ -3,10 +3,16 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Burst, prepareBursts } from "./bursts.ts";
-import { type CalledService, type ServiceClientPath, startCallers } from "./callers.ts";
+import { type CalledService, type ServiceClient, startCallers } from "./callers.ts";
 import { Instance } from "./instance.ts";
-import { PEERS, type Peer, startPeer } from "./peers.ts";
-import { CALLERS, describe, drawScenarios, LAYOUTS, type Scenario } from "./scenarios.ts";
+import { COMPARED_PROXIES, type ComparedProxy, startComparedProxy } from "./peers.ts";
+import {
+  CALLERS,
+  describeScenario,
+  generateScenarios,
+  LAYOUTS,
+  type Scenario,
+} from "./scenarios.ts";
 import { runFailoverScenario, type Timing } from "./timeline.ts";
 
 const MIN_SUCCESS_PERCENT = 95;
@@ -22,25 +28,25 @@ const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
 /** These timings end before an ejected instance is tried for the second time, so its traffic returns quickly. */
 const SMALL: Timing = { settleMs: 6_000, measureMs: 4_000 };
 
-type Ways = ReadonlyMap<"weir" | Peer, ReadonlyMap<string, ServiceClientPath>>;
+type Ways = ReadonlyMap<"weir" | ComparedProxy, ReadonlyMap<string, ServiceClient>>;
 
 interface Verdict {
   readonly wrong: readonly string[];
   readonly worse: readonly string[];
 }
 
-export function failover(
+export function runFailoverTest(
   { isSmall, nemesis, only }: Scale,
   say: (line: string) => void,
 ): Promise<Run> {
   return Stage.run(say, async (stage) => {
-    const drawn = drawScenarios(nemesis.seed);
+    const drawn = generateScenarios(nemesis.seed);
     const chosen = isSmall ? drawn.slice(0, Object.keys(CALLERS).length) : drawn;
     const scenarios = await Promise.all(chosen.map((one) => withInstances(stage, one)));
     const bursts = await prepareBursts(stage, isSmall);
-    const ways = await startWays(stage, scenarios, bursts, isSmall ? [] : PEERS);
+    const ways = await startWays(stage, scenarios, bursts, isSmall ? [] : COMPARED_PROXIES);
     const isWanted = (text: string): boolean => text.includes(only ?? "");
-    const waiting = scenarios.filter((one) => isWanted(describe(one)));
+    const waiting = scenarios.filter((one) => isWanted(describeScenario(one)));
     const figures = { scenarios: waiting.length, bursts: 0 };
     const percents: Record<string, number[]> = {};
     const verdicts: Verdict[] = [];
@@ -77,13 +83,13 @@ async function startWays(
   stage: Stage,
   scenarios: readonly CalledService[],
   bursts: readonly Burst[],
-  peers: readonly Peer[],
+  peers: readonly ComparedProxy[],
 ): Promise<Ways> {
   const all = [...scenarios, ...bursts];
-  const ways = new Map<"weir" | Peer, ReadonlyMap<string, ServiceClientPath>>();
+  const ways = new Map<"weir" | ComparedProxy, ReadonlyMap<string, ServiceClient>>();
   ways.set("weir", await startCallers(stage, all));
   for (const peer of peers)
-    ways.set(peer, await startPeer(stage, peer, peer === "haproxy" ? all : scenarios));
+    ways.set(peer, await startComparedProxy(stage, peer, peer === "haproxy" ? all : scenarios));
   const checks = [...ways].flatMap(([name, byService]) =>
     Array.from(byService, ([service, { send }]) =>
       waitUntil(`${name} reaches ${service}`, () => send(10_000), { intervalMs: 200 }),
@@ -125,7 +131,7 @@ async function judge(
     all[name] = [...(all[name] ?? []), percent];
     return `${name} ${percent.toFixed(1)} %`;
   });
-  const line = `${describe(scenario)}: ${texts.join(", ")}${hasReturned ? "" : "; the traffic did not return"}`;
+  const line = `${describeScenario(scenario)}: ${texts.join(", ")}${hasReturned ? "" : "; the traffic did not return"}`;
   stage.note(line);
   return {
     wrong: own >= MIN_SUCCESS_PERCENT && hasReturned ? [] : [line],

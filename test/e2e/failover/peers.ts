@@ -5,11 +5,11 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { CalledService, ServiceClientPath } from "./callers.ts";
+import type { CalledService, ServiceClient } from "./callers.ts";
 import { clientOf } from "./clients.ts";
 
-export const PEERS = ["envoy", "haproxy"] as const;
-export type Peer = (typeof PEERS)[number];
+export const COMPARED_PROXIES = ["envoy", "haproxy"] as const;
+export type ComparedProxy = (typeof COMPARED_PROXIES)[number];
 
 /** Shorter than the client timeout, because Envoy and HAProxy do not count cancelled requests as failures. */
 const TIMEOUT_MS = 1_500;
@@ -22,11 +22,11 @@ interface Placed extends CalledService {
 }
 
 /** @returns the client for each service, keyed by service name */
-export async function startPeer(
+export async function startComparedProxy(
   stage: Stage,
-  peer: Peer,
+  peer: ComparedProxy,
   all: readonly CalledService[],
-): Promise<ReadonlyMap<string, ServiceClientPath>> {
+): Promise<ReadonlyMap<string, ServiceClient>> {
   const placed = await Promise.all(all.map(async (one) => ({ ...one, port: await freePort() })));
   const path = join(stage.directory, peer === "envoy" ? "envoy.json" : "haproxy.cfg");
   await writeFile(path, peer === "envoy" ? envoyConfig(placed) : haproxyConfig(placed));
@@ -39,7 +39,7 @@ export async function startPeer(
   );
 }
 
-async function commandOf(peer: Peer, path: string): Promise<string[]> {
+async function commandOf(peer: ComparedProxy, path: string): Promise<string[]> {
   if (peer === "envoy")
     return [await envoyBinary(), "-c", path, "--concurrency", "1", "--disable-hot-restart"];
   const binary = findHaproxy();

@@ -37,14 +37,14 @@ export type Fault = (typeof FAULTS)[number];
 export type Caller = keyof typeof CALLERS;
 export type CallerProtocol = (typeof CALLERS)[Caller][number];
 
-export interface Combination {
+export interface FactorCombination {
   readonly policy: PolicyName;
   readonly layout: keyof typeof LAYOUTS;
   readonly failure: (typeof FAILURES)[number];
   readonly caller: Caller;
 }
 
-export interface Scenario extends Combination {
+export interface Scenario extends FactorCombination {
   readonly service: string;
   readonly fault: Fault;
   readonly protocol: CallerProtocol;
@@ -52,7 +52,7 @@ export interface Scenario extends Combination {
 
 const FACTORS = {
   policy: POLICY_NAMES,
-  layout: Object.keys(LAYOUTS) as Combination["layout"][],
+  layout: Object.keys(LAYOUTS) as FactorCombination["layout"][],
   failure: FAILURES,
   caller: Object.keys(CALLERS) as Caller[],
 };
@@ -60,24 +60,24 @@ const FACTORS = {
 const SIZES = Object.values(FACTORS).map(({ length }) => length);
 
 /** The number of pairs of values from two different factors. */
-export const PAIR_COUNT = SIZES.flatMap((a, i) => SIZES.slice(i + 1).map((b) => a * b)).reduce(
-  (sum, count) => sum + count,
-);
+export const FACTOR_PAIR_COUNT = SIZES.flatMap((a, i) =>
+  SIZES.slice(i + 1).map((b) => a * b),
+).reduce((sum, count) => sum + count);
 
-export function pairsOf({ policy, layout, failure, caller }: Combination): string[] {
+export function factorPairsOf({ policy, layout, failure, caller }: FactorCombination): string[] {
   const values = [policy, layout, failure, caller];
   return values.flatMap((a, i) => values.slice(i + 1).map((b) => `${a} ${b}`));
 }
 
 /** Generates scenarios that cover all factor pairs. Early ones cover the most, so a small run uses a prefix. */
-export function drawScenarios(seed: number): Scenario[] {
+export function generateScenarios(seed: number): Scenario[] {
   const random = seededRandom(seed);
   const oneOf = <T>(values: readonly T[]): T => values[Math.floor(random() * values.length)] as T;
   const covered = new Set<string>();
-  const newPairs = (one: Combination): number =>
-    pairsOf(one).filter((pair) => !covered.has(pair)).length;
+  const newPairs = (one: FactorCombination): number =>
+    factorPairsOf(one).filter((pair) => !covered.has(pair)).length;
   const scenarios: Scenario[] = [];
-  while (covered.size < PAIR_COUNT || scenarios.length < MIN_SCENARIOS) {
+  while (covered.size < FACTOR_PAIR_COUNT || scenarios.length < MIN_SCENARIOS) {
     const caller = FACTORS.caller[scenarios.length % FACTORS.caller.length] ?? "gateway";
     const best = Array.from({ length: DRAWS }, () => ({
       policy: oneOf(FACTORS.policy),
@@ -85,7 +85,7 @@ export function drawScenarios(seed: number): Scenario[] {
       failure: oneOf(FACTORS.failure),
       caller,
     })).reduce((a, b) => (newPairs(b) > newPairs(a) ? b : a));
-    for (const pair of pairsOf(best)) covered.add(pair);
+    for (const pair of factorPairsOf(best)) covered.add(pair);
     scenarios.push({
       ...best,
       service: `s${scenarios.length}`,
@@ -96,7 +96,7 @@ export function drawScenarios(seed: number): Scenario[] {
   return scenarios;
 }
 
-export function describe(scenario: Scenario): string {
+export function describeScenario(scenario: Scenario): string {
   const { service, policy, layout, failure, fault, caller, protocol } = scenario;
   const what = failure === fault ? fault : `${fault} and ${failure}`;
   return `${service} (${policy}, ${layout}, ${what}, ${caller} with ${protocol})`;

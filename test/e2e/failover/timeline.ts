@@ -27,7 +27,7 @@ export interface Sender {
   readonly perSecond: number;
 }
 
-export interface Outcome {
+export interface FailoverOutcome {
   /** The success rate during the measurement, per sender. */
   readonly successPercents: readonly number[];
   /** Whether the first sender's requests reach the recovered instances again. */
@@ -45,7 +45,7 @@ export async function runFailoverScenario(
   instances: readonly Instance[],
   senders: readonly Sender[],
   { settleMs, measureMs }: Timing,
-): Promise<Outcome> {
+): Promise<FailoverOutcome> {
   const loads = senders.map(startLoad);
   const samples = loads[0]?.samples ?? [];
   try {

@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { grpc } from "./grpc.ts";
+import { runGrpcTest } from "./grpc.ts";
 
 test("Python's gRPC client loses no call and no stream while every instance is drained and replaced", async (context) => {
   await installProgramsOrSkip(context, pythonPrograms);
-  const { result, shortfalls } = await grpc(SMALL_SCALE, () => undefined);
+  const { result, shortfalls } = await runGrpcTest(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0, retries: 0, replaced: 3 });
 });

@@ -1,7 +1,7 @@
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
-import type { Drain } from "../harness/drain-and-kill.ts";
+import type { DrainStats } from "../harness/drain-and-kill.ts";
 import { GrpcCaller, type GrpcReport } from "../harness/grpc-caller.ts";
 import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
 import { type GrpcPrograms, goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
@@ -20,7 +20,7 @@ const MAX_SHARE_DEVIATION_PERCENT = 10;
  * replaced one by one. Retries are off, and no call may fail. First checks that `round_robin` spreads the calls of one
  * connection evenly.
  */
-export function grpc(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runGrpcTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const python = await pythonPrograms();
     const go = scale.grpc.withGo ? await goIfPossible(stage) : undefined;
@@ -39,7 +39,7 @@ export function grpc(scale: Scale, say: (line: string) => void): Promise<Run> {
     stage.note(`${scale.grpc.equalCalls} calls on one connection: ${sharesInWords(equal)}`);
     await waitUntilSettled(plane);
     for (const caller of callers) await caller.start();
-    const drains: Drain[] = [];
+    const drains: DrainStats[] = [];
     const deployment = { stage, plane, service: SERVICE, registrar, callers };
     for (const old of olds) drains.push(await replaceInstance(deployment, go ?? python, old));
     const steady = await Promise.all(callers.map((caller) => caller.finish()));
@@ -60,7 +60,7 @@ interface Outcome {
   readonly equal: readonly GrpcReport[];
   /** Each client's report of the calls made during the replacements. */
   readonly steady: readonly GrpcReport[];
-  readonly drains: readonly Drain[];
+  readonly drains: readonly DrainStats[];
 }
 
 async function summarise(

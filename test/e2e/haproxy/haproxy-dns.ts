@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { findHaproxy, haproxyConfig } from "../../support/third-party/haproxy.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
@@ -23,7 +23,7 @@ import { Stage } from "../harness/stage.ts";
 const GRACE_MS = 3_000;
 
 /** Replaces all instances while HAProxy discovers them by DNS. Failed requests are counted but do not fail the run. */
-export function haproxyByDns(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runHaproxyDnsTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const [port, dnsPort] = [await freePort(), await freePort()];
     const plane = await startControlPlane(stage, {
@@ -50,7 +50,7 @@ resolvers weir
     stage.spawnCommand("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
     const origin = `http://127.0.0.1:${port}`;
     await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: [{ name: "haproxy", origin }],
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,

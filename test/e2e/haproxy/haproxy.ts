@@ -2,8 +2,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Load } from "../../support/load/load.ts";
-import type { LoadReport } from "../../support/load/load-protocol.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
+import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import { findHaproxy, haproxyConfig } from "../../support/third-party/haproxy.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
@@ -12,7 +12,7 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { type Drain, drainAndKill } from "../harness/drain-and-kill.ts";
+import { type DrainStats, drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
@@ -27,7 +27,7 @@ import {
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { haproxyByDns } from "./haproxy-dns.ts";
+import { runHaproxyDnsTest } from "./haproxy-dns.ts";
 
 /** The fraction of the target request rate that the load generator must reach for the run to be valid. */
 const MIN_RATE_SHARE = 0.8;
@@ -48,7 +48,7 @@ interface Setting {
   readonly stage: Stage;
   readonly plane: Plane;
   readonly registrar: Registrar;
-  readonly load: Load;
+  readonly load: LoadGenerator;
 }
 
 /**
@@ -56,9 +56,9 @@ interface Setting {
  * soon as its drain is SAFE. No request may fail. A full run also kills the replica that `weir haproxy` watches, and
  * repeats the deploy with DNS for comparison.
  */
-export async function haproxy(scale: Scale, say: (line: string) => void): Promise<Run> {
+export async function runHaproxyTest(scale: Scale, say: (line: string) => void): Promise<Run> {
   const { result, shortfalls } = await byRuntimeApi(scale, say);
-  const byDns = scale.replicaDies ? (await haproxyByDns(scale, say)).result.figures : {};
+  const byDns = scale.replicaDies ? (await runHaproxyDnsTest(scale, say)).result.figures : {};
   return { result: { ...result, figures: { ...result.figures, ...byDns } }, shortfalls };
 }
 
@@ -75,7 +75,7 @@ function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
     const origin = await startHaproxy(stage, watched);
     await settled();
     await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: [{ name: "haproxy", origin }],
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
@@ -85,7 +85,7 @@ function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
     });
     stage.onClose(() => load.stop() as undefined);
     const setting = { stage, plane, registrar, load };
-    const drains: Drain[] = [];
+    const drains: DrainStats[] = [];
     for (const [i, old] of olds.entries()) {
       if (i === Math.floor(olds.length / 2)) await loseWatched();
       drains.push(await replace(setting, old));
@@ -130,7 +130,10 @@ export async function startHaproxy(
   return `http://127.0.0.1:${port}`;
 }
 
-async function replace({ stage, plane, registrar, load }: Setting, old: Nginx): Promise<Drain> {
+async function replace(
+  { stage, plane, registrar, load }: Setting,
+  old: Nginx,
+): Promise<DrainStats> {
   const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
   await registrar.register(replacement);
   await waitUntil(`HAProxy sends to ${replacement.name}`, async () => {
@@ -143,7 +146,7 @@ async function replace({ stage, plane, registrar, load }: Setting, old: Nginx): 
   return drain;
 }
 
-function summarise(scale: Scale, report: LoadReport, drains: readonly Drain[]): Run {
+function summarise(scale: Scale, report: LoadTestReport, drains: readonly DrainStats[]): Run {
   const figures = {
     requests: report.requests,
     failed: report.failed,

@@ -62,7 +62,7 @@ export interface Sample {
   readonly value: number;
 }
 
-export async function metrics(agent: Agent): Promise<Sample[]> {
+export async function fetchMetrics(agent: Agent): Promise<Sample[]> {
   const text = await (await fetch(`${agent.adminOrigin}/metrics`)).text();
   const samples: Sample[] = [];
   for (const line of text.split("\n")) {
@@ -75,7 +75,7 @@ export async function metrics(agent: Agent): Promise<Sample[]> {
 
 /** The total number of retries across the agents. */
 export async function retriesOf(agents: readonly Agent[]): Promise<number> {
-  const pages = await Promise.all(agents.map(metrics));
+  const pages = await Promise.all(agents.map(fetchMetrics));
   const counters = pages.flat().filter((sample) => sample.name === "weir_agent_retries_total");
   return counters.reduce((sum, sample) => sum + sample.value, 0);
 }

@@ -80,11 +80,11 @@ export function promisifyUnaryCall<Response>(
   });
 }
 
-export function status(plane: ControlPlane): Promise<GetStatusResponse> {
+export function getServerStatus(plane: ControlPlane): Promise<GetStatusResponse> {
   return promisifyUnaryCall((callback) => plane.admin.getStatus({}, callback));
 }
 
 /** Waits until the server is settled. No drain is reported SAFE before that. */
 export async function waitUntilSettled(plane: ControlPlane): Promise<void> {
-  await waitUntil("the server is settled", async () => (await status(plane)).settled);
+  await waitUntil("the server is settled", async () => (await getServerStatus(plane)).settled);
 }

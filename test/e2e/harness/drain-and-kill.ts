@@ -8,7 +8,7 @@ export interface KillableInstance {
   kill(): Promise<unknown>;
 }
 
-export interface Drain {
+export interface DrainStats {
   /** The time from starting `weir drain` until it printed SAFE. */
   readonly commandMs: number;
   /** The wait time that the server reported. */
@@ -26,7 +26,7 @@ export async function drainAndKill(
   plane: Pick<ControlPlane, "address">,
   service: string,
   old: KillableInstance,
-): Promise<Drain> {
+): Promise<DrainStats> {
   const startedAt = performance.now();
   let commandMs: number | undefined;
   const args = ["drain", service, old.name, "--server", plane.address, "-o", "json"];

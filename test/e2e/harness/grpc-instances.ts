@@ -1,6 +1,6 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { ControlPlane } from "./control-plane.ts";
-import { type Drain, drainAndKill, type KillableInstance } from "./drain-and-kill.ts";
+import { type DrainStats, drainAndKill, type KillableInstance } from "./drain-and-kill.ts";
 import type { GrpcCaller } from "./grpc-caller.ts";
 import type { GrpcPrograms } from "./grpc-programs.ts";
 import type { RegistrableProcess, Registrar } from "./registrar.ts";
@@ -48,7 +48,7 @@ export async function replaceInstance(
   { stage, plane, service, registrar, callers }: Deployment,
   programs: GrpcPrograms,
   old: GrpcInstance,
-): Promise<Drain> {
+): Promise<DrainStats> {
   const { name } = await startInstance(stage, registrar, programs, old.name.replace("old", "new"));
   await waitUntil(`${name} answers every client`, async () => {
     const reports = await Promise.all(callers.map((caller) => caller.report()));

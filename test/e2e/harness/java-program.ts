@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { runIn } from "../../support/programs/npm.ts";
+import { runProgramIn } from "../../support/programs/npm.ts";
 
 /**
  * Builds a Java program, unless the build is cached.
@@ -49,7 +49,7 @@ async function build(
 
 async function runTool(cwd: string, command: string, args: readonly string[]): Promise<void> {
   try {
-    await runIn(cwd, command, args);
+    await runProgramIn(cwd, command, args);
   } catch (error) {
     const { cause } = error as { readonly cause: NodeJS.ErrnoException };
     if (cause.code === "ENOENT") throw new Error(`${command} is not installed`, { cause });

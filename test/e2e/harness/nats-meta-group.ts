@@ -59,7 +59,7 @@ export async function waitForMetaGroup(
  * Restarts the servers that do not join the meta group, as docs/reference/nats-versions.md tells operators to. Use it
  * only for NATS 2.10.23 to 2.10.29, where a start-up race makes a server drop every Raft message that it sends.
  */
-export async function restartMuteServers(servers: readonly NatsServerProcess[]): Promise<void> {
+export async function restartStuckServers(servers: readonly NatsServerProcess[]): Promise<void> {
   for (let restarts = 0; ; restarts++) {
     try {
       return await waitForMetaGroup(servers, JOIN_WITHIN_MS);

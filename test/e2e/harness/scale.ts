@@ -1,5 +1,5 @@
 import { availableParallelism } from "node:os";
-import type { LoadReport } from "../../support/load/load-protocol.ts";
+import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import {
   FULL_NATS_OUTAGE,
   FULL_PARTITION,
@@ -166,7 +166,7 @@ export const SERVICE = "orders";
 export const HOST = "orders.weir";
 
 /** Formats the first ten failures, one per line. */
-export function failureLines(report: LoadReport): string[] {
+export function failureLines(report: LoadTestReport): string[] {
   return report.failures.slice(0, 10).map((failure) => {
     const took = failure.endMs - failure.startMs;
     const at = new Date(failure.startMs).toISOString();
@@ -175,7 +175,7 @@ export function failureLines(report: LoadReport): string[] {
 }
 
 /** Returns an error message if the achieved request rate is below `wanted`, which invalidates the run. */
-export function rateShortfall(report: LoadReport, wanted: number): string[] {
+export function rateShortfall(report: LoadTestReport, wanted: number): string[] {
   const rate = report.requests / report.seconds;
   return rate >= wanted ? [] : [`the load was ${rate.toFixed(0)} requests/s instead of ${wanted}`];
 }

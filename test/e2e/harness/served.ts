@@ -1,13 +1,13 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Load } from "../../support/load/load.ts";
-import { type Agent, metrics } from "./agents.ts";
+import type { LoadGenerator } from "../../support/load/load.ts";
+import { type Agent, fetchMetrics } from "./agents.ts";
 
 /** Far longer than a working agent needs to send a request to a new instance. */
 const SERVED_TIMEOUT_MS = 20_000;
 
 /** Waits until every agent has proxied a response from every named instance. */
 export async function waitUntilServed(
-  load: Load,
+  load: LoadGenerator,
   agents: readonly Agent[],
   names: readonly string[],
 ): Promise<void> {
@@ -26,14 +26,14 @@ export async function waitUntilServed(
 }
 
 /** Describes the load's statistics and the agents' metrics, for a timeout error. */
-async function describe(load: Load, agents: readonly Agent[]): Promise<string> {
+async function describe(load: LoadGenerator, agents: readonly Agent[]): Promise<string> {
   const { requests, failed, inFlight, served } = await load.report();
   const lines = [`${requests} requests, ${failed} failed, ${inFlight} in flight`];
   for (const agent of agents) {
     const { id } = agent;
     const answers = served.filter(({ target }) => target === id);
     lines.push(`${id} answered ${answers.map(({ instance, count }) => `${instance} ${count}`)}`);
-    const samples = await metrics(agent).catch(() => []);
+    const samples = await fetchMetrics(agent).catch(() => []);
     for (const { name, labels, value } of samples) {
       if (/candidates|endpoints|connected|attempts|age/.test(name)) {
         lines.push(`  ${name}${labels} ${value}`);

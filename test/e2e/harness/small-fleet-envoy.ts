@@ -9,7 +9,7 @@ const REQUESTS_EACH = 50;
  * Sends requests from 20 concurrent clients, half using POST, through Envoy while one of three registered instances is
  * dead.
  */
-export async function smallFleetEnvoy(
+export async function runSmallFleetEnvoy(
   say: (line: string) => void = () => undefined,
 ): Promise<{ readonly requests: number; readonly failed: number }> {
   const counts = { requests: 0, failed: 0 };

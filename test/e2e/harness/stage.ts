@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fixture } from "../../support/harness/fixture.ts";
-import { MAIN as WEIR } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH as WEIR } from "../../support/programs/weir-process.ts";
 import { type Nginx, type NginxOptions, startNginx } from "../../support/third-party/nginx.ts";
 import type { Run } from "./scale.ts";
 

@@ -16,7 +16,7 @@ const WRONG_SERVERS = [
 ] as const;
 
 /** Checks that third-party clients, using certificates from an agent, accept only the expected server identity. */
-export function identityClients(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runIdentityClients(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const mesh = await startWorkloadMesh(stage);
     const { start, envoyFailures } = await workloadClients(stage, mesh);

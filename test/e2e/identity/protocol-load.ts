@@ -70,7 +70,7 @@ export async function startEchoServers(stage: Stage, seen: (word: string) => voi
   };
 }
 
-export interface Listener {
+export interface CallerPorts {
   readonly port: number;
   readonly tcpPort: number;
 }
@@ -81,7 +81,7 @@ interface Caller {
   close(): void;
 }
 
-const CALLERS: Record<Protocol, (at: Listener) => Caller> = {
+const CALLERS: Record<Protocol, (at: CallerPorts) => Caller> = {
   http1({ port }) {
     const agent = new HttpAgent({ keepAlive: true });
     const options = {
@@ -158,7 +158,7 @@ export class ProtocolLoad {
   #isStopped = false;
 
   /** @param name the prefix of each message */
-  constructor(name: string, at: Listener, pauseMs: number) {
+  constructor(name: string, at: CallerPorts, pauseMs: number) {
     this.#running = Promise.all(
       PROTOCOLS.map((protocol) => this.#run(name, protocol, at, pauseMs)),
     );
@@ -173,7 +173,7 @@ export class ProtocolLoad {
     await this.#running;
   }
 
-  async #run(name: string, protocol: Protocol, at: Listener, pauseMs: number): Promise<void> {
+  async #run(name: string, protocol: Protocol, at: CallerPorts, pauseMs: number): Promise<void> {
     const lifeMs = protocol === "tcp" || protocol === "websocket" ? TUNNEL_LIFE_MS : Infinity;
     for (let count = 0; !this.#isStopped; ) {
       const caller = CALLERS[protocol](at);

@@ -18,7 +18,7 @@ const STEP_MS = 120_000;
 const FORBIDDEN = "mallory";
 const NAMES = Object.keys(SERVICES);
 
-export function rotate(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRotateScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "1s" });
     await waitUntilAllSettled(cluster.replicas);

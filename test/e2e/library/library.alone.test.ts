@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { library } from "./library.ts";
+import { runLibraryScenario } from "./library.ts";
 
 test("no call through the library fails while instances drain themselves, are drained by an operator, or are killed", async () => {
-  const { result, shortfalls } = await library(SMALL_SCALE, () => undefined);
+  const { result, shortfalls } = await runLibraryScenario(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0, left_in_flight: 0 });
 });

@@ -42,7 +42,7 @@ interface Served {
  * drained by an operator and killed at SAFE, one is killed without warning, and the others drain themselves on SIGTERM.
  * No call may fail.
  */
-export function library(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runLibraryScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const olds = new Map<ServiceKind, Served[]>();

@@ -21,7 +21,7 @@ const MEASURE_MS = 8_000;
 const SMALL = { share: 0.25, measureMs: 3_000 };
 
 /** Checks that three agents with unequal demand, each at a different replica, enforce one shared rate limit. */
-export function rateLimit(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRateLimitScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   const { share, measureMs } = scale.isSmall ? SMALL : { share: 1, measureMs: MEASURE_MS };
   const limit = share * LIMIT;
   const errorOf = ({ allowed }: Counts) => Math.abs(allowed.reduce((a, b) => a + b) / limit - 1);

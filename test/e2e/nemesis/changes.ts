@@ -1,6 +1,6 @@
 import type { Random } from "../../../src/shared/core/random.ts";
 import { STAMP_HEADER } from "./callers.ts";
-import type { StampRecord } from "./history.ts";
+import type { RouteStampRecord } from "./history.ts";
 import type { Mesh } from "./mesh.ts";
 import { pick, ZONES } from "./schedule.ts";
 
@@ -28,7 +28,7 @@ export async function changeRoute(mesh: Mesh, random: Random): Promise<void> {
 }
 
 /** Reads the version stamps of the changed Routes from each replica. */
-export async function readStamps(mesh: Mesh): Promise<StampRecord[]> {
+export async function readRouteStamps(mesh: Mesh): Promise<RouteStampRecord[]> {
   const readings = mesh.replicas.map(async (replica) => {
     const { exit, stdout, startMs, endMs } = await mesh.recorder.timed(() =>
       mesh.command(["get", "Route", "-o", "json"], [replica.address("grpc")]),

@@ -6,7 +6,7 @@ import type { Mesh } from "./mesh.ts";
 import { rebuildCluster } from "./rebuild.ts";
 import type { FaultKind, PlannedFault } from "./schedule.ts";
 import type { Backups } from "./security/backups.ts";
-import type { Probes } from "./security/probes.ts";
+import type { CredentialProber } from "./security/probes.ts";
 import type { Zone } from "./zones.ts";
 
 /** A forward clock skew that exceeds every lease, but not a certificate's lifetime. */
@@ -21,7 +21,7 @@ const MONTHS_SECONDS = 75 * 86_400;
 interface FaultContext {
   readonly mesh: Mesh;
   readonly callers: readonly Caller[];
-  readonly probes: Probes;
+  readonly probes: CredentialProber;
   readonly backups: Backups;
 }
 

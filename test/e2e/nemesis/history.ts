@@ -89,7 +89,7 @@ export interface ChangeRecord extends Span {
 }
 
 /** The version stamp of a service's Route, as read from one replica. */
-export interface StampRecord extends Span {
+export interface RouteStampRecord extends Span {
   readonly viewer: string;
   readonly service: string;
   readonly stamp?: number;
@@ -162,7 +162,7 @@ export interface History {
   /** The periods in which the test process, which hosts all instances, was starved of CPU. */
   readonly stalls: Span[];
   /** The final readings, taken after all faults are repaired. */
-  last: { readonly views: readonly ViewRecord[]; readonly stamps: readonly StampRecord[] };
+  last: { readonly views: readonly ViewRecord[]; readonly stamps: readonly RouteStampRecord[] };
   lastTrust: {
     /** The operator's final attempts to create a token, one per replica. */
     readonly attempts: readonly TrustChangeRecord[];

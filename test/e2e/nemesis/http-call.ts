@@ -8,9 +8,9 @@ const TIMEOUT_MS = 3_000;
 const UNSENT = ["ECONNREFUSED", "EHOSTUNREACH"];
 
 /** The client closes idle connections before the server does, so that no request races the server's close. */
-export const KEEP_ALIVE = { keepAlive: true, timeout: 3_000 };
+export const KEEP_ALIVE_OPTIONS = { keepAlive: true, timeout: 3_000 };
 
-const PLAIN = new PlainAgent(KEEP_ALIVE);
+const PLAIN = new PlainAgent(KEEP_ALIVE_OPTIONS);
 
 /** An HTTP response, or the error of a request that got no response. */
 export interface HttpCallOutcome {
@@ -24,7 +24,7 @@ export interface HttpCallOutcome {
 }
 
 /** The options of an HTTP request. The method defaults to GET. */
-export interface Call {
+export interface HttpCallOptions {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly json?: object;
@@ -34,7 +34,7 @@ export interface Call {
 }
 
 /** Sends one HTTP request. Never rejects. */
-export function httpCall(url: string, call: Call = {}): Promise<HttpCallOutcome> {
+export function httpCall(url: string, call: HttpCallOptions = {}): Promise<HttpCallOutcome> {
   const { method = "GET", json, timeoutMs = TIMEOUT_MS, agent = PLAIN } = call;
   const request = call.agent ? secureRequest : plainRequest;
   const headers = { ...(json && { "content-type": "application/json" }), ...call.headers };

@@ -6,7 +6,12 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { Network } from "../cluster/network.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { RegistrationMechanism } from "./history.ts";
-import { type Call, type HttpCallOutcome, httpCall, KEEP_ALIVE } from "./http-call.ts";
+import {
+  type HttpCallOptions,
+  type HttpCallOutcome,
+  httpCall,
+  KEEP_ALIVE_OPTIONS,
+} from "./http-call.ts";
 import type { Recorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
 import { MACHINES_PER_ZONE, startZones, type Zone, type ZoneReplica } from "./zones.ts";
@@ -97,7 +102,7 @@ export class Mesh {
     replica: ZoneReplica,
     port: "admin" | "consul" | "eureka",
     path: string,
-    call: Call = {},
+    call: HttpCallOptions = {},
   ): Promise<HttpCallOutcome> {
     const { bearer } = this.tokens;
     const authorization =
@@ -164,7 +169,7 @@ export class Mesh {
     ]);
     if (exit !== 0) throw new Error(stderr);
     this.#tls = new Agent({
-      ...KEEP_ALIVE,
+      ...KEEP_ALIVE_OPTIONS,
       ca: await readFile(join(this.stage.directory, ".weir/identity/ca.pem")),
     });
     await this.replica(0).process.start();

@@ -11,7 +11,7 @@ import { Network } from "../cluster/network.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Caller, sendLoad, startCallers } from "./callers.ts";
-import { changeRoute, readStamps } from "./changes.ts";
+import { changeRoute, readRouteStamps } from "./changes.ts";
 import { checkHistory, summarise } from "./checker/check-history.ts";
 import { finalStateViolations, neverReady } from "./checker/end-laws.ts";
 import { PROPAGATION_ALLOWANCE_MS, RECOVERY_MS, Timeline } from "./checker/timeline.ts";
@@ -23,9 +23,9 @@ import { Mesh, SERVICE_NAMES } from "./mesh.ts";
 import { Recorder } from "./recorder.ts";
 import { SMALL_SCHEDULE, scheduleOf } from "./schedule.ts";
 import { Operator } from "./security/operator.ts";
-import { Probes } from "./security/probes.ts";
+import { CredentialProber } from "./security/probes.ts";
 import { observeTrust, readRoots, readTrust } from "./security/trust-readings.ts";
-import { observe, readAllViews, type View, viewsOf } from "./views.ts";
+import { pollView, readAllViews, type View, viewsOf } from "./views.ts";
 
 /** The mean intervals between a service's deploys, and between operator actions of each kind. */
 const PAUSES_MS = {
@@ -52,7 +52,7 @@ export function whyNoNemesis(): string | undefined {
     : Network.whyNot();
 }
 
-export function nemesis(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runNemesis(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const { seed, hasOwnNats = false } = scale.nemesis;
     if (!Number.isSafeInteger(seed) || seed < 0) throw new Error("--seed must be a whole number");
@@ -90,7 +90,7 @@ async function exercise(
   const callers = await startCallers(mesh);
   const operator = new Operator(mesh, randomOf(22));
   await Promise.all([mesh.settled(), operator.prepare()]);
-  const probes = new Probes(mesh, operator.tried, randomOf(23));
+  const probes = new CredentialProber(mesh, operator.tried, randomOf(23));
   for (const replica of mesh.replicas) probes.atReplica(replica);
   for (const caller of callers) probes.atCaller(caller);
   observeTrust(mesh, callers);
@@ -100,7 +100,7 @@ async function exercise(
   );
   stage.note(`the mesh runs; time 0 was ${recorder.startedAt.toISOString()}`);
   const views = viewsOf(mesh, callers);
-  for (const view of views) observe(mesh, view);
+  for (const view of views) pollView(mesh, view);
   for (const caller of callers) sendLoad(mesh, caller);
 
   let isBusy = true;
@@ -140,7 +140,7 @@ async function lookLast(
   callers: readonly Caller[],
   operator: Operator,
 ): Promise<Pick<History, "last" | "lastTrust">> {
-  const stamps = await readStamps(mesh);
+  const stamps = await readRouteStamps(mesh);
   const [attempts, roots] = [await operator.tryEverywhere(), await readRoots(mesh)];
   return {
     lastTrust: { attempts, roots, members: readTrust(mesh, callers) },

@@ -53,7 +53,7 @@ export function viewsOf(mesh: Mesh, callers: readonly Caller[]): View[] {
 }
 
 /** Polls the services in turn and records the results in the history, until the run ends. */
-export function observe(mesh: Mesh, view: View): void {
+export function pollView(mesh: Mesh, view: View): void {
   const { recorder } = mesh;
   let turn = 0;
   recorder.repeat(PAUSE_MS, async () => {

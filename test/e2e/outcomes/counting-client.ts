@@ -1,12 +1,12 @@
 import { Client, credentials, status } from "@grpc/grpc-js";
 import { type Dispatcher, Pool, request } from "undici";
 import { MeshError } from "../../../src/shared/core/mesh-error.ts";
-import type { Behaviour, OutcomeTestCase } from "./situations.ts";
+import type { InstanceBehaviour, OutcomeTestCase } from "./situations.ts";
 
 /** The client timeout for hanging requests, longer than the 1 s Route timeout. Other requests get 60 s. */
 const PATIENCE_MS = 2_500;
 
-function patienceFor(behaviour: Behaviour): number {
+function patienceFor(behaviour: InstanceBehaviour): number {
   return behaviour === "Hang" ? PATIENCE_MS : 60_000;
 }
 
@@ -32,7 +32,7 @@ const BY_CODE: Readonly<Record<number, string>> = {
   [status.DEADLINE_EXCEEDED]: "no_response",
 };
 
-export interface Listeners {
+export interface CallerEntryPoints {
   /** The agent's address, as `HOST:PORT`. */
   readonly agent: string;
   readonly gateway: string;
@@ -46,11 +46,11 @@ export class CountingClient {
   readonly cell: OutcomeTestCase;
   counts: Record<string, number> = {};
   inFlight = 0;
-  readonly #send: (behaviour: Behaviour, id: string) => Promise<string>;
+  readonly #send: (behaviour: InstanceBehaviour, id: string) => Promise<string>;
   readonly close: () => void;
   #sentCount = 0;
 
-  constructor(cell: OutcomeTestCase, listeners: Listeners) {
+  constructor(cell: OutcomeTestCase, listeners: CallerEntryPoints) {
     this.cell = cell;
     const { service, way, protocol } = cell;
     const host = way === "gateway" ? `${service}.test` : `${service}.weir`;
@@ -96,7 +96,7 @@ async function get(
   }
 }
 
-function call(client: Client, behaviour: Behaviour, id: string): Promise<string> {
+function call(client: Client, behaviour: InstanceBehaviour, id: string): Promise<string> {
   return new Promise((resolve) => {
     const path = `/shop.Orders/${behaviour}`;
     const sent = client.makeUnaryRequest(path, Buffer.from, Buffer.from, id, (error) => {

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { promisify } from "node:util";
 import { type handleUnaryCall, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import type { Stage } from "../harness/stage.ts";
-import type { Behaviour, OutcomeTestCase } from "./situations.ts";
+import type { InstanceBehaviour, OutcomeTestCase } from "./situations.ts";
 
 const STATUSES = { Ok: 200, Fail: 500, Missing: 404, Flaky: 503 };
 const CODES = { Fail: status.INTERNAL, Missing: status.NOT_FOUND, Flaky: status.UNAVAILABLE };
@@ -14,7 +14,7 @@ export async function startInstances(
   stage: Stage,
 ): Promise<Record<OutcomeTestCase["protocol"], number>> {
   const failedOnce = new Set<string>();
-  const behaviourOf = (asked: Behaviour, id: string): Behaviour => {
+  const behaviourOf = (asked: InstanceBehaviour, id: string): InstanceBehaviour => {
     if (asked !== "Flaky") return asked;
     if (failedOnce.delete(id)) return "Ok";
     failedOnce.add(id);
@@ -22,7 +22,7 @@ export async function startInstances(
   };
   const http = createServer((request, response) => {
     const [, asked, id = ""] = request.url?.split("/") ?? [];
-    const behaviour = behaviourOf(asked as Behaviour, id);
+    const behaviour = behaviourOf(asked as InstanceBehaviour, id);
     if (behaviour !== "Hang") response.writeHead(STATUSES[behaviour]).end("done");
   });
   await once(http.listen(0, "127.0.0.1"), "listening");

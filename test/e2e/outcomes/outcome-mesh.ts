@@ -3,20 +3,20 @@ import { join } from "node:path";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { weirAlarms } from "../alarms/alert-trackers.ts";
+import { trackWeirAlarms } from "../alarms/alert-trackers.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Listeners } from "./counting-client.ts";
+import type { CallerEntryPoints } from "./counting-client.ts";
 import { startInstances } from "./instances.ts";
 import type { OutcomeTestCase } from "./situations.ts";
 
-export const PATIENCE_MS = 120_000;
+export const WAIT_TIMEOUT_MS = 120_000;
 
 /** The retention is shorter than the measurement, so the server could forget a service without instances. */
 const RETENTION = "20s";
 
 export interface OutcomeMesh {
-  readonly listeners: Listeners;
+  readonly listeners: CallerEntryPoints;
   readonly admin: string;
   /** A bearer token with the reader role. */
   readonly token: string;
@@ -44,10 +44,17 @@ export async function startMesh(
   await run("init", "--state-dir", "server");
   stage.weir("server", [
     ...["server", "--state-dir", "server", "--settle-after", "0s", "--retention", RETENTION],
-    ...["--listen", controlPlane, "--admin", admin, "--alarms", (await weirAlarms(stage)).path],
+    ...[
+      "--listen",
+      controlPlane,
+      "--admin",
+      admin,
+      "--alarms",
+      (await trackWeirAlarms(stage)).path,
+    ],
   ]);
   await waitUntil("the mesh is strict", () => weir("security", "strict"), {
-    timeoutMs: PATIENCE_MS,
+    timeoutMs: WAIT_TIMEOUT_MS,
   });
   const resources = join(stage.directory, "resources.yaml");
   await writeFile(resources, documentsOf(cells));
@@ -84,7 +91,7 @@ export async function startMesh(
     async () => {
       return (await fetch(`http://${gatewayAdmin}/ready`)).ok;
     },
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: WAIT_TIMEOUT_MS },
   );
   const library = await Mesh.connect({
     ...caller,
@@ -92,7 +99,7 @@ export async function startMesh(
     subscribe: servicesBy("library"),
     join: await tokenOf("shop"),
     stateDir: join(stage.directory, "library"),
-    timeoutMs: PATIENCE_MS,
+    timeoutMs: WAIT_TIMEOUT_MS,
   });
   stage.onClose(() => library.close());
   return {

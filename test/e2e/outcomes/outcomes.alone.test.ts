@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { findPrometheus } from "../../support/third-party/prometheus.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { outcomes } from "./outcomes.ts";
+import { runOutcomesScenario } from "./outcomes.ts";
 
 test.skipIf(findPrometheus("prometheus") === undefined)(
   "weir stat, metrics, alerts and alarms agree with what the callers of an agent count",
   async () => {
-    const { result, shortfalls } = await outcomes(SMALL_SCALE, () => undefined);
+    const { result, shortfalls } = await runOutcomesScenario(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ situations: 16, wrong: 0 });
   },

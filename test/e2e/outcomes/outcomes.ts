@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Prometheus } from "../../support/third-party/prometheus.ts";
-import { prometheusWithAlerts } from "../alarms/alert-trackers.ts";
+import { startAlertPrometheus } from "../alarms/alert-trackers.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { CountingClient } from "./counting-client.ts";
-import { type OutcomeMesh, PATIENCE_MS, startMesh } from "./outcome-mesh.ts";
+import { type OutcomeMesh, startMesh, WAIT_TIMEOUT_MS } from "./outcome-mesh.ts";
 import { OUTCOME_CALLER_KINDS, outcomeTestCasesOf } from "./situations.ts";
 
 const MAX_ERROR = 0.02;
@@ -44,7 +44,7 @@ interface Shown {
  * Runs all failure situations concurrently, and checks that `weir stat`, the metrics, the alerts and the alarms agree
  * with the outcomes that the clients count.
  */
-export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runOutcomesScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const cells = outcomeTestCasesOf(scale.isSmall ? ["agent"] : OUTCOME_CALLER_KINDS);
     const mesh = await startMesh(stage, cells);
@@ -54,7 +54,7 @@ export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run
     });
     const target = { static_configs: [{ targets: [mesh.admin] }] };
     const scrape = { job_name: "weir", authorization: { credentials: mesh.token }, ...target };
-    const prometheus = await prometheusWithAlerts(stage, [scrape]);
+    const prometheus = await startAlertPrometheus(stage, [scrape]);
     await load(clients, 3_000, async () => {
       await waitUntil(
         "Prometheus has every service",
@@ -62,7 +62,7 @@ export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run
           const totals = await totalsIn(prometheus);
           return cells.every(({ service }) => totals.has(`${service} success`));
         },
-        { timeoutMs: PATIENCE_MS },
+        { timeoutMs: WAIT_TIMEOUT_MS },
       );
       mesh.leaving.program().signal("SIGTERM");
       await mesh.leaving.program().exited;
@@ -100,7 +100,7 @@ async function load<Result>(
     .then(atEnd)
     .finally(() => clearInterval(timer));
   await waitUntil("all requests end", () => clients.every((one) => !one.inFlight), {
-    timeoutMs: PATIENCE_MS,
+    timeoutMs: WAIT_TIMEOUT_MS,
   });
   return result ?? undefined;
 }

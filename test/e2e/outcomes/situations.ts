@@ -1,12 +1,12 @@
 /** The failure situations that `e2e outcomes` tests. */
 
 /** The behaviour that a request selects at the instance. `Flaky` fails the first attempt of each request. */
-export type Behaviour = "Ok" | "Fail" | "Missing" | "Hang" | "Flaky";
+export type InstanceBehaviour = "Ok" | "Fail" | "Missing" | "Hang" | "Flaky";
 
 export interface Situation {
   readonly name: string;
   /** The behaviours that callers request, in a cycle. */
-  readonly pattern: readonly Behaviour[];
+  readonly pattern: readonly InstanceBehaviour[];
   readonly resource?: { readonly kind: string; readonly spec: object };
   /** Whether the service's instances stop before the measurement. */
   readonly isGone?: boolean;

@@ -84,7 +84,7 @@ class Site {
   }
 }
 
-export function threeMachines(say: (line: string) => void): Promise<Run> {
+export function runThreeMachines(say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const site = new Site(stage);
     const { a } = site.machines;

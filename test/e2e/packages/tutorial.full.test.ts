@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { findProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { Network } from "../cluster/network.ts";
-import { tutorial } from "./tutorial.ts";
+import { runTutorial } from "./tutorial.ts";
 
 /** Arranges the current build as the tarball does, which saves the minutes that packaging takes. */
 function installBuild(root: string): void {
   const files = {
     "bin/weir": repositoryFile("packaging/linux/weir"),
     "package.json": repositoryFile("package.json"),
-    dist: join(MAIN, "../../.."),
+    dist: join(WEIR_BUNDLE_PATH, "../../.."),
     "libexec/node": process.execPath,
     "libexec/nats-server": findProgram(NATS_SERVER) ?? "",
   };
@@ -27,6 +27,6 @@ test("the tutorial creates a cluster with two joins, which survives the loss of 
 }, async (context) => {
   const whyNot = findProgram(NATS_SERVER) ? Network.whyNot() : "nats-server is not installed";
   context.skip(whyNot !== undefined, whyNot);
-  const { shortfalls } = await tutorial(() => undefined, installBuild);
+  const { shortfalls } = await runTutorial(() => undefined, installBuild);
   expect(shortfalls).toEqual([]);
 });

@@ -20,7 +20,7 @@ const STEP =
   /^<!-- (?:lose: (\w)|on: ([\w ]+)(?:, until: (.+))?) -->\n(?:```sh\n([\s\S]*?)^```$)?/gm;
 
 /** @param install creates a directory that contains `usr/bin/weir` */
-export function tutorial(
+export function runTutorial(
   say: (line: string) => void,
   install?: (root: string) => void,
 ): Promise<Run> {

@@ -4,7 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { runIn } from "../../support/programs/npm.ts";
+import { runProgramIn } from "../../support/programs/npm.ts";
 import { ensurePythonPackages } from "../harness/python-packages.ts";
 
 const run = promisify(execFile);
@@ -86,7 +86,7 @@ async function nodePrograms(): Promise<readonly WebProgram[]> {
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { recursive: true, mode: 0o700 });
   await cp(SOURCES, folder, { recursive: true });
-  await runIn(folder, "npm", ["ci", "--no-audit", "--no-fund"]);
+  await runProgramIn(folder, "npm", ["ci", "--no-audit", "--no-fund"]);
   const express = ["env", "FRAMEWORK=express"];
   return [
     {

@@ -1,7 +1,7 @@
 import { connect } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,
@@ -36,7 +36,7 @@ interface Running {
 interface Setting {
   readonly stage: Stage;
   readonly plane: ControlPlane;
-  readonly load: Load;
+  readonly load: LoadGenerator;
   readonly front: Agent;
 }
 
@@ -61,7 +61,7 @@ export function runSigtermDeploy(scale: Scale, say: (line: string) => void): Pro
     await waitUntilKnown(front, running);
     await waitUntilSettled(plane);
     const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_RATE);
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: [{ name: front.id, origin: front.origin }],
       requestsPerSecond,
       postShare: POST_SHARE,

@@ -2,7 +2,7 @@ import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { retriesOf, startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import {
@@ -45,7 +45,7 @@ export function runProgramSignalChecks(scale: Scale, say: (line: string) => void
     });
     await waitUntilSettled(plane);
     const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_RATE);
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: [{ name: front.id, origin: front.origin }],
       requestsPerSecond,
       postShare: POST_SHARE,

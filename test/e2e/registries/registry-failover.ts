@@ -4,7 +4,7 @@ import { connect, createServer as createTcpServer, type Socket } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
 import { condaProgram } from "../harness/conda-program.ts";
@@ -23,7 +23,7 @@ const STEADY_MS = 5_000;
 
 export const traefikBinary = () => condaProgram("traefik", "3.7.1");
 
-export function registryFailover(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRegistryFailover(scale: Scale, say: (line: string) => void): Promise<Run> {
   const steadyMs = scale.isSmall ? 2_000 : STEADY_MS;
   return Stage.run(say, async (stage) => {
     const { replicas, ports } = await startReplicas(stage, scale);
@@ -34,7 +34,7 @@ export function registryFailover(scale: Scale, say: (line: string) => void): Pro
     );
     const lists = new ListCheck(consul);
     const origin = await startTraefik(stage, consul);
-    const load = new Load({
+    const load = new LoadGenerator({
       targets: [{ name: "traefik", origin }],
       host: "orders",
       requestsPerSecond: 100,

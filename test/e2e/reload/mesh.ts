@@ -4,10 +4,15 @@ import { Agent, request } from "undici";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Stage } from "../harness/stage.ts";
-import { CALLED_SERVICE_PROTOCOLS, loopbackAddressAt, OWNERS, type Owner } from "./model.ts";
+import {
+  CALLED_SERVICE_PROTOCOLS,
+  loopbackAddressAt,
+  OWN_SERVICES,
+  type OwnServiceName,
+} from "./model.ts";
 import type { ListedInstanceRecord } from "./observation.ts";
 
-export const PATIENCE_MS = 60_000;
+export const WAIT_TIMEOUT_MS = 60_000;
 
 /** A strict mesh with the services that the agent under test calls. */
 export interface Mesh {
@@ -18,7 +23,7 @@ export interface Mesh {
   weir(...args: string[]): Promise<string>;
   /** Creates a join token for all services that the agent under test may register. */
   token(): Promise<string>;
-  listed(owner: Owner): Promise<ListedInstanceRecord[]>;
+  listed(owner: OwnServiceName): Promise<ListedInstanceRecord[]>;
 }
 
 /** @param programs the ports of the called services */
@@ -85,7 +90,7 @@ export async function startMesh(
     admin: frontAdmin,
     stateDir: `${name}-front`,
     instances,
-    subscribe: OWNERS,
+    subscribe: OWN_SERVICES,
     timeouts: { connect: "10s" },
   };
   stage.weir(`${name}-front`, [
@@ -107,7 +112,7 @@ export async function startMesh(
     controlPlane,
     frontPort,
     weir,
-    token: () => tokenFor(OWNERS),
+    token: () => tokenFor(OWN_SERVICES),
     async listed(owner) {
       const headers = { authorization: `Bearer ${bearer}` };
       const { statusCode, body } = await request(`https://${admin}/instances?service=${owner}`, {

@@ -15,8 +15,8 @@ export const CALLED_SERVICE_PROTOCOLS = {
 export type CalledServiceName = keyof typeof CALLED_SERVICE_PROTOCOLS;
 
 /** The services whose identity the agent under test can have. A machine agent runs one program for each. */
-export const OWNERS = ["web", "cart", "jobs"] as const;
-export type Owner = (typeof OWNERS)[number];
+export const OWN_SERVICES = ["web", "cart", "jobs"] as const;
+export type OwnServiceName = (typeof OWN_SERVICES)[number];
 
 /** The instance ids. `base` and `drained` always exist; an operator drains `drained` at the start. */
 export const INSTANCE_IDS = ["base", "drained", "canary", "blue"] as const;
@@ -24,12 +24,12 @@ export const INSTANCE_IDS = ["base", "drained", "canary", "blue"] as const;
 const SLOT_COUNT = 7;
 
 /** The ports per agent: the listener slots, two admin ports, the kubelet's port, and each instance's inbound port. */
-export const PORT_COUNT = SLOT_COUNT + 3 + OWNERS.length * INSTANCE_IDS.length;
+export const PORT_COUNT = SLOT_COUNT + 3 + OWN_SERVICES.length * INSTANCE_IDS.length;
 
 /** What one port is used for. */
-export interface Slot {
+export interface PortAssignment {
   kind: "listen" | "upstream" | "named" | "tcp" | "public";
-  owner: Owner;
+  owner: OwnServiceName;
   service: CalledServiceName;
 }
 
@@ -41,10 +41,13 @@ export interface Instance {
   probeSeconds: number;
 }
 
-export interface Model {
-  slots: (Slot | undefined)[];
+export interface SettingsModel {
+  slots: (PortAssignment | undefined)[];
   owners: Partial<
-    Record<Owner, { route: CalledServiceName | undefined; instances: Record<string, Instance> }>
+    Record<
+      OwnServiceName,
+      { route: CalledServiceName | undefined; instances: Record<string, Instance> }
+    >
   >;
   admin: 0 | 1;
   common: { policy: string; accessLog: string; timeouts: { connect: string } };
@@ -53,7 +56,7 @@ export interface Model {
 }
 
 /** The real ports and directories for a model. */
-export interface Site {
+export interface AgentResources {
   readonly ports: readonly number[];
   readonly stateDir: string;
   readonly controlPlane: string;
@@ -70,8 +73,8 @@ const newInstance = (): Instance => ({
   probeSeconds: 2,
 });
 
-export function firstModel(role: Role): Model {
-  const model: Model = {
+export function initialSettings(role: Role): SettingsModel {
+  const model: SettingsModel = {
     slots: [
       { kind: "listen", owner: "web", service: "pages" },
       { kind: "named", owner: "web", service: "bytes" },
@@ -94,10 +97,14 @@ export function firstModel(role: Role): Model {
 }
 
 /** Applies one to three random edits. One change in five also contains a fault. */
-export function mutateSettingsModel(role: Role, former: Model, random: Random): Model {
+export function mutateSettingsModel(
+  role: Role,
+  former: SettingsModel,
+  random: Random,
+): SettingsModel {
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)] as T;
   const model = structuredClone(former);
-  const owners = () => OWNERS.filter((name) => model.owners[name]);
+  const owners = () => OWN_SERVICES.filter((name) => model.owners[name]);
   const services = Object.keys(CALLED_SERVICE_PROTOCOLS) as CalledServiceName[];
   // Keep the fixed ports: a gateway's first Route names the gateway, and a pod's manifest sets its upstreams.
   const free = model.slots.flatMap((_, i) =>
@@ -112,7 +119,7 @@ export function mutateSettingsModel(role: Role, former: Model, random: Random): 
       machine: ["listen", "upstream", "named", "tcp"],
     }[role as string] ?? ["upstream", "named", "tcp"];
     const slot = {
-      kind: pick(kinds) as Slot["kind"],
+      kind: pick(kinds) as PortAssignment["kind"],
       owner: pick(owners()) ?? "web",
       service: pick(services),
     };
@@ -198,13 +205,13 @@ export function mutateSettingsModel(role: Role, former: Model, random: Random): 
 
 export const loopbackAddressAt = (port: number | undefined) => `127.0.0.1:${port}`;
 
-export const adminOf = (model: Model, { ports }: Site) =>
+export const adminAddressOf = (model: SettingsModel, { ports }: AgentResources) =>
   loopbackAddressAt(ports[SLOT_COUNT + model.admin]);
 
 /** The host name of a named upstream. */
-export const nameOf = ({ service }: Slot) => `${service}-host`;
+export const upstreamHostName = ({ service }: PortAssignment) => `${service}-host`;
 
-export function settingsOf(role: Role, model: Model, site: Site): object {
+export function settingsOf(role: Role, model: SettingsModel, site: AgentResources): object {
   const { stateDir, controlPlane, join, ports, takenPort } = site;
   const { fault } = model;
   const shared = {
@@ -212,7 +219,7 @@ export function settingsOf(role: Role, model: Model, site: Site): object {
     stateDir,
     controlPlane,
     join,
-    admin: adminOf(model, site),
+    admin: adminAddressOf(model, site),
     ...(fault === "unknown setting" && { routs: [] }),
   };
   if (role === "gateway") {
@@ -229,7 +236,7 @@ export function settingsOf(role: Role, model: Model, site: Site): object {
       });
     return { ...shared, listeners };
   }
-  const owners = OWNERS.filter((name) => model.owners[name]);
+  const owners = OWN_SERVICES.filter((name) => model.owners[name]);
   const entries = owners.map((owner) => applicationOf(owner, model, site));
   if (fault === "port in use")
     entries.at(-1)?.tcp.push({ listen: loopbackAddressAt(takenPort), service: "bytes" });
@@ -253,14 +260,18 @@ export function settingsOf(role: Role, model: Model, site: Site): object {
   };
 }
 
-function applicationOf(owner: Owner, model: Model, { ports, programs }: Site) {
+function applicationOf(
+  owner: OwnServiceName,
+  model: SettingsModel,
+  { ports, programs }: AgentResources,
+) {
   const own = model.slots.flatMap((slot, i) =>
     slot?.owner === owner ? { ...slot, port: ports[i] } : [],
   );
-  const ofKind = (kind: Slot["kind"]) => own.filter((slot) => slot.kind === kind);
+  const ofKind = (kind: PortAssignment["kind"]) => own.filter((slot) => slot.kind === kind);
   const [listen] = ofKind("listen");
   const { route, instances = {} } = model.owners[owner] ?? {};
-  const firstInbound = SLOT_COUNT + 3 + OWNERS.indexOf(owner) * INSTANCE_IDS.length;
+  const firstInbound = SLOT_COUNT + 3 + OWN_SERVICES.indexOf(owner) * INSTANCE_IDS.length;
   return {
     ...(listen && {
       listen: loopbackAddressAt(listen.port),
@@ -268,7 +279,7 @@ function applicationOf(owner: Owner, model: Model, { ports, programs }: Site) {
     }),
     upstream: [
       ...ofKind("upstream").map(({ service, port }) => `${service}=${loopbackAddressAt(port)}`),
-      ...ofKind("named").map((slot) => `${slot.service}=${nameOf(slot)}:${slot.port}`),
+      ...ofKind("named").map((slot) => `${slot.service}=${upstreamHostName(slot)}:${slot.port}`),
     ],
     tcp: ofKind("tcp").map(({ service, port }) => ({ listen: loopbackAddressAt(port), service })),
     instances: Object.entries(instances).map(

@@ -5,32 +5,36 @@ import { existsSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import {
-  adminOf,
+  type AgentResources,
+  adminAddressOf,
   CALLED_SERVICE_PROTOCOLS,
-  type Model,
-  nameOf,
-  type Owner,
+  type OwnServiceName,
+  type PortAssignment,
   type Role,
-  type Site,
-  type Slot,
+  type SettingsModel,
+  upstreamHostName,
 } from "./model.ts";
-import { askOnce, type Call } from "./traffic.ts";
+import { askOnce, type CallTarget } from "./traffic.ts";
 
 /** A call that must succeed under the settings. Its name contains every setting that the call depends on. */
-export interface Expectation {
+export interface ExpectedCall {
   readonly name: string;
   /** A function, because the address of a named upstream is known only when the agent has written its hosts file. */
-  readonly call: () => Call;
+  readonly call: () => CallTarget;
   readonly answer: RegExp;
 }
 
-export function expectationsOf(role: Role, model: Model, site: Site): Expectation[] {
+export function expectedCallsOf(
+  role: Role,
+  model: SettingsModel,
+  site: AgentResources,
+): ExpectedCall[] {
   return model.slots.flatMap((slot, i) => {
     if (slot === undefined) return [];
     const { kind, owner, service } = slot;
     const port = site.ports[i] ?? 0;
     const expectation = (
-      protocol: Call["protocol"],
+      protocol: CallTarget["protocol"],
       target: string,
       authority: string,
       path = "/",
@@ -59,20 +63,28 @@ export function expectationsOf(role: Role, model: Model, site: Site): Expectatio
   });
 }
 
-export function hostsFileOf(role: Role, owner: Owner, { stateDir }: Site): string {
+export function hostsFileOf(
+  role: Role,
+  owner: OwnServiceName,
+  { stateDir }: AgentResources,
+): string {
   return join(stateDir, role === "machine" ? `programs/${owner}.default` : "", "hosts");
 }
 
-function upstreamHosts(role: Role, owner: Owner, site: Site): [string, string][] {
+function upstreamHosts(
+  role: Role,
+  owner: OwnServiceName,
+  site: AgentResources,
+): [string, string][] {
   const path = hostsFileOf(role, owner, site);
   const lines = existsSync(path) ? readFileSync(path, "utf8").matchAll(/^(\S+) (\w+-host)$/gm) : [];
   return Array.from(lines, ([, address = "", name = ""]) => [name, address]);
 }
 
-function addressOf(role: Role, slot: Slot, site: Site): string {
-  const address = new Map(upstreamHosts(role, slot.owner, site)).get(nameOf(slot));
+function addressOf(role: Role, slot: PortAssignment, site: AgentResources): string {
+  const address = new Map(upstreamHosts(role, slot.owner, site)).get(upstreamHostName(slot));
   if (!address?.startsWith("127."))
-    throw new Error(`the hosts file gives ${nameOf(slot)} the address ${address}`);
+    throw new Error(`the hosts file gives ${upstreamHostName(slot)} the address ${address}`);
   return address;
 }
 
@@ -92,14 +104,14 @@ export interface ListedInstanceRecord {
 }
 
 /** Describes an agent's observable state as sorted lines, with ports and paths normalized for comparison. */
-export async function observe(
+export async function describeAgentState(
   role: Role,
-  model: Model,
-  site: Site,
-  listed: (owner: Owner) => Promise<ListedInstanceRecord[]>,
+  model: SettingsModel,
+  site: AgentResources,
+  listed: (owner: OwnServiceName) => Promise<ListedInstanceRecord[]>,
 ): Promise<string[]> {
-  const admin = adminOf(model, site);
-  const answers = expectationsOf(role, model, site).map(
+  const admin = adminAddressOf(model, site);
+  const answers = expectedCallsOf(role, model, site).map(
     async ({ name, call }) => `${name}: ${await askOnce(call())}`,
   );
   const ports = site.ports.map(async (port, i) => {
@@ -111,7 +123,7 @@ export async function observe(
     socket.destroy();
     return `port ${i}: ${state}`;
   });
-  const owners = Object.keys(model.owners) as Owner[];
+  const owners = Object.keys(model.owners) as OwnServiceName[];
   const instances = owners.map(async (owner) =>
     (await listed(owner)).map(
       ({ id, weight, health, ports: [inbound] }) =>

@@ -5,33 +5,33 @@ import type { Random } from "../../../src/shared/core/random.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
 import { type Mesh, startMesh } from "./mesh.ts";
 import {
-  adminOf,
+  type AgentResources,
+  adminAddressOf,
   CALLED_SERVICE_PROTOCOLS,
-  firstModel,
   INSTANCE_IDS,
-  type Model,
+  initialSettings,
   mutateSettingsModel,
-  OWNERS,
-  type Owner,
+  OWN_SERVICES,
+  type OwnServiceName,
   PORT_COUNT,
   ROLES,
   type Role,
-  type Site,
+  type SettingsModel,
   settingsOf,
 } from "./model.ts";
 import {
-  type Expectation,
-  expectationsOf,
+  describeAgentState,
+  type ExpectedCall,
+  expectedCallsOf,
   fetchAdminPageText,
   hostsFileOf,
-  observe,
 } from "./observation.ts";
-import { type Counts, Flow, startProgram } from "./traffic.ts";
+import { Flow, startProgram, type TrafficCounts } from "./traffic.ts";
 
 const RELOADS_PER_ROLE = { full: 40, small: 4 };
 
@@ -40,7 +40,7 @@ const ALLOWED_GROWTH = { files: 6, heapBytes: 2 * 2 ** 20 };
 
 const HEAP_PROBE = new URL("heap-probe.ts", import.meta.url).href;
 
-interface Results extends Counts {
+interface Results extends TrafficCounts {
   reloads: number;
   invalid: number;
   differences: number;
@@ -53,7 +53,7 @@ interface Results extends Counts {
  * that a change does not touch must continue. After each change, a second agent is started with the same settings in a second
  * mesh, and both must look the same.
  */
-export function reload(
+export function runReloadScenario(
   { nemesis: { seed, isSmall }, only }: Scale,
   say: (line: string) => void,
 ): Promise<Run> {
@@ -80,7 +80,10 @@ export function reload(
       problems: [],
     };
     for (const role of ROLES.filter((one) => (only ?? one) === one)) {
-      const siteIn = async ({ controlPlane, token }: Mesh, name: string): Promise<Site> => ({
+      const siteIn = async (
+        { controlPlane, token }: Mesh,
+        name: string,
+      ): Promise<AgentResources> => ({
         ports: await Promise.all(Array.from({ length: PORT_COUNT }, freePort)),
         stateDir: join(stage.directory, name),
         controlPlane,
@@ -123,7 +126,7 @@ export function reload(
 
 interface Place {
   readonly mesh: Mesh;
-  readonly site: Site;
+  readonly site: AgentResources;
 }
 
 /** Runs and checks the reloads of one agent role. */
@@ -135,7 +138,7 @@ class Trial {
   readonly #results: Results;
   readonly #agent: Program;
   readonly #flows = new Map<string, Flow>();
-  #model: Model;
+  #model: SettingsModel;
 
   constructor(stage: Stage, role: Role, subject: Place, reference: Place, results: Results) {
     this.#stage = stage;
@@ -143,12 +146,12 @@ class Trial {
     this.#subject = subject;
     this.#reference = reference;
     this.#results = results;
-    this.#model = firstModel(role);
+    this.#model = initialSettings(role);
     this.#agent = stage.spawnCommand(role, [
       process.execPath,
       "--import",
       HEAP_PROBE,
-      MAIN,
+      WEIR_BUNDLE_PATH,
       ...this.#write(this.#model, subject.site),
     ]);
     stage.onClose(() => this.#stopFlows(() => true));
@@ -191,7 +194,7 @@ class Trial {
     if (exit !== 0) this.#results.problems.push(`${this.#role} ended with ${exit}`);
   }
 
-  async #change(wanted: Model, isCounted = true): Promise<void> {
+  async #change(wanted: SettingsModel, isCounted = true): Promise<void> {
     const former = this.#model;
     const model = wanted.fault ? former : wanted;
     const kept = new Set(this.#flowNames(model));
@@ -227,11 +230,11 @@ class Trial {
 
   async #differencesFromFreshStart(): Promise<string[]> {
     const [role, model, { site }] = [this.#role, this.#model, this.#reference];
-    for (const owner of OWNERS) rmSync(hostsFileOf(role, owner, site), { force: true });
+    for (const owner of OWN_SERVICES) rmSync(hostsFileOf(role, owner, site), { force: true });
     const fresh = this.#stage.weir(`fresh-${role}`, this.#write(model, site));
     await this.#served(model, this.#reference);
     let differences = ["nothing could be observed"];
-    const look = ({ mesh, site: own }: Place) => observe(role, model, own, mesh.listed);
+    const look = ({ mesh, site: own }: Place) => describeAgentState(role, model, own, mesh.listed);
     await waitUntil(
       "both agents look the same",
       async () => {
@@ -253,7 +256,7 @@ class Trial {
   }
 
   /** Returns the calls that must succeed: through the agent's ports, and from another agent to its instances. */
-  #expectations(model: Model): Expectation[] {
+  #expectations(model: SettingsModel): ExpectedCall[] {
     const { site, mesh } = this.#subject;
     const inbound = ownersWithInstances(model).map((owner) => ({
       name: `requests to ${owner}`,
@@ -266,10 +269,10 @@ class Trial {
         }) as const,
       answer: /^(base|canary|blue)-\d for /,
     }));
-    return [...expectationsOf(this.#role, model, site), ...inbound];
+    return [...expectedCallsOf(this.#role, model, site), ...inbound];
   }
 
-  #flowNames(model: Model): string[] {
+  #flowNames(model: SettingsModel): string[] {
     const pinned = ownersWithInstances(model).flatMap((owner) =>
       Object.keys(model.owners[owner]?.instances ?? {}).map(
         (id) => `WebSocket to ${placeOf(model, owner, id)}`,
@@ -322,7 +325,10 @@ class Trial {
   }
 
   async #countedCalls(): Promise<number> {
-    const metrics = await fetchAdminPageText(adminOf(this.#model, this.#subject.site), "/metrics");
+    const metrics = await fetchAdminPageText(
+      adminAddressOf(this.#model, this.#subject.site),
+      "/metrics",
+    );
     const ofWeb = metrics
       .split("\n")
       .filter((line) => /^weir_agent_outcomes_total\{(program="default\/web",)?service/.test(line));
@@ -349,26 +355,27 @@ class Trial {
     );
   }
 
-  #served(model: Model, { site }: Place): Promise<boolean> {
+  #served(model: SettingsModel, { site }: Place): Promise<boolean> {
     return waitUntil(
       `the ${this.#role} serves`,
-      async () => (await fetchAdminPageText(adminOf(model, site), "/serving")) === "serving\n",
+      async () =>
+        (await fetchAdminPageText(adminAddressOf(model, site), "/serving")) === "serving\n",
     );
   }
 
   /** Writes the settings file. @returns the arguments that start an agent with it */
-  #write(model: Model, site: Site): string[] {
+  #write(model: SettingsModel, site: AgentResources): string[] {
     const file = `${site.stateDir}.json`;
     writeFileSync(file, JSON.stringify(settingsOf(this.#role, model, site)));
     return [this.#role === "gateway" ? "gateway" : "agent", "--config", file];
   }
 }
 
-function ownersWithInstances({ owners }: Model): Owner[] {
-  return OWNERS.filter((owner) => owners[owner]?.instances["base"]);
+function ownersWithInstances({ owners }: SettingsModel): OwnServiceName[] {
+  return OWN_SERVICES.filter((owner) => owners[owner]?.instances["base"]);
 }
 
-function placeOf({ owners }: Model, owner: Owner, id: string): string {
+function placeOf({ owners }: SettingsModel, owner: OwnServiceName, id: string): string {
   const instance = owners[owner]?.instances[id];
   return `${owner}/${id} at program ${instance?.program}${instance?.hasFixedInbound ? " with a fixed port" : ""}`;
 }

@@ -51,7 +51,7 @@ export async function startProgram(
 }
 
 /** One way to call a service. */
-export interface Call {
+export interface CallTarget {
   readonly protocol: "http" | "grpc" | "websocket" | "tcp";
   readonly host: string;
   readonly port: number;
@@ -64,7 +64,7 @@ interface Caller {
   close(): void;
 }
 
-function callerOf({ protocol, host, port, authority, path = "/" }: Call): Caller {
+function callerOf({ protocol, host, port, authority, path = "/" }: CallTarget): Caller {
   if (protocol === "http") {
     const agent = new Agent({ keepAlive: true });
     // A POST is never retried after it was sent, so no retry hides a failure.
@@ -128,12 +128,12 @@ async function askWithin(caller: Caller): Promise<string> {
 }
 
 /** Makes one call on a new connection. */
-export function askOnce(call: Call): Promise<string> {
+export function askOnce(call: CallTarget): Promise<string> {
   const caller = callerOf(call);
   return askWithin(caller).finally(caller.close);
 }
 
-export interface Counts {
+export interface TrafficCounts {
   requests: number;
   failed: number;
   cut: number;
@@ -147,7 +147,7 @@ export class Flow {
   readonly #running: Promise<void>;
   #isStopped = false;
 
-  constructor(name: string, call: Call, expected: RegExp, counts: Counts) {
+  constructor(name: string, call: CallTarget, expected: RegExp, counts: TrafficCounts) {
     const caller = callerOf(call);
     const isConnection = call.protocol === "tcp" || call.protocol === "websocket";
     this.first = askWithin(caller);

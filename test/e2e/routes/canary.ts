@@ -95,7 +95,7 @@ class Caller {
 }
 
 /** Moves traffic to a new version and back, while every kind of client sends requests, through three replicas. */
-export function canary(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runCanaryScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const { replicas } = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(replicas);

@@ -24,7 +24,7 @@ export interface ReleaseScenarioContext {
 }
 
 /** A release scenario. @returns the final state of its rollout */
-export type Release = (team: ReleaseScenarioContext) => Promise<string>;
+export type ReleaseScenario = (team: ReleaseScenarioContext) => Promise<string>;
 
 export const BASELINE_VERSION_BEHAVIOUR = { failedShare: 0.005, delayMs: 20 };
 
@@ -82,12 +82,12 @@ async function checkShare(
 }
 
 /** Builds a scenario that runs `weir rollout start --wait` under load, and expects the state `wanted`. */
-export function releaseExpecting(
+export function releaseScenario(
   fresh: Version,
   wanted: "promoted" | "rolled-back",
   old: Version = BASELINE_VERSION_BEHAVIOUR,
   why = "",
-): Release {
+): ReleaseScenario {
   return async (team) => {
     await deploy(team, "v1", old);
     await deploy(team, "v2", fresh);
@@ -113,20 +113,20 @@ async function halfWay(team: ReleaseScenarioContext, steps: string): Promise<Reg
   return fresh;
 }
 
-export const RELEASES = {
-  good: releaseExpecting(BASELINE_VERSION_BEHAVIOUR, "promoted"),
-  errors: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.05 }, "rolled-back"),
-  slow: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, delayMs: 90 }, "rolled-back"),
-  hangs: releaseExpecting(
+export const RELEASE_SCENARIOS = {
+  good: releaseScenario(BASELINE_VERSION_BEHAVIOUR, "promoted"),
+  errors: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.05 }, "rolled-back"),
+  slow: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, delayMs: 90 }, "rolled-back"),
+  hangs: releaseScenario(
     { ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.33, fault: "hang" },
     "rolled-back",
   ),
-  "not-found": releaseExpecting({ failedShare: 1, fault: "404" }, "rolled-back"),
-  repair: releaseExpecting(BASELINE_VERSION_BEHAVIOUR, "promoted", {
+  "not-found": releaseScenario({ failedShare: 1, fault: "404" }, "rolled-back"),
+  repair: releaseScenario(BASELINE_VERSION_BEHAVIOUR, "promoted", {
     ...BASELINE_VERSION_BEHAVIOUR,
     failedShare: 0.6,
   }),
-  "one-operation": releaseExpecting(
+  "one-operation": releaseScenario(
     { ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.25, faultyPath: "/pay" },
     "rolled-back",
     BASELINE_VERSION_BEHAVIOUR,
@@ -220,4 +220,4 @@ export const RELEASES = {
     await checkShare(team, "v3", 100, 100);
     return good.state;
   },
-} satisfies Record<string, Release>;
+} satisfies Record<string, ReleaseScenario>;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { rollout } from "./rollout.ts";
+import { runRolloutScenario } from "./rollout.ts";
 
 test("a good version is promoted though the leader is killed, and a failing one is rolled back", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
-  const { result, shortfalls } = await rollout(SMALL_SCALE, () => undefined);
+  const { result, shortfalls } = await runRolloutScenario(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ good_promoted: 1, bad_rolled_back: 1 });
 });

@@ -15,21 +15,21 @@ import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import {
   BASELINE_VERSION_BEHAVIOUR,
-  RELEASES,
-  type Release,
-  releaseExpecting,
+  RELEASE_SCENARIOS,
+  type ReleaseScenario,
+  releaseScenario,
 } from "./releases.ts";
 
 /** The small run's releases. The latency threshold is relaxed, because a busy machine distorts latency. */
 const SMALL = {
   releases: {
-    good: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0 }, "promoted"),
-    errors: releaseExpecting({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.5 }, "rolled-back"),
+    good: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0 }, "promoted"),
+    errors: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.5 }, "rolled-back"),
   },
   plan: ["--steps=20,50,100", "--step-time=10s", "--latency-ratio=10"],
 };
 
-const FULL = { releases: RELEASES, plan: ["--steps=5,50,100", "--step-time=10s"] };
+const FULL = { releases: RELEASE_SCENARIOS, plan: ["--steps=5,50,100", "--step-time=10s"] };
 
 /** One in ten requests is a payment. */
 const PATHS = ["/pay", ...Array(9).fill("/")];
@@ -48,7 +48,10 @@ interface End {
 }
 
 /** Runs the release scenarios on three replicas, killing the leader early on, and then simulates random releases. */
-export async function rollout({ isSmall }: Scale, say: (line: string) => void): Promise<Run> {
+export async function runRolloutScenario(
+  { isSmall }: Scale,
+  say: (line: string) => void,
+): Promise<Run> {
   const { releases, plan } = isSmall ? SMALL : FULL;
   const all: End[] = [];
   await Stage.run(say, async (stage) => {
@@ -62,7 +65,7 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
     );
     const weir = (...args: string[]) =>
       stage.command([...args, "--server", cluster.addresses.join()]);
-    const queue = Object.entries<Release>(releases).values();
+    const queue = Object.entries<ReleaseScenario>(releases).values();
     const leaderKilled = Promise.withResolvers<void>();
     const work = async (): Promise<void> => {
       for (const [service, release] of queue) {

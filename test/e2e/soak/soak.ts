@@ -5,7 +5,7 @@ import type { AttachRequest, AttachResponse } from "../../../src/gen/weir/v1/reg
 import { SERVICE_WAIT_MS } from "../../../src/proxy/request/request-path.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { instanceToWire } from "../../../src/shared/wire/instance.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import {
@@ -42,7 +42,7 @@ const MAX_GROWTH = 1.1;
  * Creates and removes services, like preview environments, under a steady load, and checks all heaps for leaks. One
  * agent watches all services, and another subscribes on demand.
  */
-export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runSoakScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   const rounds = scale.soakNames / ROUND.names;
   return Stage.run(say, async (stage) => {
     const flags = ["--retention", `${RETENTION_MS}ms`];
@@ -57,7 +57,7 @@ export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
     await waitUntilSettled(plane);
     const targets = agents.map(({ id, origin }) => ({ name: id, origin }));
     const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: HOST };
-    const load = new Load({ targets, requestsPerSecond: 200, ...shape });
+    const load = new LoadGenerator({ targets, requestsPerSecond: 200, ...shape });
     stage.onClose(() => load.stop() as undefined);
     const previews = new Previews(stage, scale, plane, agents, nginx.port);
     const half = async (): Promise<void> => {

@@ -8,7 +8,7 @@ import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 import type { Artifacts } from "./artifacts.ts";
 
 /** The timeout of every wait. Longer than the job timeouts of the systemd units. */
-export const LIMIT_MS = 180_000;
+export const WAIT_TIMEOUT_MS = 180_000;
 
 /** Creates an operator account with sudo, and the manual's example application. */
 const SET_UP = `useradd --uid 1000 --create-home ann
@@ -91,7 +91,7 @@ export class Container {
           await this.#enter(["sh", "-c", "systemctl is-system-running --wait || true"]),
         );
       },
-      { timeoutMs: LIMIT_MS },
+      { timeoutMs: WAIT_TIMEOUT_MS },
     );
     if (isFirstBoot) await this.#enter(["sh", "-ec", SET_UP]);
   }
@@ -107,7 +107,7 @@ export class Container {
     // The shutdown may kill the command before it returns.
     await this.#enter(["systemctl", "reboot"]).catch(() => undefined);
     await waitUntil(`${this.name} shuts down`, () => this.#initPid === undefined, {
-      timeoutMs: LIMIT_MS,
+      timeoutMs: WAIT_TIMEOUT_MS,
     });
     await this.cutPower();
     await this.boot();
@@ -140,7 +140,7 @@ export class Container {
       execFile(
         "nsenter",
         args,
-        { timeout: LIMIT_MS, maxBuffer: 2 ** 26 },
+        { timeout: WAIT_TIMEOUT_MS, maxBuffer: 2 ** 26 },
         (error, stdout, stderr) =>
           error
             ? reject(new Error(`exit code ${error.code}: ${stdout}${stderr}`))

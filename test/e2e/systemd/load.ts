@@ -6,7 +6,7 @@ const PAUSE_MS = 50;
 const TIMEOUT_MS = 20_000;
 
 /** Sends requests to the gateways. Each request opens a new connection, so a closed port always causes a failure. */
-export class Load {
+export class GatewayLoad {
   requests = 0;
   failed = 0;
   readonly #visitors = new Map<Container, () => Promise<void>>();

@@ -2,7 +2,7 @@ import { appendFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import type { Stage } from "../harness/stage.ts";
-import { type Container, LIMIT_MS } from "./container.ts";
+import { type Container, WAIT_TIMEOUT_MS } from "./container.ts";
 
 const PAGES = [
   "start/installing",
@@ -69,7 +69,7 @@ export class Operator {
 
   /** Repeats a script until it succeeds with matching output. */
   until(machine: Container, script: string, wanted?: RegExp): Promise<string> {
-    return this.run(machine, script, wanted, LIMIT_MS);
+    return this.run(machine, script, wanted, WAIT_TIMEOUT_MS);
   }
 
   /** Applies a Route to `orders` and records it, so that later checks detect if the Route is lost. */

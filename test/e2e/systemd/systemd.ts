@@ -6,7 +6,7 @@ import { buildRunOutcome, type Run } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { Container } from "./container.ts";
-import { Load } from "./load.ts";
+import { GatewayLoad } from "./load.ts";
 import { Operator } from "./operator.ts";
 
 type Three = readonly [Container, Container, Container];
@@ -16,7 +16,7 @@ interface Site {
   readonly machines: Three;
   readonly spares: Three;
   readonly operator: Operator;
-  readonly load: Load;
+  readonly load: GatewayLoad;
 }
 
 const STATE = "/var/lib/weir-server";
@@ -38,7 +38,7 @@ const PHASES = [
 ];
 
 /** Runs the phases in order, and stops at the first failed step. */
-export function systemd(say: (line: string) => void): Promise<Run> {
+export function runSystemdScenario(say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const whyNot = Network.whyNot();
     if (whyNot !== undefined) throw new Error(whyNot);
@@ -46,7 +46,7 @@ export function systemd(say: (line: string) => void): Promise<Run> {
     const network = Network.create(stage, 6);
     const at = (n: number): Container =>
       new Container(stage, artifacts, `cp-${n}`, network.machines[n - 1] as Machine);
-    const [operator, load] = [new Operator(stage), new Load((line) => stage.note(line))];
+    const [operator, load] = [new Operator(stage), new GatewayLoad((line) => stage.note(line))];
     const site: Site = {
       machines: [at(1), at(2), at(3)],
       spares: [at(4), at(5), at(6)],

@@ -1,5 +1,5 @@
 /** The result of one client session: a few requests on one or several connections. */
-export interface Session {
+export interface SessionResult {
   readonly requests: number;
   readonly failed: number;
   /** The error message, if any request failed. */
@@ -7,14 +7,14 @@ export interface Session {
 }
 
 /** Runs client sessions back to back, and totals their results. */
-export class Sessions {
+export class SessionLoad {
   requests = 0;
   failed = 0;
   readonly errors: string[] = [];
   #isStopping = false;
   readonly #clients: Promise<void>[];
 
-  constructor(clients: readonly (() => Promise<Session>)[]) {
+  constructor(clients: readonly (() => Promise<SessionResult>)[]) {
     this.#clients = clients.map((client) => this.#repeat(client));
   }
 
@@ -24,7 +24,7 @@ export class Sessions {
     await Promise.all(this.#clients);
   }
 
-  async #repeat(client: () => Promise<Session>): Promise<void> {
+  async #repeat(client: () => Promise<SessionResult>): Promise<void> {
     while (!this.#isStopping) {
       const { requests, failed, error } = await client();
       this.requests += requests;

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { WebSocket } from "ws";
-import type { Session } from "./sessions.ts";
+import type { SessionResult } from "./sessions.ts";
 
 /** The number of transactions per session. */
 const TRANSACTIONS = 40;
@@ -24,7 +24,7 @@ export function pgbenchSession(
   pgbench: string,
   port: number,
   connectsAnew: boolean,
-): Promise<Session> {
+): Promise<SessionResult> {
   const how = connectsAnew ? ["--connect"] : ["--rate", String(TRANSACTIONS_PER_SECOND)];
   const where = ["-h", "127.0.0.1", "-p", String(port), "-U", "postgres", "postgres"];
   const what = ["--no-vacuum", "--select-only", "--transactions", String(TRANSACTIONS)];
@@ -40,7 +40,7 @@ export function pgbenchSession(
 }
 
 /** Sends messages over one WebSocket, and expects a reply to each. @param origin the agent's URL */
-export async function webSocketSession(origin: string, host: string): Promise<Session> {
+export async function webSocketSession(origin: string, host: string): Promise<SessionResult> {
   let answered = 0;
   try {
     const socket = new WebSocket(origin, { headers: { host } });

@@ -4,18 +4,18 @@ import { WebSocketServer } from "ws";
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { PostgresCopies } from "../../support/third-party/postgres.ts";
-import { type Agent, metrics, startAgent } from "../harness/agents.ts";
+import { PostgresServers } from "../../support/third-party/postgres.ts";
+import { type Agent, fetchMetrics, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { type Drain, drainAndKill, type KillableInstance } from "../harness/drain-and-kill.ts";
+import { type DrainStats, drainAndKill, type KillableInstance } from "../harness/drain-and-kill.ts";
 import { type RegistrableProcess, Registrar } from "../harness/registrar.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { Sessions } from "./sessions.ts";
+import { SessionLoad } from "./sessions.ts";
 import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
 
 /** The number of concurrent clients of each kind. */
@@ -35,10 +35,10 @@ interface Fleet {
  * Replaces PostgreSQL and WebSocket servers under load, killing each as soon as `weir drain` reports SAFE. No new
  * connection may fail, and no session may be cut off.
  */
-export function tcp(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runTcpScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
-    const databases = await PostgresCopies.create();
+    const databases = await PostgresServers.create();
     stage.onClose(() => databases.remove());
     const count = scale.instances;
     const start = (name: string) => databases.start(name);
@@ -59,8 +59,8 @@ export function tcp(scale: Scale, say: (line: string) => void): Promise<Run> {
       () => pgbenchSession(databases.pgbench, port, false),
       () => webSocketSession(agent.origin, "chat.weir"),
     ];
-    const sessions = new Sessions(Array.from({ length: CLIENTS }, () => clients).flat());
-    const drains: Drain[] = [];
+    const sessions = new SessionLoad(Array.from({ length: CLIENTS }, () => clients).flat());
+    const drains: DrainStats[] = [];
     for (let number = 0; number < count; number++) {
       for (const fleet of fleets) {
         const old = fleet.olds[number];
@@ -100,14 +100,17 @@ interface Setting {
   readonly fleet: Fleet;
 }
 
-async function replace({ stage, plane, agent, fleet }: Setting, old: Instance): Promise<Drain> {
+async function replace(
+  { stage, plane, agent, fleet }: Setting,
+  old: Instance,
+): Promise<DrainStats> {
   const { service, registrar, start } = fleet;
   const replacement = await start(old.name.replace("old", "new"));
   stage.onClose(() => replacement.kill());
   await registrar.register(replacement);
   await waitUntil(`${service} ${replacement.name} is known`, async () => {
     const labels = `{service="default/${service}",endpoint="${replacement.name}"}`;
-    const samples = await metrics(agent);
+    const samples = await fetchMetrics(agent);
     return samples.some((sample) => sample.labels === labels);
   });
   const drain = await drainAndKill(stage, plane, service, old);
@@ -131,7 +134,7 @@ async function startChat(name: string): Promise<Instance> {
   return { name, port, pid: process.pid, kill };
 }
 
-function summarise({ requests, failed, errors }: Sessions, drains: readonly Drain[]): Run {
+function summarise({ requests, failed, errors }: SessionLoad, drains: readonly DrainStats[]): Run {
   const figures = {
     requests,
     failed,

@@ -2,7 +2,7 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 import {
   appendToFileScript,
-  recipe,
+  documentedCommands,
   type ServerUnderTest,
   subjectFieldsFromRecipe,
   tcpConnectCheckScript,
@@ -33,9 +33,9 @@ END`;
 const rabbitmq = (): ServerUnderTest => ({
   service: "rabbitmq",
   agents: ['weir agent --join "$TOKEN" --config rabbitmq.yaml'],
-  client: recipe("client", "rabbitmq"),
+  client: documentedCommands("client", "rabbitmq"),
   install:
-    appendToFileScript("rabbitmq.yaml", recipe("settings", "rabbitmq")) +
+    appendToFileScript("rabbitmq.yaml", documentedCommands("settings", "rabbitmq")) +
     appendToFileScript("rabbitmq.conf", RABBITMQ_SETTINGS) +
     appendToFileScript("plugins", "[rabbitmq_management]."),
   servers: [

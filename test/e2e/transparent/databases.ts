@@ -2,7 +2,7 @@
 import { findPostgres } from "../../support/third-party/postgres.ts";
 import {
   appendToFileScript,
-  recipe,
+  documentedCommands,
   type ServerUnderTest,
   subjectFieldsFromRecipe,
   tcpConnectCheckScript,
@@ -65,7 +65,7 @@ ${AS_POSTGRES} openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=db.example.co
 
 const mariadb = (): ServerUnderTest => ({
   ...subjectFieldsFromRecipe("mariadb"),
-  install: `${appendToFileScript("my.cnf", recipe("settings", "mariadb"))}mariadb-install-db --no-defaults --user=mysql --datadir=$HOME/mariadb-data`,
+  install: `${appendToFileScript("my.cnf", documentedCommands("settings", "mariadb"))}mariadb-install-db --no-defaults --user=mysql --datadir=$HOME/mariadb-data`,
   servers: [
     "mariadbd --defaults-file=my.cnf --user=mysql --datadir=$HOME/mariadb-data --socket=$HOME/mariadb-data/socket --bind-address=127.0.0.1,10.0.0.7",
   ],
@@ -141,9 +141,9 @@ const forNode = (text: string, n: number) =>
 
 const redisCluster = (): ServerUnderTest => ({
   ...subjectFieldsFromRecipe("cache"),
-  agents: NODES.map((n) => forNode(recipe("server", "cache"), n)),
+  agents: NODES.map((n) => forNode(documentedCommands("server", "cache"), n)),
   install: NODES.map((n) =>
-    appendToFileScript(`cache-${n}.conf`, forNode(recipe("settings", "cache"), n)),
+    appendToFileScript(`cache-${n}.conf`, forNode(documentedCommands("settings", "cache"), n)),
   ).join(""),
   // The nodes share one machine, so each needs an explicit source address.
   servers: NODES.map(
@@ -173,7 +173,7 @@ export const databases = (): ServerUnderTest[] => [
   postgres(
     "postgres",
     "postgres",
-    appendToFileScript("pg_hba.conf", recipe("settings", "postgres")),
+    appendToFileScript("pg_hba.conf", documentedCommands("settings", "postgres")),
     "-h 127.0.0.1,10.0.0.7",
   ),
   postgres(

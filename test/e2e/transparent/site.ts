@@ -6,10 +6,10 @@ import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 
-export const PATIENCE_MS = 180_000;
+export const WAIT_TIMEOUT_MS = 180_000;
 export const CERTIFICATE_SECONDS = 30;
 
 /** The hosts file entries for direct clients, which bypass the mesh. */
@@ -22,15 +22,15 @@ const HOSTS = {
   "10.0.0.20": "db.example.com",
 };
 
-export type Way = "direct" | "mesh";
+export type ConnectionPath = "direct" | "mesh";
 
 export interface Shell extends SpawnedProgram {
   output(): string;
 }
 
-export type Site = Awaited<ReturnType<typeof openSite>>;
+export type TestEnvironment = Awaited<ReturnType<typeof startEnvironment>>;
 
-export async function openSite(stage: Stage) {
+export async function startEnvironment(stage: Stage) {
   const { directory } = stage;
   // The servers run as their own users.
   chmodSync(directory, 0o755);
@@ -40,9 +40,13 @@ export async function openSite(stage: Stage) {
       .map((line) => `${line.join(" ")}\n`)
       .join(""),
   );
-  writeFileSync(join(directory, "weir"), `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`, {
-    mode: 0o755,
-  });
+  writeFileSync(
+    join(directory, "weir"),
+    `#!/bin/sh\nexec '${process.execPath}' '${WEIR_BUNDLE_PATH}' "$@"\n`,
+    {
+      mode: 0o755,
+    },
+  );
   const addresses = Object.keys(HOSTS)
     .slice(1)
     .map((ip) => `ip addr add ${ip}/32 dev lo`);
@@ -56,11 +60,11 @@ export async function openSite(stage: Stage) {
   await waitUntil(
     "the network is up",
     () => readFileSync(holder.logPath, "utf8").includes("up\n"),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: WAIT_TIMEOUT_MS },
   );
 
   /** Starts a script. Direct and mesh runs differ only in the hosts file and in `$WAY`, which separates their data. */
-  const start = (name: string, script: string, way: Way = "direct"): Shell => {
+  const start = (name: string, script: string, way: ConnectionPath = "direct"): Shell => {
     const hosts = way === "direct" ? "hosts" : "web/hosts";
     const prelude = `mount --bind ${hosts} /etc/hosts || exit; exec 2>&1 </dev/null`;
     const environment = [
@@ -99,7 +103,7 @@ export async function openSite(stage: Stage) {
   await waitUntil(
     "the mesh is strict",
     async () => (await run("status", "weir ca status")).includes("strict"),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: WAIT_TIMEOUT_MS },
   );
   return {
     start,
@@ -112,7 +116,7 @@ export async function openSite(stage: Stage) {
         `TOKEN=${token}\nexec ${command.trim()} --id ${id} --state-dir ${id} --listen 127.0.0.1:0 --admin 127.0.0.1:0`,
       );
       await waitUntil(`the agent ${id} is up`, () => agent.output().includes("the agent is up"), {
-        timeoutMs: PATIENCE_MS,
+        timeoutMs: WAIT_TIMEOUT_MS,
       });
     },
   };

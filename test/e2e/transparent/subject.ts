@@ -30,7 +30,7 @@ export interface ServerUnderTest {
 }
 
 /** Returns a code block of docs/tasks/databases.md, so that the run tests the documented commands. */
-export function recipe(kind: "server" | "client" | "settings", name: string): string {
+export function documentedCommands(kind: "server" | "client" | "settings", name: string): string {
   const text = markedCodeBlocksIn("docs/tasks/databases.md", kind).get(name);
   if (text === undefined) throw new Error(`the manual has no ${kind} recipe for ${name}`);
   return text;
@@ -38,8 +38,8 @@ export function recipe(kind: "server" | "client" | "settings", name: string): st
 
 export const subjectFieldsFromRecipe = (service: string) => ({
   service,
-  agents: [recipe("server", service)],
-  client: recipe("client", service),
+  agents: [documentedCommands("server", service)],
+  client: documentedCommands("client", service),
 });
 
 export const tcpConnectCheckScript = (host: string, port: number) =>

@@ -1,12 +1,18 @@
 import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { runIn } from "../../support/programs/npm.ts";
+import { runProgramIn } from "../../support/programs/npm.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { brokers, SOCKET_IO } from "./brokers.ts";
 import { databases } from "./databases.ts";
-import { CERTIFICATE_SECONDS, openSite, PATIENCE_MS, type Shell, type Site } from "./site.ts";
+import {
+  CERTIFICATE_SECONDS,
+  type Shell,
+  startEnvironment,
+  type TestEnvironment,
+  WAIT_TIMEOUT_MS,
+} from "./site.ts";
 import type { Scenario, ServerUnderTest } from "./subject.ts";
 
 const PACKAGES = [
@@ -35,7 +41,7 @@ interface Results {
 }
 
 /** Runs each client script directly and through a strict mesh that follows docs/tasks/databases.md, and compares the output. */
-export function transparent({ only }: Scale, say: (line: string) => void): Promise<Run> {
+export function runTransparencyChecks({ only }: Scale, say: (line: string) => void): Promise<Run> {
   if (process.getuid?.() !== 0 || spawnSync("dpkg", ["--status", ...PACKAGES]).status !== 0)
     throw new Error(
       `this run needs root, and: apt-get install --no-install-recommends ${PACKAGES.join(" ")}`,
@@ -45,7 +51,7 @@ export function transparent({ only }: Scale, say: (line: string) => void): Promi
   if (subjects.length === 0)
     throw new Error(`--only takes: ${all.map(({ service }) => service).join(", ")}`);
   return Stage.run(say, async (stage) => {
-    await runIn(stage.directory, "npm", [
+    await runProgramIn(stage.directory, "npm", [
       "install",
       "--prefix",
       ".",
@@ -53,7 +59,7 @@ export function transparent({ only }: Scale, say: (line: string) => void): Promi
       "--no-fund",
       ...SOCKET_IO,
     ]);
-    const site = await openSite(stage);
+    const site = await startEnvironment(stage);
     const upstreams = subjects.flatMap(({ client }) => client.match(/--upstream \S+/g) ?? []);
     await site.agent("web", "web", `weir agent --join "$TOKEN" ${upstreams.join(" ")}`);
     const results: Results = { scenarios: 0, differences: 0, problems: [] };
@@ -78,12 +84,12 @@ export function transparent({ only }: Scale, say: (line: string) => void): Promi
 /** Runs the scenarios of one server directly and through the mesh, and compares the outputs. */
 class Trial {
   readonly #subject: ServerUnderTest;
-  readonly #site: Site;
+  readonly #site: TestEnvironment;
   readonly #stage: Stage;
   readonly #results: Results;
   #servers: Shell[] = [];
 
-  constructor(subject: ServerUnderTest, site: Site, stage: Stage, results: Results) {
+  constructor(subject: ServerUnderTest, site: TestEnvironment, stage: Stage, results: Results) {
     this.#subject = subject;
     this.#site = site;
     this.#stage = stage;
@@ -124,7 +130,7 @@ class Trial {
       await waitUntil(
         "both clients are connected",
         () => clients.every((one) => one.output().includes("connected")),
-        { timeoutMs: PATIENCE_MS },
+        { timeoutMs: WAIT_TIMEOUT_MS },
       );
       // A client may print `connected` just before it sends its blocking query.
       await sleep(1_000);
@@ -148,12 +154,12 @@ class Trial {
     const attempt = (script: string) =>
       sleep(500).then(() => this.#site.run(`wait-${service}`, script));
     await waitUntil(`${service} is initialised`, () => attempt(initialise).then(() => true), {
-      timeoutMs: PATIENCE_MS,
+      timeoutMs: WAIT_TIMEOUT_MS,
     });
     await waitUntil(
       `${service} answers`,
       async () => (await attempt(`${prelude}\n${query}`)) === "42",
-      { timeoutMs: PATIENCE_MS },
+      { timeoutMs: WAIT_TIMEOUT_MS },
     );
     await this.#compare(name, [
       `until is_up >/dev/null 2>&1; do sleep 0.2; done\n${query}`,
@@ -194,7 +200,7 @@ class Trial {
 async function seenBy(client: Shell): Promise<string> {
   const exit = await Promise.race([
     client.exited,
-    sleep(PATIENCE_MS, "none: it hangs", { ref: false }),
+    sleep(WAIT_TIMEOUT_MS, "none: it hangs", { ref: false }),
   ]);
   return `${client.output().replaceAll(/\((\d+\.){3}\d+\)/g, "(ADDRESS)")}\nexit ${exit}`;
 }

@@ -1,17 +1,17 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { type Run, type Scale, SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
-import { Ledger } from "./upgrade-ledger.ts";
+import { UpgradeLedger } from "./upgrade-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
 import {
+  findStorageProblems,
   newAgent,
   newReplica,
   requestJsonOrThrow,
-  storageShortfalls,
   type UpgradedAgent,
   type UpgradedReplica,
   upgradeOrderOf,
@@ -26,7 +26,7 @@ const POLL_EVERY_MS = 200;
 
 interface Fleet {
   readonly stage: Stage;
-  readonly ledger: Ledger;
+  readonly ledger: UpgradeLedger;
   readonly replicas: readonly UpgradedReplica[];
   readonly agents: readonly UpgradedAgent[];
 }
@@ -35,7 +35,7 @@ interface Fleet {
  * Upgrades three replicas and two agents one by one under load, and then downgrades them. Each replaced replica
  * receives a drain, a policy and a Consul registration, so that each release reads the other's data.
  */
-export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale): Promise<Run> {
+export async function runPlainUpgrade(stage: Stage, earlier: Release, scale: Scale): Promise<Run> {
   const fleet = await startFleet(stage, earlier);
   const { ledger, replicas, agents } = fleet;
   const finish = startLoad(stage, scale, agents);
@@ -43,7 +43,7 @@ export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale)
   const order = upgradeOrderOf(scale, replicas, agents);
   const shortfalls: string[] = [];
   for (const [way, release] of [
-    ["up", releaseAt(MAIN)],
+    ["up", releaseAt(WEIR_BUNDLE_PATH)],
     ["back", earlier],
   ] as const) {
     for (const one of order) {
@@ -56,7 +56,7 @@ export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale)
       await change(fleet, replica, `${way}-${replica.id}`);
     }
   }
-  for (const replica of replicas) shortfalls.push(...(await storageShortfalls(replica)));
+  for (const replica of replicas) shortfalls.push(...(await findStorageProblems(replica)));
   return finish(ledger, shortfalls);
 }
 
@@ -64,7 +64,7 @@ export async function plainUpgrade(stage: Stage, earlier: Release, scale: Scale)
 async function startFleet(stage: Stage, release: Release): Promise<Fleet> {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
-  const ledger = new Ledger(stage);
+  const ledger = new UpgradeLedger(stage);
   const replicas = await Promise.all(
     [1, 2, 3].map((n) => newReplica(stage, `replica-${n}`, nats.url)),
   );

@@ -1,12 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { type Run, type Scale, SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { SecuredFleet } from "./secured-fleet.ts";
 import { SecuredLedger } from "./secured-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
-import { storageShortfalls, type UpgradedReplica, upgradeOrderOf } from "./upgrade-processes.ts";
+import { findStorageProblems, type UpgradedReplica, upgradeOrderOf } from "./upgrade-processes.ts";
 import { type Release, releaseAt } from "./upgrade-release.ts";
 
 /** How long a confirmed change may take to arrive everywhere, on a busy machine. */
@@ -23,7 +23,11 @@ const STEP_LIMIT_MS = 180_000;
  * downgrades them. Each replaced replica receives resource and credential changes, so that each release reads the
  * other's data.
  */
-export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scale): Promise<Run> {
+export async function runSecuredUpgrade(
+  stage: Stage,
+  earlier: Release,
+  scale: Scale,
+): Promise<Run> {
   const fleet = await SecuredFleet.start(stage, earlier);
   const { replicas, callers, servers } = fleet;
   const ledger = new SecuredLedger(fleet);
@@ -35,7 +39,7 @@ export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scal
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);
   const order = upgradeOrderOf(scale, replicas, agents);
   for (const [way, release] of [
-    ["up", releaseAt(MAIN)],
+    ["up", releaseAt(WEIR_BUNDLE_PATH)],
     ["back", earlier],
   ] as const) {
     for (const one of order) {
@@ -53,7 +57,7 @@ export async function securedUpgrade(stage: Stage, earlier: Release, scale: Scal
   }
   await fleet.weir(["rollout", "promote", SERVICE, "--deadline=60s"]);
   const bearer = await fleet.bearer();
-  const problems = await Promise.all(replicas.map((one) => storageShortfalls(one, bearer)));
+  const problems = await Promise.all(replicas.map((one) => findStorageProblems(one, bearer)));
   return finish(ledger, problems.flat());
 }
 

@@ -18,7 +18,7 @@ interface AgentEndpoints {
   }[];
 }
 
-export class Ledger {
+export class UpgradeLedger {
   /** Maps each lost item to where and when it was first found missing. */
   readonly lost = new Map<string, string>();
   readonly #stage: Stage;

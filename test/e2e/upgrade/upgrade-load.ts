@@ -1,4 +1,4 @@
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import {
   BODY_BYTES,
   buildRunOutcome,
@@ -29,7 +29,7 @@ export function startLoad(
   agents: readonly UpgradedAgent[],
 ): (losses: Losses, shortfalls: readonly string[]) => Promise<Run> {
   const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_REQUESTS_PER_SECOND);
-  const load = new Load({
+  const load = new LoadGenerator({
     targets: agents.map(({ id, origin }) => ({ name: id, origin })),
     requestsPerSecond,
     postShare: POST_SHARE,

@@ -131,7 +131,7 @@ export async function newReplica(
 }
 
 /** @returns a line for each part of the replica's stored state that was unreadable or set aside as corrupt */
-export async function storageShortfalls(
+export async function findStorageProblems(
   { id, admin, stateDir }: UpgradedReplica,
   bearer?: string,
 ): Promise<string[]> {

@@ -1,18 +1,18 @@
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { plainUpgrade } from "./plain-upgrade.ts";
-import { securedUpgrade } from "./secured-upgrade.ts";
+import { runPlainUpgrade } from "./plain-upgrade.ts";
+import { runSecuredUpgrade } from "./secured-upgrade.ts";
 import { earlierRelease, isInHistory, releaseAt } from "./upgrade-release.ts";
 
 /** The upgrade scenarios, each with the commit of the release that it starts from. */
 const PARTS = [
-  { name: "plain", commit: "97a7109", run: plainUpgrade },
-  { name: "secured", commit: "696fd000", run: securedUpgrade },
+  { name: "plain", commit: "97a7109", run: runPlainUpgrade },
+  { name: "secured", commit: "696fd000", run: runSecuredUpgrade },
 ] as const;
 
 /** Upgrades from earlier releases to this build and back, under load. Sums the figures of all scenarios. */
-export async function upgrade(scale: Scale, say: (line: string) => void): Promise<Run> {
+export async function runUpgradeScenarios(scale: Scale, say: (line: string) => void): Promise<Run> {
   const parts = PARTS.filter(({ name }) => name === (scale.only ?? name));
   if (parts.length === 0) throw new Error("--only must be plain or secured");
   const figures: Record<string, number> = {};
@@ -22,7 +22,11 @@ export async function upgrade(scale: Scale, say: (line: string) => void): Promis
     const isOwn = scale.isSmall && checkout === undefined && !isInHistory(commit);
     if (isOwn) say(`${name}: the git history lacks ${commit}, so this build replaces itself`);
     const part = await Stage.run(say, (stage) =>
-      run(stage, isOwn ? releaseAt(MAIN) : earlierRelease(stage, commit, checkout), scale),
+      run(
+        stage,
+        isOwn ? releaseAt(WEIR_BUNDLE_PATH) : earlierRelease(stage, commit, checkout),
+        scale,
+      ),
     );
     say(`${name}: ${JSON.stringify(part.result.figures)}`);
     for (const [figure, value] of Object.entries(part.result.figures))

@@ -35,7 +35,7 @@ const MAX_SWING = 0.2;
 type Weights = readonly number[];
 
 /** Tests automatic weights: HAProxy sends an open-loop load to five instances, one of them three times slower. */
-export async function autoWeights(
+export async function runAutoWeights(
   stage: Stage,
   cluster: Cluster,
   scale: Scale,

@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Load } from "../../support/load/load.ts";
+import { LoadGenerator } from "../../support/load/load.ts";
 import { startHaproxy } from "../haproxy/haproxy.ts";
 import { startAgent } from "../harness/agents.ts";
 import type { Cluster, Replica } from "../harness/cluster.ts";
@@ -37,7 +37,7 @@ const MAX_SHARE_ERROR = 0.2;
 type Counts = Map<string, number>;
 
 /** Changes weights while an agent, Envoy, HAProxy and grpcio send requests, using different replicas. */
-export async function setWeights(
+export async function runManualWeights(
   stage: Stage,
   cluster: Cluster,
   scale: Scale,
@@ -48,7 +48,7 @@ export async function setWeights(
   const targets = await startProxies(stage, second, third);
   const [caller] = (await startXdsClients(stage, third, GRPC_SERVICE, ["python"])) as [GrpcCaller];
   const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: HOST };
-  const load = new Load({ targets, requestsPerSecond, ...shape });
+  const load = new LoadGenerator({ targets, requestsPerSecond, ...shape });
   stage.onClose(() => load.stop() as undefined);
   const calls = keepCalling(caller);
   const count = async (): Promise<Counts> => {

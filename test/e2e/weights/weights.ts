@@ -1,11 +1,11 @@
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { autoWeights } from "./auto-weights.ts";
+import { runAutoWeights } from "./auto-weights.ts";
 import type { WeightsPartResult } from "./part.ts";
-import { setWeights } from "./set-weights.ts";
+import { runManualWeights } from "./set-weights.ts";
 
-const PARTS = { set: setWeights, auto: autoWeights };
+const PARTS = { set: runManualWeights, auto: runAutoWeights };
 
 /** Tests manual and load-based weights with three replicas. `--only set|auto` runs one part. */
 export function runWeightsScenario(scale: Scale, say: (line: string) => void): Promise<Run> {

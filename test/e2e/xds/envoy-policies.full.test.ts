@@ -4,7 +4,7 @@ import { envoyBinary } from "../harness/envoy-binary.ts";
 import { EnvoyFleet } from "../harness/envoy-fleet.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
 import { buildRunOutcome } from "../harness/scale.ts";
-import { smallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
+import { runSmallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
 import { Stage } from "../harness/stage.ts";
 
 function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Promise<void>) {
@@ -52,7 +52,7 @@ async function aBrowserAt(fleet: EnvoyFleet, name: string) {
 
 test("no request fails while one of three instances has crashed and is still listed", async (context) => {
   await installProgramsOrSkip(context, envoyBinary);
-  expect(await smallFleetEnvoy()).toEqual({ requests: 1_000, failed: 0 });
+  expect(await runSmallFleetEnvoy()).toEqual({ requests: 1_000, failed: 0 });
 });
 
 withEnvoy(

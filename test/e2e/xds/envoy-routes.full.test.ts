@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
-import { askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
+import { askHttp1, countResults } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
@@ -59,7 +59,7 @@ async function scenario(stage: Stage) {
   const seen = async (path: string) =>
     JSON.parse(`${(await ask(path, { headers: { "x-set": "a" } })).headers["x-seen"]}`);
 
-  expect(await tally(9, () => body("/"))).toEqual({ v1: 9 });
+  expect(await countResults(9, () => body("/"))).toEqual({ v1: 9 });
   expect(await body("/", { headers: { "x-beta": "yes" } })).toBe("v2");
   expect(await body("/", { headers: { "x-beta": "yes", "x-old": "1" } })).toBe("v1");
   expect([await body("/?beta=1", { method: "PUT" }), await body("/?beta=1")]).toEqual(["v2", "v1"]);
@@ -86,7 +86,9 @@ async function scenario(stage: Stage) {
   expect((await seen("/group/a/b?q")).url).toBe("/in/a/b?q");
   expect((await ask("/gone/a")).headers["location"]).toBe("http://orders.weir/to/a");
   expect((await ask("/abort")).status).toBe(418);
-  expect(await tally(30, async () => `${(await ask("/retried")).status}`)).toEqual({ 200: 30 });
+  expect(await countResults(30, async () => `${(await ask("/retried")).status}`)).toEqual({
+    200: 30,
+  });
 
   const guard = { networks: { allow: ["127.0.0.1"] } };
   await apply([

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { runIn } from "../../support/programs/npm.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { runProgramIn } from "../../support/programs/npm.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { startControlPlane } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
@@ -30,7 +30,7 @@ const VARIANTS = [
   { settings: "escaped_slashes: reject", underscore: "400", slash: "400" },
 ];
 
-function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof ask>>): string {
+function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof sendRequestTo>>): string {
   return status === 200 ? String(body) : `${status} ${headers.location ?? ""}`.trim();
 }
 
@@ -56,7 +56,7 @@ test("an Envoy gateway routes external requests as documented in docs/tasks/xds.
       );
       await startEnvoy(stage, plane, `${own}---\n${other}${tls}\n${more.join("")}`);
       const answerTo = async (host: string, path: string): Promise<string> => {
-        const { status, body } = await ask({ port: plain }, { path, headers: { host } });
+        const { status, body } = await sendRequestTo({ port: plain }, { path, headers: { host } });
         return `${status} ${body}`;
       };
       await waitUntil("both services are known", async () => {
@@ -68,11 +68,11 @@ test("an Envoy gateway routes external requests as documented in docs/tasks/xds.
       expect(await answerTo("shop.example.com", "/cart")).toBe("200 hello /cart");
       expect(await answerTo("other.example.com", "/orders/7")).toBe("200 hello /orders/7");
       const args = ["-sk", "-H", "Host: x", `https://127.0.0.1:${secure}/b`];
-      expect(await runIn(stage.directory, "curl", args)).toBe("hello /b");
+      expect(await runProgramIn(stage.directory, "curl", args)).toBe("hello /b");
       for (const { settings, port, underscore, slash } of variants) {
-        const withHeader = await ask({ port }, { path: "/", headers: { x_user: "ann" } });
+        const withHeader = await sendRequestTo({ port }, { path: "/", headers: { x_user: "ann" } });
         expect(outcomeOf(withHeader), settings).toBe(underscore);
-        expect(outcomeOf(await ask({ port }, { path: "/a%2Fb" })), settings).toBe(slash);
+        expect(outcomeOf(await sendRequestTo({ port }, { path: "/a%2Fb" })), settings).toBe(slash);
       }
       return buildRunOutcome("gateway", {}, []);
     },

@@ -1,6 +1,6 @@
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
-import type { Drain } from "../harness/drain-and-kill.ts";
+import type { DrainStats } from "../harness/drain-and-kill.ts";
 import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
@@ -25,7 +25,7 @@ export function xdsDeploy(scale: Scale, say: (line: string) => void): Promise<Ru
     await waitUntilSettled(plane);
     const callers = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
     for (const caller of callers) await caller.start();
-    const drains: Drain[] = [];
+    const drains: DrainStats[] = [];
     const deployment = { stage, plane, service: SERVICE, registrar, callers };
     for (const old of olds) drains.push(await replaceInstance(deployment, python, old));
     const reports = await Promise.all(callers.map((caller) => caller.finish()));

@@ -2,7 +2,7 @@ import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import type { ControlPlane } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 
@@ -30,9 +30,12 @@ export async function runExamples(
   for (const language of languages) {
     const commands = lines.get(language);
     if (commands === undefined) continue;
-    const output = await runIn(join(folder, language), "sh", ["-ec", commands], environment).catch(
-      String,
-    );
+    const output = await runProgramIn(
+      join(folder, language),
+      "sh",
+      ["-ec", commands],
+      environment,
+    ).catch(String);
     const isRight = String(output).includes("SERVING");
     stage.note(`the example in ${language}: ${isRight ? "as it should be" : output}`);
     if (!isRight) problems.push(`the example in ${language}: ${output}`);

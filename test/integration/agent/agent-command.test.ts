@@ -9,7 +9,7 @@ import { hasTool } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
@@ -130,7 +130,16 @@ test.skipIf(!hasPython).each(["text", "json", "ecs"])(
     const port = await freePort();
     const server = `require("http").createServer().listen(${port}, "127.0.0.1", () => console.log("PROGRAM-LISTENS"))`;
     const flags = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-format", format];
-    const weir = [process.execPath, MAIN, "agent", ...flags, "--", process.execPath, "-e", server];
+    const weir = [
+      process.execPath,
+      WEIR_BUNDLE_PATH,
+      "agent",
+      ...flags,
+      "--",
+      process.execPath,
+      "-e",
+      server,
+    ];
     const window = new RunningProcess("python3", ["-c", WINDOW, ...weir], { cwd: scratchFolder() });
     expect([await window.exited, window.stderr]).toEqual([143, ""]);
     expect(await isListening(port)).toBe(false);

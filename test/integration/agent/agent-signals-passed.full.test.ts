@@ -3,18 +3,18 @@ import {
   exitCodeOfSignal,
   hasPython,
   receivedSignals,
-  signalCases,
+  signalTestCases,
   startAgentUnderLoad,
 } from "../../support/programs/signalled-agent.ts";
 
 describe.skipIf(!hasPython)("an agent that runs a program", () => {
-  const PASSED = signalCases([
+  const PASSED = signalTestCases([
     ["SIGUSR1"],
     ["SIGUSR2"],
     ["SIGALRM"],
     ["SIGHUP", "--forward-sighup"],
   ]);
-  const NOT_DEADLY = signalCases([["SIGWINCH"], ["SIGTTIN"], ["SIGTSTP"]]).filter(
+  const NOT_DEADLY = signalTestCases([["SIGWINCH"], ["SIGTTIN"], ["SIGTSTP"]]).filter(
     ({ reaction }) => reaction === "handles",
   );
 

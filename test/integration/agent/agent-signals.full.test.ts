@@ -6,17 +6,22 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   exitCodeOfSignal,
+  FREE_PORT_FLAGS,
   hasPython,
-  PORTS,
   receivedSignals,
-  signalCases,
+  signalTestCases,
   startAgentUnderLoad,
 } from "../../support/programs/signalled-agent.ts";
-import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 
 describe.skipIf(!hasPython)("an agent that runs a program", () => {
   test.each(
-    signalCases([["SIGTERM"], ["SIGINT"], ["SIGQUIT"], ["SIGUSR1", "--stop-signals", "SIGUSR1"]]),
+    signalTestCases([
+      ["SIGTERM"],
+      ["SIGINT"],
+      ["SIGQUIT"],
+      ["SIGUSR1", "--stop-signals", "SIGUSR1"],
+    ]),
   )(
     "$signal triggers a drain, and is then forwarded to a program that $reaction it",
     async ({ signal, flags, reaction }) => {
@@ -51,7 +56,7 @@ test.each(["server", "agent"])(
       NODE_OPTIONS: "--inspect-port=0",
       WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}`,
     };
-    const weir = new WeirProcess([program, ...PORTS], { cwd: scratchFolder(), env });
+    const weir = new WeirProcess([program, ...FREE_PORT_FLAGS], { cwd: scratchFolder(), env });
     await weir.line(/Try next/);
     weir.child.kill("SIGUSR1");
     weir.child.kill("SIGHUP");
@@ -64,7 +69,7 @@ test.each(["server", "agent"])(
 
 test("an agent that is stopped before it is ready does not start its command", async () => {
   const env = { WEIR_SUBSCRIBE: "orders", WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
-  const agent = new WeirProcess(["agent", ...PORTS, "--", "echo", "started"], {
+  const agent = new WeirProcess(["agent", ...FREE_PORT_FLAGS, "--", "echo", "started"], {
     cwd: scratchFolder(),
     env,
   });
@@ -81,7 +86,7 @@ test.each([
   },
 ])("SIGINT stops a program that runs under $between, without SIGKILL", async ({ line }) => {
   const env = { WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
-  const agent = new WeirProcess(["agent", ...PORTS, "--", "sh", "-c", line], {
+  const agent = new WeirProcess(["agent", ...FREE_PORT_FLAGS, "--", "sh", "-c", line], {
     cwd: scratchFolder(),
     env,
   });
@@ -110,9 +115,9 @@ test.skipIf(!canUnshare)(
     const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
     const weir = [
       process.execPath,
-      MAIN,
+      WEIR_BUNDLE_PATH,
       "agent",
-      ...PORTS,
+      ...FREE_PORT_FLAGS,
       ...plane,
       "--",
       process.execPath,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 
 const canRun = ["python3", "bash"].every((tool) => spawnSync(tool, ["--version"]).status === 0);
 
@@ -42,7 +42,7 @@ async function runInTerminal(
 ) {
   const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
   const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
-  const weir = [process.execPath, MAIN, "agent", ...ports, ...plane, ...flags];
+  const weir = [process.execPath, WEIR_BUNDLE_PATH, "agent", ...ports, ...plane, ...flags];
   const args = ["-c", USER, JSON.stringify(steps), ...weir, "--", "python3", "-c", PROGRAM];
   const user = new RunningProcess("python3", args, { cwd: scratchFolder() });
   expect(await user.exited, user.stdout).toBe(0);

@@ -9,7 +9,7 @@ import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 const WITHIN_MS = 20_000;
 
@@ -81,18 +81,19 @@ function instances(...ports: number[]): string {
 
 async function isReady(agent: { admin: { port: number } }): Promise<boolean> {
   return (
-    (await ask(agent.admin, { path: "/ready", headers: { host: "localhost" } })).status === 200
+    (await sendRequestTo(agent.admin, { path: "/ready", headers: { host: "localhost" } }))
+      .status === 200
   );
 }
 
 async function page(agent: { admin: { port: number } }, path: string) {
-  const { body } = await ask(agent.admin, { path, headers: { host: "localhost" } });
+  const { body } = await sendRequestTo(agent.admin, { path, headers: { host: "localhost" } });
   return JSON.parse(body);
 }
 
 function answersWith(agent: { proxy: { port: number } }, name: string) {
   return waitUntil(`an answer of ${name}`, async () => {
-    const { status, body } = await ask(agent.proxy);
+    const { status, body } = await sendRequestTo(agent.proxy);
     return status === 200 && body === name;
   });
 }
@@ -106,7 +107,7 @@ test("an instance registered by one agent serves another agent's requests until 
   const consumer = await anAgent(server.grpcAddress);
   await answersWith(consumer, "one");
   await provider.stop();
-  const { status, headers } = await ask(consumer.proxy);
+  const { status, headers } = await sendRequestTo(consumer.proxy);
   expect([status, headers["x-weir-reason"]]).toEqual([503, "UH"]);
 });
 
@@ -140,7 +141,7 @@ test("a drain is safe only after the agent's last request to the instance has fi
   await answersWith(agent, "two");
   const slow: Promise<{ body: string }>[] = [];
   await waitUntil("a slow request at one", async () => {
-    slow.push(ask(agent.proxy, { path: "/slow" }));
+    slow.push(sendRequestTo(agent.proxy, { path: "/slow" }));
     await new Promise((resolve) => setImmediate(resolve));
     return one.slowCount() > 0;
   });
@@ -152,7 +153,7 @@ test("a drain is safe only after the agent's last request to the instance has fi
   });
   expect(early).toMatchObject({ outcome: "deadline" });
   expect(early.pending.map(({ detail }) => detail).join()).toContain("in flight");
-  const { body } = await ask(agent.proxy);
+  const { body } = await sendRequestTo(agent.proxy);
   expect(body).toBe("two");
   one.release();
   two.release();
@@ -176,13 +177,13 @@ test("agents keep their endpoints while a server that restarted without state is
   await answersWith(consumer, "one");
   await first.stop();
   await provider.stop();
-  expect((await ask(consumer.proxy)).body).toBe("one");
+  expect((await sendRequestTo(consumer.proxy)).body).toBe("one");
   await aServer({ listen, settleAfter: "1h" });
   await waitUntil("the agent to be back", async () => {
     const { controlPlane } = await page(consumer, "/endpoints");
     return controlPlane.isConnected;
   });
-  expect((await ask(consumer.proxy)).body).toBe("one");
+  expect((await sendRequestTo(consumer.proxy)).body).toBe("one");
 });
 
 test("without a control plane, an agent routes to the endpoints that an earlier run saved [full]", async () => {
@@ -196,7 +197,7 @@ test("without a control plane, an agent routes to the endpoints that an earlier 
   await server.stop();
   const second = await anAgent(server.grpcAddress, "subscribe: [orders]", stateDir);
   expect(await isReady(second)).toBe(true);
-  expect((await ask(second.proxy)).body).toBe("one");
+  expect((await sendRequestTo(second.proxy)).body).toBe("one");
   const { services } = await page(second, "/endpoints");
   expect(services).toMatchObject([{ service: "default/orders", origin: "saved" }]);
   await provider.stop();
@@ -235,7 +236,7 @@ test("the admin port serves metrics and settings, and rejects a foreign Host hea
   const agent = await anAgent(server.grpcAddress, instances(application.port));
   await answersWith(agent, "one");
   const local = { host: "localhost" };
-  const { body: metrics } = await ask(agent.admin, { path: "/metrics", headers: local });
+  const { body: metrics } = await sendRequestTo(agent.admin, { path: "/metrics", headers: local });
   expect(metrics).toContain("weir_agent_control_plane_connected 1");
   expect(metrics).toMatch(
     /weir_agent_requests_total\{service="default\/orders",endpoint="o-1",code_class="success"\} [1-9]/,
@@ -243,22 +244,34 @@ test("the admin port serves metrics and settings, and rejects a foreign Host hea
   const config: { name: string; source: string }[] = await page(agent, "/config");
   expect(config.find(({ name }) => name === "subscribe")?.source).toBe("agent.yaml:1");
   expect(await page(agent, "/version")).toMatchObject({ version: "test" });
-  const stranger = await ask(agent.admin, { path: "/config", headers: { host: "evil.example" } });
+  const stranger = await sendRequestTo(agent.admin, {
+    path: "/config",
+    headers: { host: "evil.example" },
+  });
   expect(stranger.status).toBe(403);
 });
 
 test("an agent without endpoint data is live but not ready, and reports what is missing", async () => {
   const agent = await anAgent("127.0.0.1:1", "subscribe: [orders]");
-  const ready = await ask(agent.admin, { path: "/readyz", headers: { host: "localhost" } });
+  const ready = await sendRequestTo(agent.admin, {
+    path: "/readyz",
+    headers: { host: "localhost" },
+  });
   expect(ready.status).toBe(503);
   expect(ready.body).toContain("nothing is known of default/orders yet (no control plane");
   const verbose = { path: "/readyz?verbose", headers: { host: "localhost" } };
-  expect((await ask(agent.admin, verbose)).body).toMatch(
+  expect((await sendRequestTo(agent.admin, verbose)).body).toMatch(
     /^\[-\]endpoints failing: nothing is known of default\/orders.*\n\[!\]control-plane degraded: .*\n\[\+\]last-known-good ok\n\[\+\]instances ok\nnot ready\n$/,
   );
-  const live = await ask(agent.admin, { path: "/healthz", headers: { host: "localhost" } });
+  const live = await sendRequestTo(agent.admin, {
+    path: "/healthz",
+    headers: { host: "localhost" },
+  });
   expect(live.status).toBe(200);
-  const serving = await ask(agent.admin, { path: "/serving", headers: { host: "localhost" } });
+  const serving = await sendRequestTo(agent.admin, {
+    path: "/serving",
+    headers: { host: "localhost" },
+  });
   expect(serving).toMatchObject({ status: 503, body: expect.stringContaining("nothing is known") });
 });
 
@@ -269,5 +282,5 @@ test("an agent whose port is in use fails with a clear error and closes its othe
   const flags = { listen: first.listenAddress, admin, stateDir: scratchFolder() };
   const config = agentConfigFrom({ flags, env: {} });
   await expect(runAgent(config, "test")).rejects.toThrow("another process holds it");
-  await expect(ask(portOf(admin))).rejects.toThrow("ECONNREFUSED");
+  await expect(sendRequestTo(portOf(admin))).rejects.toThrow("ECONNREFUSED");
 });

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
-import { textServer } from "../../support/control-plane/text-server.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { startTextServer } from "../../support/control-plane/text-server.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import {
   closedPort,
@@ -11,8 +11,8 @@ import {
   startServer,
   type TestProxy,
 } from "../../support/proxy/proxy.ts";
-import { clientOf } from "../../support/proxy/relayed-grpc.ts";
-import { readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { proxyEchoClient } from "../../support/proxy/relayed-grpc.ts";
+import { readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 import { openListener } from "../../support/proxy/tcp-test-listener.ts";
 import { connectThrough } from "../../support/proxy/tunnel.ts";
 
@@ -31,14 +31,14 @@ async function serveHttp1(): Promise<number> {
   return port;
 }
 
-const serveTcp = async () => (await tcpService((socket) => socket.end("alive"))).port;
+const serveTcp = async () => (await startTcpService((socket) => socket.end("alive"))).port;
 
 const PROTOCOL_CASES: readonly ProtocolCase[] = [
   {
     name: "HTTP/1.1",
     protocol: "http1",
     serve: serveHttp1,
-    client: async (proxy) => async () => (await ask(proxy)).body,
+    client: async (proxy) => async () => (await sendRequestTo(proxy)).body,
   },
   {
     name: "HTTP/2",
@@ -53,9 +53,10 @@ const PROTOCOL_CASES: readonly ProtocolCase[] = [
   {
     name: "gRPC",
     protocol: "grpc",
-    serve: async () => (await textServer({ unary: (_call, reply) => reply(null, "alive") })).port,
+    serve: async () =>
+      (await startTextServer({ unary: (_call, reply) => reply(null, "alive") })).port,
     async client(proxy) {
-      const client = clientOf(proxy);
+      const client = proxyEchoClient(proxy);
       return () => client.say();
     },
   },

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
 const PROGRAM = join(import.meta.dirname, "failing-starts-program.ts");
 
@@ -56,7 +56,7 @@ const ROLES: Record<string, (address: NewAddress, folder: string) => Promise<obj
 test.each(Object.keys(ROLES))(
   "nothing stays open when any start-up step fails in %s",
   async (role) => {
-    const [cluster, folder, ports] = [await secureCluster(), scratchFolder(), [] as number[]];
+    const [cluster, folder, ports] = [await startSecureCluster(), scratchFolder(), [] as number[]];
     const address = async () => {
       ports.push(await freePort());
       return `127.0.0.1:${ports.at(-1)}`;

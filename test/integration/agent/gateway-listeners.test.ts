@@ -10,9 +10,9 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, closeAfterTest } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 async function aGateway(controlPlane: string, settings: object) {
@@ -58,7 +58,8 @@ test("each gateway port uses its own Route, whose backends can be named ports or
   await waitUntil(async () => expect(await probe("/ready")).toBe(200));
   expect([await probe("/metrics"), await probe("/config")]).toEqual([200, 404]);
 
-  const get = (port: number, path = "/") => ask({ port }, { path, headers: { host: "shop" } });
+  const get = (port: number, path = "/") =>
+    sendRequestTo({ port }, { path, headers: { host: "shop" } });
   for (let i = 0; i < 2; i++)
     expect([(await get(one)).body, (await get(two)).body]).toEqual(["web", "admin"]);
   expect(await get(one, "/closed")).toMatchObject({ status: 500, body: "Error 500 (NR).\n" });
@@ -83,7 +84,7 @@ test("a gateway without an identity uses its Route's name as the caller name, an
   const [port = 0] = await aGateway(mesh.address, { route: "edge", http: "127.0.0.1:0" });
   const { store, clock } = mesh.plane.traffic;
   const callers = async (): Promise<string[]> => {
-    await ask({ port }, { headers: { host: "shop" } });
+    await sendRequestTo({ port }, { headers: { host: "shop" } });
     const stats = store.of(serviceKey("default", "orders"), clock.nowMs());
     return (stats?.callers(clock.nowMs()) ?? []).map(({ source }) => source);
   };
@@ -106,7 +107,7 @@ test("a certificate with a `host` setting is served only for that host, regardle
   const listeners = [{ listen: "127.0.0.1:0", route: "edge", certificates }];
   const [port = 0] = await aGateway(plane.address, { listeners });
   const shownFor = async (servername: string) => {
-    const socket = clientSocket(
+    const socket = closeAfterTest(
       connect({ host: "127.0.0.1", port, servername, rejectUnauthorized: false }),
     );
     await once(socket, "secureConnect");

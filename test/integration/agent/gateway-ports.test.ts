@@ -15,9 +15,9 @@ import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, closeAfterTest } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 
 const HOST = "shop.example.com";
 const RSA = { sigalgs: "rsa_pss_rsae_sha256" };
@@ -43,7 +43,7 @@ async function aGateway(settings: object, stateDir = scratchFolder()) {
     /** Returns the common name of the certificate that the gateway presents for `servername`. */
     async shown(servername: string, more: ConnectionOptions = {}) {
       const options = { host: "127.0.0.1", port: https, servername, rejectUnauthorized: false };
-      const socket = clientSocket(connectTls({ ...options, ...more }));
+      const socket = closeAfterTest(connectTls({ ...options, ...more }));
       await once(socket, "secureConnect");
       const { CN } = socket.getPeerCertificate().subject;
       socket.destroy();
@@ -138,9 +138,9 @@ test.runIf(IS_LINUX)(
 test("a gateway takes the client address from a PROXY header only if a listed load balancer sent it", async () => {
   const certificates = [anIssuer()("shop", HOST)];
   const gateway = await aGateway({ certificates, redirect: false, proxyProtocol: ["127.0.0.1"] });
-  await gateway.mesh.beside(undefined, (await aServer(echo)).port);
+  await gateway.mesh.beside(undefined, (await aServer(echoRequestAsJson)).port);
   const plain = (start: string, localAddress = "127.0.0.1") => {
-    const socket = clientSocket(connect({ host: "127.0.0.1", port: gateway.http, localAddress }));
+    const socket = closeAfterTest(connect({ host: "127.0.0.1", port: gateway.http, localAddress }));
     const claim = "x-forwarded-for: 198.51.100.1";
     socket.write(
       `${start}GET / HTTP/1.1\r\nhost: ${HOST}\r\n${claim}\r\nconnection: close\r\n\r\n`,
@@ -158,7 +158,7 @@ test("a gateway takes the client address from a PROXY header only if a listed lo
     expect(await plain("", "127.0.0.2")).toContain(from("127.0.0.2"));
   }
 
-  const socket: Socket = clientSocket(connect(gateway.https, "127.0.0.1"));
+  const socket: Socket = closeAfterTest(connect(gateway.https, "127.0.0.1"));
   const place = { address: "2001:db8::7", port: 4711 };
   await new Promise((sent) =>
     socket.write(proxyHeader({ source: place, destination: place }), sent),
@@ -177,7 +177,7 @@ test("a gateway answers another gateway's ACME challenge, and passes unknown tok
   const caller = { name: "anonymous", peer: "127.0.0.1:1" };
   mesh.plane.features.apis.gateways.report(caller, { ...report, note: JSON.stringify(note) });
   const get = (token: string) =>
-    ask(
+    sendRequestTo(
       { port: http },
       { path: `/.well-known/acme-challenge/${token}`, headers: { host: "example.org" } },
     );

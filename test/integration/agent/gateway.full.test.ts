@@ -13,10 +13,19 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, clientSocket, idOf, waitForClose } from "../../support/mesh/joined-mesh.ts";
+import {
+  aJoinedMesh,
+  closeAfterTest,
+  spiffeIdOf,
+  waitForClose,
+} from "../../support/mesh/joined-mesh.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
-import { ask, echo, type TestRequestOptions } from "../../support/proxy/http-client.ts";
+import {
+  echoRequestAsJson,
+  sendRequestTo,
+  type TestRequestOptions,
+} from "../../support/proxy/http-client.ts";
 
 const HOST = "shop.example.com";
 const ROUTE = {
@@ -33,14 +42,16 @@ const CLAIMS = {
   "x-forwarded-host": "evil",
   x_forwarded_for: "192.0.2.1",
   forwarded: "for=192.0.2.1",
-  "x-weir-caller": idOf("admin"),
+  "x-weir-caller": spiffeIdOf("admin"),
 };
 const mesh = await testAuthority();
 
 async function aGateway(more: object = {}) {
   const plane = await aJoinedMesh();
   await plane.apply("Route", ROUTE, { name: "edge" });
-  await (await plane.beside(await mesh.identity("orders"), (await aServer(echo)).port)).sees();
+  await (
+    await plane.beside(await mesh.identity("orders"), (await aServer(echoRequestAsJson)).port)
+  ).sees();
   const ca = new TestCa(scratchFolder());
   const certificates = [
     ca.issue({ names: "DNS:*.example.com" }),
@@ -55,7 +66,7 @@ async function aGateway(more: object = {}) {
   onTestFinished(() => gateway.stop());
   const [https = 0, http = 0] = gateway.publicUrls.map((url) => Number(new URL(url).port));
   const secure = (servername = HOST, ALPNProtocols = ["http/1.1"]) =>
-    clientSocket(
+    closeAfterTest(
       connectTls({ host: "127.0.0.1", port: https, servername, ca: ca.pem, ALPNProtocols }),
     );
   return {
@@ -68,7 +79,7 @@ async function aGateway(more: object = {}) {
     secure,
     admin: gateway.adminAddress,
     plain: (asked: TestRequestOptions) =>
-      ask({ port: http }, { ...asked, headers: { host: HOST, ...asked.headers } }),
+      sendRequestTo({ port: http }, { ...asked, headers: { host: HOST, ...asked.headers } }),
     async http2(path: string, headers = {}) {
       const session = connectHttp2(`https://${HOST}`, {
         createConnection: () => secure(HOST, ["h2"]),
@@ -90,7 +101,7 @@ test("a gateway forwards requests over mutual TLS, with forwarding headers that 
     "x-forwarded-for": "127.0.0.1, 127.0.0.1",
     "x-forwarded-proto": scheme,
     "x-forwarded-host": HOST,
-    "x-weir-caller": idOf("edge"),
+    "x-weir-caller": spiffeIdOf("edge"),
   });
   expect(Object.fromEntries(seen(await gateway.http2("/api", CLAIMS)))).toEqual(expected("https"));
   const { body } = await gateway.plain({ path: "/api", headers: CLAIMS });

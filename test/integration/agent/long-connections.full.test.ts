@@ -17,8 +17,8 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
-import { tcpService } from "../../support/proxy/tcp-service.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
+import { startTcpService } from "../../support/proxy/tcp-service.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 async function aRegistry() {
@@ -47,8 +47,8 @@ async function session(address: string | undefined) {
 
 test("a database's clients follow a failover, and return to the master", async () => {
   const { address, register } = await aRegistry();
-  const master = await tcpService((socket) => socket.pipe(socket).write("master"));
-  const standby = await tcpService((socket) => socket.pipe(socket).write("standby"));
+  const master = await startTcpService((socket) => socket.pipe(socket).write("master"));
+  const standby = await startTcpService((socket) => socket.pipe(socket).write("standby"));
   await register("db", "master", master.port, "tcp");
   await register("db", "standby", standby.port, "tcp", { priority: 1 });
   const { tcpAddresses } = await anAgent(
@@ -75,7 +75,7 @@ test("an eviction closes WebSockets and streams in the agent and the library, bu
     else held.push(response);
   });
   const sockets = new WebSocketServer({ server });
-  const [grpc] = await echoServers("a");
+  const [grpc] = await startGrpcEchoServers("a");
   await register("web", "one", port, "http1");
   await register("calls", "one", grpc.port, "grpc");
   const { listenAddress } = await anAgent(address);

@@ -6,10 +6,10 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 const at = (port: number) => `127.0.0.1:${port}`;
 
@@ -23,13 +23,13 @@ async function anEntry(service: string) {
 
 async function call({ listen }: { listen: string }, host: string): Promise<string> {
   const port = Number(listen.split(":")[1]);
-  const answer = await ask({ port }, { headers: { host } }).catch(() => undefined);
+  const answer = await sendRequestTo({ port }, { headers: { host } }).catch(() => undefined);
   return answer?.status === 200 ? String(answer.body) : String(answer?.status ?? "refused");
 }
 
 /** Starts a strict cluster, and a machine agent that has joined it for `web` and `orders`. */
 async function aMachine(programs: object[], common = {}) {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const [cwd, admin] = [scratchFolder(), at(await freePort())];
   const token = await cluster.token("service", ["default/web", "default/orders"]);
   const settings = { controlPlane: cluster.address, admin, join: token, drainDeadline: "1s" };
@@ -118,7 +118,7 @@ test.runIf(IS_LINUX)(
       const port = Number(web.listen.split(":")[1]);
       const headers = { host: "orders.weir" };
       while (!isOver)
-        seen.add(await ask({ port }, { headers }).then(({ body }) => `${body}`, String));
+        seen.add(await sendRequestTo({ port }, { headers }).then(({ body }) => `${body}`, String));
     })();
 
     let said = await machine.reload({ programs: [web, orders, cart] });

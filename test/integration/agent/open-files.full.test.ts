@@ -7,9 +7,9 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
-import { weirCheck } from "../../support/programs/weir-check.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { runWeirCheck } from "../../support/programs/weir-check.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 const LIMIT = 160;
 
@@ -31,14 +31,14 @@ test.runIf(process.platform === "linux")(
     const [cwd, port, admin] = [scratchFolder(), await freePort(), `127.0.0.1:${await freePort()}`];
     const settings = { controlPlane: address, listen: `127.0.0.1:${port}`, admin, instances };
     writeFileSync(join(cwd, "agent.yaml"), JSON.stringify({ ...settings, stateDir: "state" }));
-    const command = [process.execPath, MAIN, "agent", "--config", "agent.yaml"];
+    const command = [process.execPath, WEIR_BUNDLE_PATH, "agent", "--config", "agent.yaml"];
     const script = `ulimit -n ${LIMIT} && exec "$@"`;
     const agent = new RunningProcess("/bin/sh", ["-c", script, "sh", ...command], {
       cwd,
       env: {},
     });
     const status = () =>
-      ask({ port }, { headers: { host: "web.weir" } }).then(
+      sendRequestTo({ port }, { headers: { host: "web.weir" } }).then(
         (answer) => answer.status,
         () => 0,
       );
@@ -71,7 +71,7 @@ test.runIf(process.platform === "linux")(
     expect(agent.stderr).not.toContain("the instance is unhealthy");
     expect(await metrics()).toContain('weir_agent_ejections_total{service="default/web"} 0');
     expect(await metrics()).toContain(`process_max_fds ${LIMIT}\n`);
-    const { ids } = await weirCheck("--server", address, "--agent", admin);
+    const { ids } = await runWeirCheck("--server", address, "--agent", admin);
     const ofAgent = ids.filter((id) => id.startsWith("agent-"));
     expect(ofAgent).toEqual(["agent-open-files"]);
 

@@ -14,7 +14,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { aCollector } from "../../support/telemetry/collector.ts";
 
 const anAddress = async () => `127.0.0.1:${await freePort()}`;
@@ -37,7 +37,7 @@ async function aReloadedAgent(settings: object) {
     reload: (wanted: object) =>
       agent.reload(agentConfigFrom({ flags, env: {}, fileText: JSON.stringify(wanted) })),
     call: (path = "/") =>
-      ask({ port }, { path, method: "POST", headers: { host: "app.weir" } }).then(
+      sendRequestTo({ port }, { path, method: "POST", headers: { host: "app.weir" } }).then(
         ({ body }) => body,
       ),
   };
@@ -101,15 +101,18 @@ test("a reload can change the service of a port bound by host name, and rejects 
   await expect(reload(twice)).rejects.toThrow("two listeners have the address");
 });
 
-test.runIf(IS_LINUX)("a reload can move a port from a TCP listener to a named upstream", async () => {
-  const port = await freePort();
-  const { agent, reload } = await aReloadedAgent({
-    tcp: [{ listen: `0.0.0.0:${port}`, service: "db" }],
-    upstream: [`cache:${await freePort()}`],
-  });
-  await reload({ upstream: [`db:${port}`] });
-  expect(agent.upstreams?.placed).toMatchObject([{ listen: expect.stringMatching(/^127\./) }]);
-});
+test.runIf(IS_LINUX)(
+  "a reload can move a port from a TCP listener to a named upstream",
+  async () => {
+    const port = await freePort();
+    const { agent, reload } = await aReloadedAgent({
+      tcp: [{ listen: `0.0.0.0:${port}`, service: "db" }],
+      upstream: [`cache:${await freePort()}`],
+    });
+    await reload({ upstream: [`db:${port}`] });
+    expect(agent.upstreams?.placed).toMatchObject([{ listen: expect.stringMatching(/^127\./) }]);
+  },
+);
 
 test("a connection that arrives before a listener starts serving keeps its data and its half-close", async () => {
   const committed = Promise.withResolvers<void>();

@@ -5,11 +5,11 @@ import { writeHosts } from "../../../src/apps/agent/upstreams/io/hosts-file.ts";
 import { openWorkloadFolders } from "../../../src/apps/agent/workload/io/workload-folders.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
 test("applications can read their hosts file and certificates under a strict umask", async () => {
   const folder = scratchFolder();
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const identity = await cluster.member("service", "default/orders");
   const previous = process.umask(0o077);
   onTestFinished(() => void process.umask(previous));

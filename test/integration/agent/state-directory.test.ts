@@ -7,14 +7,14 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 async function call(
   { listenAddress }: { listenAddress: string },
   service: string,
 ): Promise<string> {
   const port = Number(listenAddress.split(":")[1]);
-  return (await ask({ port }, { headers: { host: `${service}.weir` } })).body;
+  return (await sendRequestTo({ port }, { headers: { host: `${service}.weir` } })).body;
 }
 
 test("two agents in one state directory each keep their endpoints, in whichever order they restart", async () => {

@@ -8,15 +8,20 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { AS_TCP, aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, closeAfterTest, TCP_DEFAULTS_YAML } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
-import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
+import {
+  echoSocket,
+  readUntilEnd,
+  readUntilText,
+  startTcpService,
+} from "../../support/proxy/tcp-service.ts";
 
 const ca = await testAuthority();
 const [web, orders] = [await ca.identity("web"), await ca.identity("orders")];
 
-const greeter = async (text: string) => (await tcpService((socket) => socket.end(text))).port;
+const greeter = async (text: string) => (await startTcpService((socket) => socket.end(text))).port;
 const responseOrErrorCodeFrom = (port: number) =>
   readUntilEnd(connect(port, "127.0.0.1")).then(String, ({ code }) => code);
 const settings = (more: object) => JSON.stringify({ timeouts: { connect: "20s" }, ...more });
@@ -51,7 +56,9 @@ test("an upstream selects a service port by number or name, even behind an inbou
     "data",
     "ECONNREFUSED",
   ]);
-  expect((await ask({ port: wrong })).body).toContain('has no port "none", only: api, admin, data');
+  expect((await sendRequestTo({ port: wrong })).body).toContain(
+    'has no port "none", only: api, admin, data',
+  );
 });
 
 test("an upstream pinned to one instance reaches only that instance, and refuses connections once it leaves", async () => {
@@ -61,8 +68,8 @@ test("an upstream pinned to one instance reaches only that instance, and refuses
     await greeter("second"),
     await freePort(),
   ];
-  await mesh.beside(orders, first, AS_TCP);
-  const standby = await mesh.beside(orders, second, `${AS_TCP}, priority: 1`);
+  await mesh.beside(orders, first, TCP_DEFAULTS_YAML);
+  const standby = await mesh.beside(orders, second, `${TCP_DEFAULTS_YAML}, priority: 1`);
   await (
     await mesh.agent(web, settings({ upstream: [`orders@o-${second}=127.0.0.1:${local}`] }))
   ).sees(2);
@@ -93,7 +100,7 @@ test.runIf(IS_LINUX).each([
       'weir_agent_upstream_closed{service="default/orders"} 1',
     );
     await expect(mesh.agent(orders, text)).rejects.toThrow(`port ${port} is in use`);
-    const database = await mesh.beside(orders, await greeter("hello"), AS_TCP);
+    const database = await mesh.beside(orders, await greeter("hello"), TCP_DEFAULTS_YAML);
     await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("hello"));
     await database.stop();
     await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));
@@ -107,7 +114,7 @@ test("an agent is not ready while another program holds a port that it must reop
   const stranger = createServer().listen(port, "127.0.0.1");
   onTestFinished(() => void stranger.close());
   await once(stranger, "listening");
-  await mesh.beside(orders, await greeter("hello"), AS_TCP);
+  await mesh.beside(orders, await greeter("hello"), TCP_DEFAULTS_YAML);
   await waitUntil(() => expect(caller.whyNotReady().join()).toContain(`port ${port} is in use`));
   stranger.close();
   await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("hello"));
@@ -121,8 +128,8 @@ test.runIf(IS_LINUX).each([
   "with the extra settings %j, a database sees the source address %s",
   async (more, seen, label) => {
     const [mesh, port] = [await aJoinedMesh(), await freePort()];
-    const database = await tcpService((socket) => socket.end(String(socket.remoteAddress)));
-    await mesh.beside(orders, database.port, AS_TCP + more);
+    const database = await startTcpService((socket) => socket.end(String(socket.remoteAddress)));
+    await mesh.beside(orders, database.port, TCP_DEFAULTS_YAML + more);
     const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}`] }));
     await caller.sees();
     expect(await responseOrErrorCodeFrom(port)).toBe(seen);
@@ -160,7 +167,7 @@ test("an agent marks an instance that is registered as HTTP but does not speak H
 
 test("the agent relays all bytes of a transfer that ends on a TLS record boundary before it half-closes [full]", async () => {
   const mesh = await aJoinedMesh();
-  await mesh.beside(orders, (await tcpService(echo)).port, AS_TCP);
+  await mesh.beside(orders, (await startTcpService(echoSocket)).port, TCP_DEFAULTS_YAML);
   const caller = await mesh.agent(
     web,
     settings({ tcp: [{ listen: "127.0.0.1:0", service: "orders" }] }),
@@ -175,19 +182,19 @@ test("the agent relays all bytes of a transfer that ends on a TLS record boundar
 
 test("a failback keeps connections that are pinned to the standby, and counts no failure [full]", async () => {
   const mesh = await aJoinedMesh();
-  const [primary, standby] = [await tcpService(echo), await tcpService(echo)];
+  const [primary, standby] = [await startTcpService(echoSocket), await startTcpService(echoSocket)];
   const [any, only] = [await freePort(), await freePort()];
-  await mesh.beside(orders, standby.port, `${AS_TCP}, priority: 1`);
+  await mesh.beside(orders, standby.port, `${TCP_DEFAULTS_YAML}, priority: 1`);
   const upstream = [`orders=127.0.0.1:${any}`, `orders@o-${standby.port}=127.0.0.1:${only}`];
   const caller = await mesh.agent(web, settings({ upstream, closeConnectionsOn: ["failback"] }));
   await caller.sees();
   const [moved, pinned] = [
-    clientSocket(connect(any, "127.0.0.1")),
-    clientSocket(connect(only, "127.0.0.1")),
+    closeAfterTest(connect(any, "127.0.0.1")),
+    closeAfterTest(connect(only, "127.0.0.1")),
   ];
   const echoed = (socket: Socket) => socket.write("x") && readUntilText(socket, "x");
   await Promise.all([moved, pinned].map(echoed));
-  await mesh.beside(orders, primary.port, AS_TCP);
+  await mesh.beside(orders, primary.port, TCP_DEFAULTS_YAML);
   await waitUntil(() => expect(moved.destroyed).toBe(true));
   expect(await echoed(pinned)).toBe("x");
   expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="success".* 1$/m);
@@ -195,7 +202,7 @@ test("a failback keeps connections that are pinned to the standby, and counts no
 
 test("a TCP caller that the access rules deny counts as refused [full]", async () => {
   const mesh = await aJoinedMesh();
-  await mesh.beside(orders, await greeter("hello"), AS_TCP);
+  await mesh.beside(orders, await greeter("hello"), TCP_DEFAULTS_YAML);
   const caller = await mesh.agent(
     web,
     settings({ tcp: [{ listen: "127.0.0.1:0", service: "orders" }] }),
@@ -209,13 +216,13 @@ test("a TCP caller that the access rules deny counts as refused [full]", async (
 test("under mutual TLS, a connection to the standby stays open until the primary's application is up [full]", async () => {
   const mesh = await aJoinedMesh();
   const [primaryPort, local] = [await freePort(), await freePort()];
-  const standby = await tcpService(echo);
-  await mesh.beside(orders, primaryPort, AS_TCP);
-  await mesh.beside(orders, standby.port, `${AS_TCP}, priority: 1`);
+  const standby = await startTcpService(echoSocket);
+  await mesh.beside(orders, primaryPort, TCP_DEFAULTS_YAML);
+  await mesh.beside(orders, standby.port, `${TCP_DEFAULTS_YAML}, priority: 1`);
   const upstream = [`orders=127.0.0.1:${local}`];
   const caller = await mesh.agent(web, settings({ upstream, closeConnectionsOn: ["failback"] }));
   await caller.sees(2);
-  const client = clientSocket(connect(local, "127.0.0.1"));
+  const client = closeAfterTest(connect(local, "127.0.0.1"));
   client.write("1");
   await readUntilText(client, "1");
   const sinceMs = performance.now();
@@ -227,14 +234,17 @@ test("under mutual TLS, a connection to the standby stays open until the primary
   await waitUntil("the connection to the standby is closed", () => client.destroyed);
 });
 
-test.runIf(IS_LINUX)("an upstream's port stays reserved while it refuses connections [full]", async () => {
-  const [mesh, port] = [await aJoinedMesh(), await freePort()];
-  await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
-  await waitUntil(
-    "the port is closed",
-    async () => (await responseOrErrorCodeFrom(port)) === "ECONNREFUSED",
-  );
-  // Bind with Perl: Node always sets SO_REUSEADDR, whereas the kernel's automatic port selection does not.
-  const script = `use Socket; socket(S, PF_INET, SOCK_STREAM, 0); print bind(S, sockaddr_in(${port}, INADDR_LOOPBACK)) ? "free" : "bound"`;
-  expect((await promisify(execFile)("perl", ["-e", script])).stdout).toBe("bound");
-});
+test.runIf(IS_LINUX)(
+  "an upstream's port stays reserved while it refuses connections [full]",
+  async () => {
+    const [mesh, port] = [await aJoinedMesh(), await freePort()];
+    await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
+    await waitUntil(
+      "the port is closed",
+      async () => (await responseOrErrorCodeFrom(port)) === "ECONNREFUSED",
+    );
+    // Bind with Perl: Node always sets SO_REUSEADDR, whereas the kernel's automatic port selection does not.
+    const script = `use Socket; socket(S, PF_INET, SOCK_STREAM, 0); print bind(S, sockaddr_in(${port}, INADDR_LOOPBACK)) ? "free" : "bound"`;
+    expect((await promisify(execFile)("perl", ["-e", script])).stdout).toBe("bound");
+  },
+);

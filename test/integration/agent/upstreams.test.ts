@@ -10,8 +10,8 @@ import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
-import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
-import { readUntilEnd, tcpService } from "../../support/proxy/tcp-service.ts";
+import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
+import { readUntilEnd, startTcpService } from "../../support/proxy/tcp-service.ts";
 
 const tried = createPrivateHostsFile(new Map([["127.200.0.1", ["weir-test"]]]));
 const hasOwnHosts = typeof tried === "object";
@@ -30,7 +30,7 @@ async function meshWithOrders(): Promise<string> {
 }
 
 async function greeter(controlPlane: string): Promise<void> {
-  const { port } = await tcpService((socket) => socket.end("hello"));
+  const { port } = await startTcpService((socket) => socket.end("hello"));
   await registerEndpoint(controlPlane, "db-1", port, { service: "db", protocol: "tcp" });
 }
 
@@ -194,7 +194,7 @@ test.skipIf(!canBeUser).each([
   [8080, /^listens; db is 127\./m],
   [80, /could not listen on port 80.*extra_hosts.*^listens$/ms],
 ])("an ordinary user's program with upstreams can listen on port %i [full]", (port, output) => {
-  const weir = `${process.execPath} ${MAIN}`;
+  const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
   const program = `net.createServer().listen(${port}, () => {
     const [, address] = /^(\\S+) .* db$/m.exec(fs.readFileSync("/etc/hosts", "utf8")) ?? [];
     console.log(address ? "listens; db is " + address : "listens");
@@ -215,7 +215,7 @@ const hasNftables = spawnSync("unshare", ["-rn", "nft", "add", "table", "inet", 
 test.skipIf(!hasNftables)(
   "traffic capture needs NET_ADMIN, unless `weir capture` has installed matching rules [full]",
   () => {
-    const weir = `${process.execPath} ${MAIN}`;
+    const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
     const plain = "setpriv --bounding-set=-net_admin";
     const agent = (port: number) =>
       `${weir} agent --capture --service web --port ${port} --address 127.0.0.1 -- nft list tables`;
@@ -234,14 +234,17 @@ test.skipIf(!hasNftables)(
   },
 );
 
-test.skipIf(!hasNftables)("the agent restores its traffic capture rules after the firewall is flushed [full]", () => {
-  const program = "nft flush ruleset; until nft list tables | grep weir_; do sleep 0.2; done";
-  const script = `ip link set lo up; ${process.execPath} ${MAIN} agent --capture -- sh -c '${program}'`;
-  const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
-  expect(spawnSync("unshare", ["-rn", "sh", "-c", script], options).stdout).toContain(
-    "table inet weir_",
-  );
-});
+test.skipIf(!hasNftables)(
+  "the agent restores its traffic capture rules after the firewall is flushed [full]",
+  () => {
+    const program = "nft flush ruleset; until nft list tables | grep weir_; do sleep 0.2; done";
+    const script = `ip link set lo up; ${process.execPath} ${WEIR_BUNDLE_PATH} agent --capture -- sh -c '${program}'`;
+    const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+    expect(spawnSync("unshare", ["-rn", "sh", "-c", script], options).stdout).toContain(
+      "table inet weir_",
+    );
+  },
+);
 
 test.skipIf(!hasNftables)(
   "a reload keeps a removed instance's port closed until its drain ends [full]",
@@ -249,7 +252,7 @@ test.skipIf(!hasNftables)(
     const script = `ip link set lo up
     settings() { echo "{ capture: true, instances: [{ service: web, port: $1 }] }" >agent.yaml; }
     ports() { nft list ruleset | grep -o 'dport .* reject'; }
-    settings 81; ${process.execPath} ${MAIN} agent --config agent.yaml >log 2>&1 &
+    settings 81; ${process.execPath} ${WEIR_BUNDLE_PATH} agent --config agent.yaml >log 2>&1 &
     until grep -q "agent is up" log; do sleep 0.1; done
     settings 82; kill -HUP $!
     until ports | grep 82; do sleep 0.1; done
@@ -264,7 +267,7 @@ test.skipIf(!hasNftables)(
 test.skipIf(!hasNftables)(
   "each agent has its own nftables table, and an agent reports a leftover table [full]",
   () => {
-    const weir = `${process.execPath} ${MAIN}`;
+    const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
     const script = `ip link set lo up
     ${weir} server --settle-after 0s >/dev/null 2>&1 &
     ${weir} capture --upstream a:80; ${weir} capture --upstream b:80; nft list tables | wc -l

@@ -6,9 +6,9 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { aRoutedMesh, askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, askHttp1, countResults } from "../../support/mesh/routed-mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { Http2Client } from "../../support/proxy/http2-programs.ts";
 
@@ -40,7 +40,7 @@ async function twoWorkers(controlPlane: string, more: string[] = []) {
     Number(new RegExp(`^${name}(?:\\{.*\\})? (.+)$`, "m").exec(await page("/metrics"))?.[1]);
   const worker = () => Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));
   const answers = (host = "orders.weir", path = "/") =>
-    tally(MANY, async () => (await askHttp1(listen, path, { host })).body);
+    countResults(MANY, async () => (await askHttp1(listen, path, { host })).body);
   return { agent, config, listen, page, metric, worker, answers };
 }
 
@@ -145,7 +145,7 @@ test("a dead worker is replaced even without a control plane, and no counter dec
 }, 180_000);
 
 test("a worker calls with the agent's identity [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const { port } = await aServer(({ headers }, response) =>
     response.end(String(headers["x-weir-caller"])),
   );

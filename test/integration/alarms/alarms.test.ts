@@ -6,7 +6,7 @@ import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 interface Alert {
@@ -63,7 +63,7 @@ test("a dead instance raises one alarm, which resolves when the instance recover
 describe.skipIf(findNatsServer() === undefined)("alarms in a cluster", () => {
   test("only the leader sends alarm notifications, and the next leader takes over [full]", async () => {
     const { alarms, messages, told } = await aWebhook();
-    const { port } = await natsServer({ hasJetStream: true });
+    const { port } = await startNatsServer({ hasJetStream: true });
     const nats = `nats://127.0.0.1:${port}`;
     const one = await aControlPlaneServer({ alarms, nats, replicaId: "one" });
     const two = await aControlPlaneServer({ alarms, nats, replicaId: "two" });

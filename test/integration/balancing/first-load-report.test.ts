@@ -2,10 +2,10 @@ import { status as grpcStatus, type ServerOptions, type StatusObject } from "@gr
 import { describe, expect, onTestFinished, test } from "vitest";
 import { reportLoad, reportLoadInterceptor } from "../../../src/apps/library/main.ts";
 import { OrcaLoadReport } from "../../../src/gen/xds/data/orca/v3/orca_load_report.ts";
-import { textServer } from "../../support/control-plane/text-server.ts";
+import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { inboundTo } from "../../support/proxy/inbound.ts";
+import { startInboundTo } from "../../support/proxy/inbound.ts";
 import { startServer } from "../../support/proxy/proxy.ts";
 
 const REPORT = "endpoint-load-metrics";
@@ -31,7 +31,7 @@ async function http2Server(fails: boolean): Promise<number> {
 
 async function grpcServer(fails: boolean, options?: ServerOptions): Promise<number> {
   const error = fails ? { code: grpcStatus.INTERNAL } : null;
-  return (await textServer({ unary: (_, reply) => reply(error, "a") }, options)).port;
+  return (await startTextServer({ unary: (_, reply) => reply(error, "a") }, options)).port;
 }
 
 function ratesIn(header: unknown): Rates {
@@ -54,8 +54,9 @@ async function byGrpc(port: number): Promise<Rates> {
   return OrcaLoadReport.decode(Buffer.from(metadata.get(`${REPORT}-bin`)[0] ?? ""));
 }
 
-const http1BehindAgent = async (fails: boolean) => inboundTo(await http1Server(fails));
-const http2BehindAgent = async (fails: boolean) => inboundTo(await http2Server(fails), "http2");
+const http1BehindAgent = async (fails: boolean) => startInboundTo(await http1Server(fails));
+const http2BehindAgent = async (fails: boolean) =>
+  startInboundTo(await http2Server(fails), "http2");
 
 describe.each<[string, (fails: boolean) => Promise<number>, (port: number) => Promise<Rates>]>([
   ["an HTTP server", (fails) => http1Server(fails, true), byHttp1],
@@ -68,14 +69,17 @@ describe.each<[string, (fails: boolean) => Promise<number>, (port: number) => Pr
   ["an agent, for HTTP/2", http2BehindAgent, byHttp2],
   ["an agent, from HTTP/1.1 to HTTP/2", http2BehindAgent, byHttp1],
   ["an agent, from HTTP/2 to HTTP/1.1", http1BehindAgent, byHttp2],
-  ["an agent, for gRPC", async (fails) => inboundTo(await grpcServer(fails), "grpc"), byGrpc],
+  ["an agent, for gRPC", async (fails) => startInboundTo(await grpcServer(fails), "grpc"), byGrpc],
 ])("the first load report of %s", (_, start, ask) => {
   test.each([
     { what: "success", fails: false },
     { what: "failure", fails: true },
-  ])("an instance's first load report includes the $what of the request that it answers", async ({ fails }) => {
-    const { rpsFractional, eps } = await ask(await start(fails));
-    expect(rpsFractional).toBeGreaterThan(0);
-    expect(eps).toBe(fails ? rpsFractional : 0);
-  });
+  ])(
+    "an instance's first load report includes the $what of the request that it answers",
+    async ({ fails }) => {
+      const { rpsFractional, eps } = await ask(await start(fails));
+      expect(rpsFractional).toBeGreaterThan(0);
+      expect(eps).toBe(fails ? rpsFractional : 0);
+    },
+  );
 });

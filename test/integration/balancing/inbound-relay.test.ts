@@ -2,10 +2,10 @@ import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { textServer } from "../../support/control-plane/text-server.ts";
+import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
-import { inboundTo } from "../../support/proxy/inbound.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
+import { startInboundTo } from "../../support/proxy/inbound.ts";
 import {
   closedPort,
   endpointAt,
@@ -13,8 +13,8 @@ import {
   startProxy,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
-import { alwaysRespondWith, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
-import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
+import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grpc.ts";
 
 /**
  * Starts a client-side proxy. With inbound ports as `ports`, requests pass through both the client's and the service's
@@ -32,8 +32,8 @@ test("interim responses, chunks and trailers arrive as they were sent", async ()
   const answer =
     "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 200 Fine\r\nA: b\r\nTransfer-Encoding: chunked\r\n\r\n" +
     "3\r\nabc\r\n0\r\nsum: 1\r\n\r\n";
-  const { port } = await rawEndpoint(alwaysRespondWith(answer));
-  const proxy = await proxyTo([await inboundTo(port)]);
+  const { port } = await startRawEndpoint(alwaysRespondWith(answer));
+  const proxy = await proxyTo([await startInboundTo(port)]);
   const got = await sendRaw(
     proxy.port,
     "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n",
@@ -43,7 +43,7 @@ test("interim responses, chunks and trailers arrive as they were sent", async ()
 
 test("with Expect: 100-continue, the body is sent only after the program asks for it", async () => {
   const { port } = await aServer((request, response) => request.pipe(response));
-  const proxy = await proxyTo([await inboundTo(port)]);
+  const proxy = await proxyTo([await startInboundTo(port)]);
   const steps: string[] = [];
   await new Promise<void>((resolve, reject) => {
     const headers = { host: "orders.weir", expect: "100-continue", "content-length": "4" };
@@ -67,7 +67,7 @@ test("a WebSocket carries messages both ways", async () => {
   new WebSocketServer({ server }).on("connection", (socket) =>
     socket.on("message", (data) => socket.send(data)),
   );
-  const proxy = await proxyTo([await inboundTo(port)]);
+  const proxy = await proxyTo([await startInboundTo(port)]);
   const socket = new WebSocket(`ws://${proxy.address}/`, { headers: { host: "orders.weir" } });
   onTestFinished(() => socket.terminate());
   socket.on("open", () => socket.send("hello"));
@@ -84,16 +84,16 @@ test("a client disconnect closes the request at the program", async () => {
     response.on("close", () => end("closed"));
     client.destroy();
   });
-  const proxy = await proxyTo([await inboundTo(port)]);
+  const proxy = await proxyTo([await startInboundTo(port)]);
   const client = connect(proxy.port, "127.0.0.1");
   client.write("GET / HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
   expect(await ended).toBe("closed");
 });
 
 test("a request that the program aborts is retried only if it is idempotent", async () => {
-  const breaking = await rawEndpoint((socket) => socket.resetAndDestroy());
+  const breaking = await startRawEndpoint((socket) => socket.resetAndDestroy());
   const { port } = await aServer((_, response) => response.end("answered"));
-  const ports = [await inboundTo(breaking.port), await inboundTo(port)];
+  const ports = [await startInboundTo(breaking.port), await startInboundTo(port)];
   const statusOf = async (method: string) => {
     const proxy = await proxyTo(ports);
     const text = await sendRaw(
@@ -110,20 +110,20 @@ test("a client that requests a load report gets only the agent's report, even if
     response.setHeader("endpoint-load-metrics", "TEXT cpu_utilization:0.5").end();
   });
   const asking = { headers: { "endpoint-load-metrics-format": "TEXT" } };
-  const { headers } = await ask({ port: await inboundTo(port) }, asking);
+  const { headers } = await sendRequestTo({ port: await startInboundTo(port) }, asking);
   expect(headers["endpoint-load-metrics"]).toMatch(/^TEXT application_utilization:[^ ]+$/);
 });
 
 test("an inbound HTTP port rejects CONNECT requests", async () => {
   const { port } = await aServer((_, response) => response.end());
   const tunnel = "CONNECT orders.weir:80 HTTP/1.1\r\nhost: orders.weir\r\n\r\n";
-  expect(await sendRaw(await inboundTo(port), tunnel)).toContain("HTTP/1.1 405 ");
+  expect(await sendRaw(await startInboundTo(port), tunnel)).toContain("HTTP/1.1 405 ");
 });
 
 test("a gRPC call goes to another instance when the program behind an inbound port is down", async () => {
-  const server = await textServer({ unary: ({ request }, reply) => reply(null, request) });
+  const server = await startTextServer({ unary: ({ request }, reply) => reply(null, request) });
   const ports = [await closedPort(), server.port];
-  const inbound = await Promise.all(ports.map((port) => inboundTo(port, "grpc")));
-  const client = clientOf(await proxyToGrpc(inbound.map((port) => ({ port }))));
+  const inbound = await Promise.all(ports.map((port) => startInboundTo(port, "grpc")));
+  const client = proxyEchoClient(await startGrpcProxy(inbound.map((port) => ({ port }))));
   for (let i = 0; i < 10; i++) expect(await client.say("hello")).toBe("hello");
 });

@@ -9,7 +9,7 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
-import { ask, type TestRequestOptions } from "../../support/proxy/http-client.ts";
+import { sendRequestTo, type TestRequestOptions } from "../../support/proxy/http-client.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
@@ -38,12 +38,15 @@ async function anAgent(controlPlane: string, instances: readonly string[] = []) 
   const admin = { port: portOf(agent.adminAddress) };
   return {
     stop: () => agent.stop(),
-    ask: (asked: TestRequestOptions = {}) => ask(proxy, asked),
+    ask: (asked: TestRequestOptions = {}) => sendRequestTo(proxy, asked),
     /** Waits for `count` instances, and returns their ports by instance id. */
     async ports(count: number): Promise<Record<string, number>> {
       let ports: [string, number][] = [];
       await waitUntil(`${count} instances`, async () => {
-        const { body } = await ask(admin, { path: "/endpoints", headers: { host: "localhost" } });
+        const { body } = await sendRequestTo(admin, {
+          path: "/endpoints",
+          headers: { host: "localhost" },
+        });
         const [service] = JSON.parse(body).services;
         ports = (service?.endpoints ?? []).map(
           (of: { id: string; ports: { port: number }[]; isPicked: boolean }) => [
@@ -95,7 +98,10 @@ ThreadingHTTPServer(("127.0.0.1", ${port}), Handler).serve_forever()`;
     expect([through.status, through.headers[REPORT]]).toEqual([200, undefined]);
     expect(through.body).toContain("x-forwarded-for");
     expect(through.body).not.toContain(OPTIONS);
-    const direct = await ask({ port: registered ?? 0 }, { headers: { [OPTIONS]: "TEXT" } });
+    const direct = await sendRequestTo(
+      { port: registered ?? 0 },
+      { headers: { [OPTIONS]: "TEXT" } },
+    );
     expect(direct.headers[REPORT]).toMatch(
       /^TEXT application_utilization:[\d.]+,rps_fractional:[\d.]+,eps:0,named_metrics\.in_flight:0/,
     );
@@ -196,7 +202,10 @@ test("with inbound: auto, callers reach the program through a port that the agen
   const agent = await anAgent(address, [`id: o-1, port: ${port}, inbound: auto`]);
   const { "o-1": chosen = 0 } = await agent.ports(1);
   expect(chosen).not.toBe(port);
-  const { body, headers } = await ask({ port: chosen }, { headers: { [OPTIONS]: "TEXT" } });
+  const { body, headers } = await sendRequestTo(
+    { port: chosen },
+    { headers: { [OPTIONS]: "TEXT" } },
+  );
   expect(body).toBe("hello");
   expect(headers[REPORT]).toContain("in_flight");
 });

@@ -3,16 +3,16 @@ import { Metadata, type ServerOptions } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { reportLoadInterceptor } from "../../../src/apps/library/main.ts";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
-import { textServer } from "../../support/control-plane/text-server.ts";
+import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { ECHO_METHODS } from "../../support/proxy/echo-server.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { inboundTo } from "../../support/proxy/inbound.ts";
+import { startInboundTo } from "../../support/proxy/inbound.ts";
 import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
-import { clientOf } from "../../support/proxy/relayed-grpc.ts";
+import { proxyEchoClient } from "../../support/proxy/relayed-grpc.ts";
 
 const REPORT = "endpoint-load-metrics";
 const OPTIONS = "endpoint-load-metrics-format";
@@ -44,8 +44,10 @@ test.each([
     expect((await headersOf({}))[REPORT]).toBeUndefined();
     expect(reports()).toMatchObject([{ inFlight: 1 }]);
     expect((await headersOf({ [OPTIONS]: "JSON" }))[REPORT]).toBe(report);
-    expect((await ask(proxy)).headers[REPORT]).toBeUndefined();
-    expect((await ask(proxy, { headers: { [OPTIONS]: "JSON" } })).headers[REPORT]).toBe(report);
+    expect((await sendRequestTo(proxy)).headers[REPORT]).toBeUndefined();
+    expect((await sendRequestTo(proxy, { headers: { [OPTIONS]: "JSON" } })).headers[REPORT]).toBe(
+      report,
+    );
     expect(seen).toEqual(["TEXT", "JSON", "TEXT", "JSON"]);
   },
 );
@@ -54,7 +56,9 @@ test("an agent reports load for the HTTP/2 program behind it", async () => {
   const { port } = await startHttp2Server(({ headers }, response) => {
     response.end(String(headers[OPTIONS]));
   });
-  const client = new Http2Client({ url: `http://127.0.0.1:${await inboundTo(port, "http2")}` });
+  const client = new Http2Client({
+    url: `http://127.0.0.1:${await startInboundTo(port, "http2")}`,
+  });
   const { headers, body } = await client.ask({ headers: { [OPTIONS]: "TEXT" } });
   expect([headers[REPORT], body]).toEqual([expect.stringMatching(/in_flight:0[.,]/), "undefined"]);
   expect((await client.ask()).headers[REPORT]).toBeUndefined();
@@ -64,7 +68,7 @@ test("an agent reports load for the HTTP/2 program behind it", async () => {
 async function aGrpcServer(name: string, delayMs: number, options: ServerOptions = {}) {
   const unary = (_: unknown, reply: (error: null, answer: string) => void) =>
     void setTimeout(() => reply(null, name), delayMs);
-  return (await textServer({ unary }, options)).port;
+  return (await startTextServer({ unary }, options)).port;
 }
 
 function trailersOf({ client }: EchoClient, metadata = new Metadata()): Promise<Metadata> {
@@ -79,7 +83,7 @@ function trailersOf({ client }: EchoClient, metadata = new Metadata()): Promise<
 test("an agent reads the load reports of gRPC servers, and forwards them", async () => {
   const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
   const { proxy, reports } = await anAgent(port, "grpc");
-  const client = clientOf(proxy);
+  const client = proxyEchoClient(proxy);
   expect((await trailersOf(client)).get(GRPC_REPORT)).toEqual([expect.any(Buffer)]);
   expect(reports()).toMatchObject([{ errorRate: 0 }]);
   const asking = new Metadata();
@@ -90,9 +94,9 @@ test("an agent reads the load reports of gRPC servers, and forwards them", async
 test("an agent accepts a text-format load report in gRPC trailers", async () => {
   const trailers = new Metadata();
   trailers.set(REPORT, "TEXT cpu_utilization=0.5");
-  const { port } = await textServer({ unary: (_, reply) => reply(null, "a", trailers) });
+  const { port } = await startTextServer({ unary: (_, reply) => reply(null, "a", trailers) });
   const { proxy, reports } = await anAgent(port, "grpc");
-  expect((await trailersOf(clientOf(proxy))).get(REPORT)).toEqual([]);
+  expect((await trailersOf(proxyEchoClient(proxy))).get(REPORT)).toEqual([]);
   expect(reports()).toMatchObject([{ inFlight: 1 }]);
 });
 
@@ -114,7 +118,7 @@ test.each([
   {
     what: "servers behind their agents",
     start: async (name: string, delayMs: number) =>
-      inboundTo(await aGrpcServer(name, delayMs), "grpc"),
+      startInboundTo(await aGrpcServer(name, delayMs), "grpc"),
   },
 ])("gRPC's weighted_round_robin prefers the faster of two $what [full]", async ({ start }) => {
   const ports = [await start("slow", 50), await start("quick", 1)];

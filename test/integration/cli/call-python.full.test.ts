@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
-import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** The timeout is long, because pip may have to download the packages first. */
@@ -38,7 +38,12 @@ test.skipIf(!hasPip)(
     const folder = scratchFolder();
     const packages = join(folder, "packages");
     const environment = terminalEnvironment({ PIP_TARGET: packages, PYTHONPATH: packages });
-    await runIn(folder, "python3", ["-m", "pip", "install", "-q", ...PYTHON_PACKAGES], environment);
+    await runProgramIn(
+      folder,
+      "python3",
+      ["-m", "pip", "install", "-q", ...PYTHON_PACKAGES],
+      environment,
+    );
     const options = { env: environment, cwd: folder };
     const server = new RunningProcess("python3", ["-c", PYTHON_SERVER], options);
     const [, port = ""] = await server.line(/port (\d+)/);

@@ -16,7 +16,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { VERSION } from "../../support/programs/version.ts";
-import { weirCheck } from "../../support/programs/weir-check.ts";
+import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 beforeEach(() => {
@@ -99,7 +99,7 @@ test("weir check exits with 0 for a healthy mesh with an agent", async () => {
   await api.put({ id: "a" });
   await api.put({ id: "b" });
   const { adminAddress } = await agentOf(grpcAddress, "subscribe: [orders]");
-  const run = await weirCheck("--server", grpcAddress, "--agent", adminAddress, "--wait", "10s");
+  const run = await runWeirCheck("--server", grpcAddress, "--agent", adminAddress, "--wait", "10s");
   expect(run.exit).toBe(0);
   expect(run.ids).toEqual(["no-state-directory"]);
 });
@@ -119,7 +119,7 @@ test("weir check reports services with conflicting defaults, one instance, only 
   const left = { service: "left", id: "x-1" };
   await api.put(left);
   await api.registry.deregister({ lease: { ...lease, service: "left", instanceId: "x-1" } });
-  const run = await weirCheck("--server", grpcAddress);
+  const run = await runWeirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);
   expect(run.of("conflicting-defaults")).toMatch(
     /^mixed \| .*\(m-1: http1\/round_robin; m-2: http1\/random\)\. The defaults in effect are http1\/round_robin/,
@@ -151,7 +151,7 @@ test("weir check reports that lease expiry is suspended when all instances stop 
     });
     return instances.every(({ state }) => state === "suspect");
   });
-  const run = await weirCheck("--server", grpcAddress);
+  const run = await runWeirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);
   expect(run.of("expiry-frozen")).toContain(`weir evict orders a --server ${grpcAddress}`);
   expect(run.of("all-suspect")).toMatch(
@@ -183,7 +183,7 @@ test("weir check reports agents that reject updates, are stale, share an id, are
   await waitUntil("the lost one to be missed", async () => {
     return (await api.admin.listAgents({})).agents.some(({ state }) => state === "disconnected");
   });
-  const run = await weirCheck("--server", grpcAddress);
+  const run = await runWeirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);
   expect(run.of("agent-rejects")).toMatch(/^agent picky .*port 99999 does not exist/);
   expect(run.of("agent-stale")).toMatch(/^agent mute /);
@@ -195,7 +195,7 @@ test("weir check reports agents that reject updates, are stale, share an id, are
 test("weir check reports an agent that has no control plane and no endpoint data", async () => {
   const { grpcAddress } = await aServer();
   const { adminAddress } = await agentOf("127.0.0.1:1", "subscribe: [orders]");
-  const run = await weirCheck("--server", grpcAddress, "--agent", adminAddress);
+  const run = await runWeirCheck("--server", grpcAddress, "--agent", adminAddress);
   expect(run.of("agent-not-ready")).toContain("nothing is known of default/orders");
   expect(run.of("agent-control-plane-lost")).toContain("weir check --server 127.0.0.1:1");
 });
@@ -214,7 +214,7 @@ test("weir check reports an agent that serves saved endpoints", async () => {
   await first.stop();
   await server.stop();
   const second = await agentOf(server.grpcAddress, fileText, stateDir);
-  const run = await weirCheck("--server", server.grpcAddress, "--agent", second.adminAddress);
+  const run = await runWeirCheck("--server", server.grpcAddress, "--agent", second.adminAddress);
   expect(run.of("agent-serves-saved")).toContain("default/orders");
   expect(run.ids).not.toContain("agent-not-ready");
 });
@@ -228,7 +228,7 @@ test("weir check reports an agent whose instance was superseded by another agent
   await waitUntil("the older to be there", async () => (await state()).includes('"registered"'));
   await agentOf(grpcAddress, fileText);
   await waitUntil("the older to be told", async () => (await state()).includes('"superseded"'));
-  const run = await weirCheck("--server", grpcAddress, "--agent", older.adminAddress);
+  const run = await runWeirCheck("--server", grpcAddress, "--agent", older.adminAddress);
   expect(run.of("agent-instance-not-registered")).toContain("superseded");
 });
 
@@ -244,7 +244,7 @@ test("weir check reports an agent whose instance fails its probe", async () => {
     const page = await fetch(`http://${adminAddress}/instances`);
     return (await page.text()).includes('"registered"');
   });
-  const run = await weirCheck("--server", grpcAddress, "--agent", adminAddress);
+  const run = await runWeirCheck("--server", grpcAddress, "--agent", adminAddress);
   expect(run.of("agent-instance-unhealthy")).toMatch(/default\/orders.* health check fails/);
   expect(run.of("service-without-endpoints")).toContain("o-1");
 });
@@ -254,7 +254,7 @@ test("weir check reports that an agent requires a token", async () => {
   const token = join(scratchFolder(), "token");
   writeFileSync(token, "a-token-that-is-long-enough-0123456789\n", { mode: 0o600 });
   const { adminAddress } = await agentOf(grpcAddress, `tokenFile: ${token}`);
-  const run = await weirCheck("--server", grpcAddress, "--agent", adminAddress);
+  const run = await runWeirCheck("--server", grpcAddress, "--agent", adminAddress);
   expect(run.of("agent-asks-token")).toContain(`http://${adminAddress}/endpoints`);
   expect(run.ids).not.toContain("agent-unreachable");
 });
@@ -262,7 +262,7 @@ test("weir check reports that an agent requires a token", async () => {
 test("weir check reports that the agent given with --agent is unreachable", async () => {
   const { grpcAddress } = await aServer();
   const agent = `127.0.0.1:${await freePort()}`;
-  const run = await weirCheck("--server", grpcAddress, "--agent", agent);
+  const run = await runWeirCheck("--server", grpcAddress, "--agent", agent);
   expect(run.exit).toBe(1);
   expect(run.of("agent-unreachable")).toContain(`weir agent --admin ${agent}`);
 });

@@ -5,9 +5,9 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { VERSION } from "../../support/programs/version.ts";
-import { type CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
+import { runWeirCheck, type WeirCheckResult } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 /** The findings that may appear for a single, newly started server when NATS is healthy. */
@@ -43,10 +43,10 @@ async function checkUntil(
   { grpcAddress }: RunningServer,
   id: string,
   ...more: readonly string[]
-): Promise<CheckRun> {
+): Promise<WeirCheckResult> {
   const wanted = id.split("|");
-  const runRound = async (): Promise<CheckRun | undefined> => {
-    const run = await weirCheck("--server", grpcAddress, ...more);
+  const runRound = async (): Promise<WeirCheckResult | undefined> => {
+    const run = await runWeirCheck("--server", grpcAddress, ...more);
     return run.ids.some((found) => wanted.includes(found)) ? run : undefined;
   };
   const found = await waitUntil(`weir check says ${id}`, runRound);
@@ -69,14 +69,14 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
   });
 
   test("weir check reports a NATS authentication failure", async () => {
-    const nats = await natsServer({ config: "authorization { user: a, password: b }" });
+    const nats = await startNatsServer({ config: "authorization { user: a, password: b }" });
     const run = await checkUntil(await aReplica("one", nats.url), "nats-auth");
     expect(run.of("nats-auth")).toMatch(/--nats-creds FILE/);
   });
 
   test("weir check reports missing NATS permissions, a small max_payload and an unsafe sync interval", async () => {
     const monitor = `127.0.0.1:${await freePort()}`;
-    const nats = await natsServer({
+    const nats = await startNatsServer({
       hasJetStream: true,
       config: [
         `http: "${monitor}"`,
@@ -95,20 +95,20 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
   });
 
   test("weir check reports that JetStream is disabled", async () => {
-    const nats = await natsServer();
+    const nats = await startNatsServer();
     const server = await aReplica("one", nats.url);
     const run = await checkUntil(server, "jetstream-off");
     expect(run.of("jetstream-off")).toMatch(/jetstream \{ store_dir/);
     // A replica counts as isolated until its next membership check.
     const found = async () =>
-      (await weirCheck("--server", server.grpcAddress)).ids.filter(
+      (await runWeirCheck("--server", server.grpcAddress)).ids.filter(
         (id) => !SINGLE_SERVER_FINDINGS.includes(id),
       );
     await waitUntil(async () => expect(await found()).toEqual(["jetstream-off"]));
   });
 
   test("weir check accepts two healthy replicas, and reports a killed replica", async () => {
-    const nats = await natsServer({ hasJetStream: true });
+    const nats = await startNatsServer({ hasJetStream: true });
     const [here, there] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
     const one = await aReplica("one", nats.url, { listen: here, advertise: here });
     const two = new WeirProcess([
@@ -127,7 +127,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     );
     // The replicas may settle at different times.
     await waitUntil(async () =>
-      expect((await weirCheck("--server", here)).ids).toEqual(["nothing-registered"]),
+      expect((await runWeirCheck("--server", here)).ids).toEqual(["nothing-registered"]),
     );
     const members = new WeirProcess(["members", "--server", here, "-o", "json"]);
     expect(await members.exited).toBe(0);

@@ -9,9 +9,13 @@ import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { type PairFiles, TestCa } from "../../support/identity/certificates.ts";
+import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { VERSION } from "../../support/programs/version.ts";
-import { type CheckFinding, CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
+import {
+  type CheckFinding,
+  runWeirCheck,
+  WeirCheckResult,
+} from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Tests `weir check` with real certificate and token faults. */
@@ -40,10 +44,13 @@ async function aServer(flags: Record<string, string> = {}): Promise<string> {
   return (await aRunningServer(flags)).grpcAddress;
 }
 
-const tls = ({ cert, key }: PairFiles): Record<string, string> => ({ tlsCert: cert, tlsKey: key });
+const tls = ({ cert, key }: KeyPairFiles): Record<string, string> => ({
+  tlsCert: cert,
+  tlsKey: key,
+});
 
 /** Starts a plain TLS server, for certificates that a control plane would reject at startup. @returns its address. */
-async function aTlsPort({ cert, key }: PairFiles): Promise<string> {
+async function aTlsPort({ cert, key }: KeyPairFiles): Promise<string> {
   const files = { cert: readFileSync(cert), key: readFileSync(key), ALPNProtocols: ["h2"] };
   const server = createServer(files, (socket) => socket.on("error", () => undefined).end());
   server.on("tlsClientError", () => undefined);
@@ -66,12 +73,12 @@ const OTHER = "another-token-that-is-long-enough-0123";
 test("weir check accepts a valid certificate and token, and warns when a certificate is about to expire", async () => {
   const file = tokenFile("token", TOKEN);
   const server = await aServer({ ...tls(ca.issue()), tokenFile: file });
-  const well = await weirCheck("--server", server, "--ca", ca.path, "--token-file", file);
+  const well = await runWeirCheck("--server", server, "--ca", ca.path, "--token-file", file);
   expect(well.ids).not.toEqual(
     expect.arrayContaining([expect.stringMatching(/certificate|token|tls|admin|failed/)]),
   );
   const ending = await aServer(tls(ca.issue({ days: 5 })));
-  const soon = await weirCheck("--server", ending, "--ca", ca.path);
+  const soon = await runWeirCheck("--server", ending, "--ca", ca.path);
   expect(soon.of("certificate-expires-soon")).toMatch(/expires in 4d|expires in 5d/);
 });
 
@@ -99,8 +106,8 @@ test("a TLS server without tokens lists the same findings at /findings as weir c
     ).on("error", reject),
   );
   expect(response.statusCode).toBe(200);
-  const page = new CheckRun(0, (await json(response)) as CheckFinding[]);
-  const run = await weirCheck(...asked);
+  const page = new WeirCheckResult(0, (await json(response)) as CheckFinding[]);
+  const run = await runWeirCheck(...asked);
   expect(page.of("certificate-expires-soon")).toMatch(/^server .*expires in [45]d/);
   expect(page.of("backups-only")).toMatch(/^orders /);
   for (const id of ["backups-only", "single-instance", "no-state-directory", "no-agents"])
@@ -111,18 +118,18 @@ test("a TLS server without tokens lists the same findings at /findings as weir c
 test("weir check reports plaintext to a TLS server, and TLS to a plaintext server", async () => {
   const secure = await aServer(tls(ca.issue()));
   const plain = await aServer();
-  expect((await weirCheck("--server", secure)).of("control-plane-tls-expected")).toContain(
+  expect((await runWeirCheck("--server", secure)).of("control-plane-tls-expected")).toContain(
     `weir check --server ${secure} --ca ca.pem`,
   );
-  const reverse = await weirCheck("--server", plain, "--ca", ca.path);
+  const reverse = await runWeirCheck("--server", plain, "--ca", ca.path);
   expect(reverse.of("control-plane-tls-absent")).toContain("--tls-cert");
 });
 
 test("weir check reports a missing token and a rejected token", async () => {
   const server = await aServer({ tokenFile: tokenFile("good", TOKEN) });
-  expect((await weirCheck("--server", server)).ids).toContain("token-missing");
+  expect((await runWeirCheck("--server", server)).ids).toContain("token-missing");
   const wrong = tokenFile("wrong", OTHER);
-  const run = await weirCheck("--server", server, "--token-file", wrong);
+  const run = await runWeirCheck("--server", server, "--token-file", wrong);
   expect(run.exit).toBe(1);
   expect(run.ids).toContain("token-rejected");
   expect(JSON.stringify(run.findings)).not.toContain(OTHER);
@@ -130,36 +137,45 @@ test("weir check reports a missing token and a rejected token", async () => {
 
 test("weir check reports an expired certificate", async () => {
   const server = await aTlsPort(ca.issue({ days: -1 }));
-  const run = await weirCheck("--server", server, "--ca", ca.path);
+  const run = await runWeirCheck("--server", server, "--ca", ca.path);
   expect(run.of("certificate-expired")).toMatch(/expired (1d|2\dh)[^ ]* ago/);
   expect(run.ids).not.toContain("control-plane-failed");
 });
 
 test("weir check reports a certificate for another host, and a certificate from an unknown CA", async () => {
   const elsewhere = await aServer(tls(ca.issue({ names: "DNS:elsewhere.example" })));
-  const host = await weirCheck("--server", elsewhere, "--ca", ca.path);
+  const host = await runWeirCheck("--server", elsewhere, "--ca", ca.path);
   expect(host.of("certificate-wrong-host")).toContain("DNS:elsewhere.example, not for 127.0.0.1");
   const named = ["--server-name", "elsewhere.example"];
-  const right = await weirCheck("--server", elsewhere, "--ca", ca.path, ...named);
+  const right = await runWeirCheck("--server", elsewhere, "--ca", ca.path, ...named);
   expect(right.ids).not.toContain("certificate-wrong-host");
   const server = await aServer(tls(ca.issue()));
   const stranger = new TestCa(folder, "stranger");
-  const run = await weirCheck("--server", server, "--ca", stranger.path);
+  const run = await runWeirCheck("--server", server, "--ca", stranger.path);
   expect(run.of("certificate-unknown-ca")).toContain("test-ca");
 });
 
 test("weir check reports that a server requires a client certificate", async () => {
   const server = await aServer({ ...tls(ca.issue()), tlsClientCa: ca.path });
-  const run = await weirCheck("--server", server, "--ca", ca.path);
+  const run = await runWeirCheck("--server", server, "--ca", ca.path);
   expect(run.of("client-certificate-refused")).toContain("--cert client.pem");
   const { cert, key } = ca.issue({ commonName: "operator" });
-  const mine = await weirCheck("--server", server, "--ca", ca.path, "--cert", cert, "--key", key);
+  const mine = await runWeirCheck(
+    "--server",
+    server,
+    "--ca",
+    ca.path,
+    "--cert",
+    cert,
+    "--key",
+    key,
+  );
   expect(mine.ids).not.toContain("client-certificate-refused");
   expect(mine.ids).toContain("no-agents");
 });
 
 test("weir check reports a missing CA file", async () => {
   const server = await aServer(tls(ca.issue()));
-  const run = await weirCheck("--server", server, "--ca", join(folder, "gone.pem"));
+  const run = await runWeirCheck("--server", server, "--ca", join(folder, "gone.pem"));
   expect(run.of("credentials-unusable")).toContain("gone.pem");
 });

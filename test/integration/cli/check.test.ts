@@ -13,11 +13,11 @@ import { noRegistryStore } from "../../../src/registry/store/no-registry-store.t
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog, testResolver } from "../../support/control-plane/control-plane.ts";
-import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { startTestGrpcServer } from "../../support/control-plane/grpc-test-server.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { VERSION } from "../../support/programs/version.ts";
-import { weirCheck } from "../../support/programs/weir-check.ts";
+import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Tests `weir check` with real faults in the control plane and in the connection to it. */
@@ -61,7 +61,7 @@ test("weir check reports a stopped server as unreachable, and --wait waits for i
   const listen = `127.0.0.1:${await freePort()}`;
   const first = await aServer({ listen });
   await first.stop();
-  const gone = await weirCheck("--server", listen);
+  const gone = await runWeirCheck("--server", listen);
   expect(gone.exit).toBe(1);
   expect(gone.of("control-plane-unreachable")).toContain(`weir server --listen ${listen}`);
   const waiting = new WeirProcess(["check", "--server", listen, "--wait", "20s", "-o", "json"]);
@@ -73,51 +73,53 @@ test("weir check reports a stopped server as unreachable, and --wait waits for i
 });
 
 test("weir check exits with 7 when --wait times out", async () => {
-  const { exit, ids } = await weirCheck("--server", "127.0.0.1:1", "--wait", "1s");
+  const { exit, ids } = await runWeirCheck("--server", "127.0.0.1:1", "--wait", "1s");
   expect(exit).toBe(7);
   expect(ids).toContain("control-plane-unreachable");
 });
 
 test("weir check reports a host name that does not resolve", async () => {
-  const run = await weirCheck("--server", "no-such-host.invalid:7400");
+  const run = await runWeirCheck("--server", "no-such-host.invalid:7400");
 
   expect(run.of("control-plane-unreachable")).toContain("getent hosts");
 });
 
 test("weir check detects an admin port given in place of the gRPC port [full]", async () => {
   const { adminAddress } = await aServer();
-  const run = await weirCheck("--server", adminAddress);
+  const run = await runWeirCheck("--server", adminAddress);
   expect(run.exit).toBe(1);
   expect(run.of("control-plane-not-grpc")).toContain("is an admin port of Weir");
 });
 
 test("weir check reports a server that never responds as hanging [full]", async () => {
   const address = await aForeignTcpServer(() => undefined);
-  expect((await weirCheck("--server", address)).of("control-plane-hangs")).toContain("timed out");
+  expect((await runWeirCheck("--server", address)).of("control-plane-hangs")).toContain(
+    "timed out",
+  );
 });
 
 test("weir check reports a server that speaks neither HTTP nor gRPC", async () => {
   const address = await aForeignTcpServer((socket) => socket.write("220 mail.example ESMTP\r\n"));
-  const run = await weirCheck("--server", address);
+  const run = await runWeirCheck("--server", address);
   expect(run.of("control-plane-not-grpc")).toContain("other than HTTP");
 });
 
 test("weir check reports a gRPC server that is not Weir", async () => {
-  const address = await serveForTest([new HealthRegistry().service()]);
-  const run = await weirCheck("--server", address);
+  const address = await startTestGrpcServer([new HealthRegistry().service()]);
+  const run = await runWeirCheck("--server", address);
   expect(run.ids).toContain("control-plane-not-weir");
 });
 
 test("weir check reports an unreachable admin port [full]", async () => {
   const { grpcAddress } = await aServer();
   const admin = `127.0.0.1:${await freePort()}`;
-  const run = await weirCheck("--server", grpcAddress, "--admin", admin);
+  const run = await runWeirCheck("--server", grpcAddress, "--admin", admin);
   expect(run.of("admin-unreachable")).toContain(admin);
 });
 
 test("weir check reports version skew, a missing state directory and an unsettled server [full]", async () => {
   const { grpcAddress } = await aServer({ settleAfter: "1h" }, "9.8.7");
-  const run = await weirCheck("--server", grpcAddress);
+  const run = await runWeirCheck("--server", grpcAddress);
   expect(run.of("version-skew")).toContain("./weir-mesh-9.8.7.tgz");
   expect(run.of("no-state-directory")).toContain("weir server --state-dir");
   expect(run.of("server-unsettled")).toContain(`weir check --wait 60s --server ${grpcAddress}`);
@@ -126,16 +128,18 @@ test("weir check reports version skew, a missing state directory and an unsettle
 test("weir check reports plaintext on a non-loopback address [full]", async () => {
   const { grpcAddress } = await aServer({ listen: "0.0.0.0:0", insecure: true });
   const server = grpcAddress.replace("0.0.0.0", "127.0.0.1");
-  expect((await weirCheck("--server", server)).of("plaintext-beyond-loopback")).toContain("grpc");
+  expect((await runWeirCheck("--server", server)).of("plaintext-beyond-loopback")).toContain(
+    "grpc",
+  );
 });
 
 test("weir check reports a deleted state directory [full]", async () => {
   const stateDir = join(scratchFolder(), "state");
   const { grpcAddress } = await aServer({ stateDir });
-  const before = await weirCheck("--server", grpcAddress);
+  const before = await runWeirCheck("--server", grpcAddress);
   expect(before.ids).not.toContain("state-directory-unusable");
   rmSync(stateDir, { recursive: true });
-  const run = await weirCheck("--server", grpcAddress);
+  const run = await runWeirCheck("--server", grpcAddress);
   expect(run.exit).toBe(1);
   expect(run.of("state-directory-unusable")).toContain(`mkdir -p ${stateDir}`);
 });
@@ -173,8 +177,8 @@ test("weir check reports exhausted machine resources and a clock offset [full]",
   });
   onTestFinished(() => plane.stop());
   const health = new HealthRegistry();
-  const address = await serveForTest(weirServices({ ...plane.access, health }));
-  const run = await weirCheck("--server", address);
+  const address = await startTestGrpcServer(weirServices({ ...plane.access, health }));
+  const run = await runWeirCheck("--server", address);
   expect(run.exit).toBe(1);
   expect(run.of("clock-offset")).toMatch(/1m ahead|59\.\ds ahead/);
   expect(run.of("disk-nearly-full")).toContain("1 MiB of");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { terminalEnvironment } from "../../support/programs/npm.ts";
-import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Tests `weir dev` and `weir agent` as processes, from registration to request. */
 let directory: string;
@@ -143,7 +143,7 @@ test("repeated signals immediately terminate an agent and a command that ignored
 test("a program started by npx exits when the intermediate shell is terminated", async () => {
   // Mimics npx. The trailing `exit` prevents any shell from replacing itself with the program.
   const line = `"${process.execPath}" "$0" server --listen 127.0.0.1:0 --admin 127.0.0.1:0; exit`;
-  const shell = new RunningProcess("sh", ["-c", line, MAIN], {
+  const shell = new RunningProcess("sh", ["-c", line, WEIR_BUNDLE_PATH], {
     cwd: directory,
     env: terminalEnvironment({ npm_lifecycle_event: "npx" }),
   });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const LIMIT_MS = 60_000;
@@ -31,7 +31,7 @@ test.skipIf(findNatsServer() === undefined)(
   "running commands fail over when their replica is killed",
   { timeout: 4 * LIMIT_MS },
   async () => {
-    const { url } = await natsServer();
+    const { url } = await startNatsServer();
     const [one, two] = await Promise.all([aReplica("one", url), aReplica("two", url)]);
     await waitUntil("one knows two", async () =>
       JSON.stringify(await one.page("/members")).includes(two.address),

@@ -10,7 +10,7 @@ import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 /** Tests completion in real shells. */
@@ -30,7 +30,7 @@ beforeAll(async () => {
   await registerAll();
   folder = mkdtempSync(join(tmpdir(), "weir-completion-"));
   mkdirSync(join(folder, "bin"));
-  const script = `#!/bin/sh\nexec "${process.execPath}" "${MAIN}" "$@"\n`;
+  const script = `#!/bin/sh\nexec "${process.execPath}" "${WEIR_BUNDLE_PATH}" "$@"\n`;
   writeFileSync(join(folder, "bin/weir"), script, { mode: 0o755 });
   mkdirSync(join(folder, "settings"));
   writeFileSync(join(folder, "settings/agent.yaml"), "");

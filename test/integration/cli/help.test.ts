@@ -9,7 +9,7 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { devConfigFrom } from "../../../src/apps/dev/config.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import { joinTokenText } from "../../../src/identity/core/token-text.ts";
-import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
+import { commandTree, fullCommandParser } from "../../support/cli/command-tree.ts";
 import { FakeCli } from "../../support/cli/fake-cli.ts";
 
 const PIN = "p".repeat(43);
@@ -52,7 +52,7 @@ function wordsOf(line: string): string[] {
 
 /** Parses a line with the real parser, and validates its settings instead of running the command. */
 async function parse(line: string): Promise<void> {
-  const program = await wholeProgram();
+  const program = await fullCommandParser();
   for (const command of commandTree(program).filter(({ commands }) => commands.length === 0)) {
     command.action(() => {
       const { config: _file, output: _format, ...flags } = command.opts<Flags>();
@@ -73,7 +73,7 @@ async function helpOf(path: string): Promise<string> {
 
 const headingsOf = (help: string) => help.match(/^[A-Z][\w ]+(?=:$)/gm);
 
-const COMMANDS: readonly Command[] = commandTree(await wholeProgram());
+const COMMANDS: readonly Command[] = commandTree(await fullCommandParser());
 
 describe("examples", () => {
   test("help examples exist for exactly the visible commands", () => {

@@ -2,12 +2,12 @@ import type { Command, Option } from "commander";
 import { expect, test } from "vitest";
 import { CONNECTION_OPTIONS } from "../../../src/apps/cli/connection.ts";
 import { commandPath, examplesText } from "../../../src/apps/cli/help/help.ts";
-import { groupSettings, INTERNAL } from "../../../src/apps/cli/help/setting-groups.ts";
+import { groupSettings, INTERNAL_GROUP } from "../../../src/apps/cli/help/setting-groups.ts";
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
 import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";
 import { type DeclaredSetting, settingsOf } from "../../../src/shared/config/setting.ts";
 import { readSnapshotLines } from "../../compat/snapshot.ts";
-import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
+import { commandTree, fullCommandParser } from "../../support/cli/command-tree.ts";
 import { declaredMetrics } from "../../support/telemetry/declared-metrics.ts";
 
 const HEAD = `# Settings
@@ -55,7 +55,7 @@ test("docs/reference/settings.md lists every setting", async () => {
     const inFile = new Set(bySchema.at(-1));
     page += `\n## weir ${name}\n`;
     for (const [title, settings] of groupSettings(name, bySchema.flat())) {
-      page += `\n### ${title} settings\n\n${title === INTERNAL ? INTERNAL_NOTE : ""}`;
+      page += `\n### ${title} settings\n\n${title === INTERNAL_GROUP ? INTERNAL_NOTE : ""}`;
       page += "| key | flag | default | meaning | reloadable |\n|---|---|---|---|---|\n";
       page += settings.map((one) => row(one, inFile.has(one))).join("");
     }
@@ -121,7 +121,7 @@ function section(command: Command): string {
 }
 
 test("docs/reference/commands.md lists every command with its examples and flags", async () => {
-  const program = await wholeProgram();
+  const program = await fullCommandParser();
   const named = (name: string) => program.commands.find((one) => one.name() === name) as Command;
   let index = "\n| task | commands |\n|---|---|\n";
   let sections = "";

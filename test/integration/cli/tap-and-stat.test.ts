@@ -1,12 +1,12 @@
 import { get } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
+import { connectTestApi, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 function weir(...args: string[]): WeirProcess {
   const running = new WeirProcess(args);
@@ -24,12 +24,13 @@ test("weir tap prints outbound and inbound requests, and weir stat shows their s
   });
   const agent = await anAgent(address, "subscribe: [orders]");
   const proxy = { port: Number(agent.listenAddress.split(":")[1]) };
-  await waitUntil(async () => expect((await ask(proxy)).status).toBe(200));
+  await waitUntil(async () => expect((await sendRequestTo(proxy)).status).toBe(200));
 
   const sent = weir("tap", "orders", "--agent", agent.adminAddress);
   const received = weir("tap", "orders", "--agent", beside.adminAddress, "--failed", "-o", "json");
   await Promise.all([sent, received].map((tap) => tap.line(/requests to default\/orders/)));
-  for (const path of ["/well?token=secret", "/bad?token=secret"]) await ask(proxy, { path });
+  for (const path of ["/well?token=secret", "/bad?token=secret"])
+    await sendRequestTo(proxy, { path });
   await sent.line(
     /^\S+ out GET \/well o-1 200 [\d.]+ms\n\S+ out GET \/bad o-1 500 [\d.]+ms \(server error\)$/m,
   );
@@ -97,8 +98,10 @@ test("tap and top cover all agents through the control plane, from an agent's fi
 });
 
 test("a reader can tap only the services that a grant covers [full]", async () => {
-  const cluster = await secureCluster();
-  const { taps } = apiAt(cluster.address, { member: await cluster.member("reader", "ci") });
+  const cluster = await startSecureCluster();
+  const { taps } = connectTestApi(cluster.address, {
+    member: await cluster.member("reader", "ci"),
+  });
   const query = { tapId: "t", agentId: "", service: "", onlyFailed: false, counts: true };
   const poll = (namespace: string) =>
     taps.tap({ ...query, namespace }).then(

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
-import { runIn } from "../../support/programs/npm.ts";
+import { runProgramIn } from "../../support/programs/npm.ts";
 
 /** Tests which program `npx weir` runs, using a minimal checkout whose program prints "sources" or "built". */
 const SOURCE = "src/apps/cli/main.ts";
@@ -42,7 +42,7 @@ function setModifiedTime(path: string, inSeconds: number): void {
 }
 
 async function run(): Promise<string> {
-  return (await runIn(checkout, process.execPath, ["scripts/weir.mjs"])).trim();
+  return (await runProgramIn(checkout, process.execPath, ["scripts/weir.mjs"])).trim();
 }
 
 test("npx weir runs the sources if there is no build", async () => {

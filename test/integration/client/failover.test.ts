@@ -11,7 +11,7 @@ import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { ReplicaAddress } from "../../../src/shared/grpc/client/destination.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import { openListenerSecurity } from "../../../src/shared/listener/open-listener-security.ts";
 import { REBALANCE_WINDOW_MS } from "../../../src/shared/streams/stream-turnover.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
@@ -165,7 +165,7 @@ test("a rebalance moves streams to a new replica that is not in the client's con
   const services = weirServices({ ...plane.access, health: new HealthRegistry() });
   const security = openListenerSecurity({ tls: {} }, systemClock, quietLog);
   const first = await startGrpcServer("127.0.0.1:0", services, {
-    admission: new Admission(),
+    admission: new ProgramAdmission(),
     security,
   });
   onTestFinished(async () => {

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { startByteByByteRelay } from "../../support/proxy/slow-relay.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
@@ -53,7 +53,7 @@ test.skipIf(findNatsServer() === undefined)(
     const answer = await waitUntil(
       "a request is served",
       async () => {
-        const { status, body } = await ask({ port: portOf(proxy) });
+        const { status, body } = await sendRequestTo({ port: portOf(proxy) });
         return status === 200 && body;
       },
       { timeoutMs: LIMIT_MS },

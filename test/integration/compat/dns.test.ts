@@ -10,7 +10,7 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 /** Tests DNS with unmodified third-party clients. */
 
@@ -96,7 +96,7 @@ ${documented.replace("127.0.0.1:8600", dnsAddress)}`,
     new RunningProcess(HAPROXY ?? "", ["-db", "-f", file], {});
     const answering = async (): Promise<string> => {
       const answers = [];
-      for (let i = 0; i < 6; i++) answers.push(await ask({ port }));
+      for (let i = 0; i < 6; i++) answers.push(await sendRequestTo({ port }));
       return [...new Set(answers.map(({ status, body }) => `${status} ${body}`))].sort().join();
     };
     const becomes = (what: string) => waitUntil(what, async () => (await answering()) === what);

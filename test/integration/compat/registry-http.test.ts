@@ -14,7 +14,7 @@ import type { HttpAnswer } from "../../../src/shared/http/http-answer.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 /** Larger than the kernel's socket buffers. */
 const LARGE = Buffer.alloc(32 * 1_024 ** 2, "x");
@@ -62,7 +62,7 @@ test("the API handler receives a request's parsed method, path, query, headers a
   const { port, seen } = await aPort();
   const headers = { host: "weir", ACCEPT: "text/xml", "Accept-Encoding": "br, gzip" };
   const path = "//a%2Fb/c/?tag=x+y";
-  const answer = await ask({ port }, { method: "PUT", path, headers, body: "grüß" });
+  const answer = await sendRequestTo({ port }, { method: "PUT", path, headers, body: "grüß" });
   expect(answer).toMatchObject({ body: "<a/b/c grüß>", headers: { date: expect.any(String) } });
   expect(seen).toMatchObject([
     { method: "PUT", path: ["a/b", "c"], accept: "text/xml", acceptsGzip: true },

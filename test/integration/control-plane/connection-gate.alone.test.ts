@@ -5,7 +5,7 @@ import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
 import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import type { WatchSource } from "../../../src/client/watch-source.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
-import { MAX_OPENED_A_TURN } from "../../../src/shared/grpc/server/connection-gate.ts";
+import { MAX_ADMITTED_PER_TURN } from "../../../src/shared/grpc/server/connection-gate.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
@@ -14,7 +14,7 @@ import { TestCa } from "../../support/identity/certificates.ts";
 import { aSecureServer } from "../../support/identity/secure-server.ts";
 
 /** The number of simultaneous connections. Most arrive in one event loop turn, and send data before being admitted. */
-const AT_ONCE = 2 * MAX_OPENED_A_TURN;
+const AT_ONCE = 2 * MAX_ADMITTED_PER_TURN;
 
 /**
  * Opens a Watch stream on a new connection.

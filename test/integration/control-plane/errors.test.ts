@@ -17,7 +17,10 @@ import {
   unary,
 } from "../../../src/shared/grpc/server/handler.ts";
 import { fromServiceError } from "../../../src/shared/grpc/status.ts";
-import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import {
+  connectTestClient,
+  startTestGrpcServer,
+} from "../../support/control-plane/grpc-test-server.ts";
 
 const REQUEST: ResolveRequest = { namespace: "", service: "orders", metadata: new Map() };
 const RESPONSE: ResolveResponse = {
@@ -55,8 +58,8 @@ async function start(resolve: Resolve, open: Open = idle) {
   const unexpected: string[] = [];
   const tell = (error: unknown, path: string) => unexpected.push(`${path}: ${error}`);
   const handlers = { resolve: unary(resolve, tell), watch: duplex(open, tell) };
-  const address = await serveForTest([{ definition: DiscoveryServiceService, handlers }]);
-  return { client: connectForTest(DiscoveryServiceClient, address), unexpected };
+  const address = await startTestGrpcServer([{ definition: DiscoveryServiceService, handlers }]);
+  return { client: connectTestClient(DiscoveryServiceClient, address), unexpected };
 }
 
 function call(client: DiscoveryServiceClient): Promise<ResolveResponse> {

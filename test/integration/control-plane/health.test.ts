@@ -10,12 +10,15 @@ import {
 } from "../../../src/gen/grpc/health/v1/health.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { fromServiceError } from "../../../src/shared/grpc/status.ts";
-import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import {
+  connectTestClient,
+  startTestGrpcServer,
+} from "../../support/control-plane/grpc-test-server.ts";
 
 async function start() {
   const registry = new HealthRegistry();
-  const address = await serveForTest([registry.service()]);
-  return { registry, client: connectForTest(HealthClient, address) };
+  const address = await startTestGrpcServer([registry.service()]);
+  return { registry, client: connectTestClient(HealthClient, address) };
 }
 
 function check(client: HealthClient, service: string): Promise<HealthCheckResponse> {
@@ -94,7 +97,7 @@ test("a replica that has not caught up with its peers is not serving yet", async
   };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
   onTestFinished(() => server.stop());
-  const client = connectForTest(HealthClient, server.grpcAddress);
+  const client = connectTestClient(HealthClient, server.grpcAddress);
   expect(await check(client, "")).toEqual({ status: Status.NOT_SERVING });
 });
 

@@ -12,7 +12,10 @@ import { AdminServiceService } from "../../../src/gen/weir/v1/admin.ts";
 import { DiscoveryServiceService } from "../../../src/gen/weir/v1/discovery.ts";
 import { RegistryServiceService } from "../../../src/gen/weir/v1/registry.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
-import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import {
+  connectTestClient,
+  startTestGrpcServer,
+} from "../../support/control-plane/grpc-test-server.ts";
 
 /** Services without handlers, because reflection only needs their definitions. */
 const SERVED = [DiscoveryServiceService, RegistryServiceService, AdminServiceService].map(
@@ -30,7 +33,7 @@ async function bufCurl(args: readonly string[]): Promise<string> {
 
 test("buf curl lists the methods and calls one, without any proto file", async () => {
   const health = new HealthRegistry().service();
-  const address = await serveForTest([...reflectionServices([...SERVED, health]), health]);
+  const address = await startTestGrpcServer([...reflectionServices([...SERVED, health]), health]);
   const listed = await bufCurl(["--list-methods", `http://${address}`]);
   const methods = listed.trim().split("\n");
   expect(methods).toContain("weir.v1.DiscoveryService/Watch");
@@ -67,8 +70,8 @@ test.each([
 ])(
   "reflection $version resolves files and symbols, and returns errors for unknown names",
   async ({ Client }) => {
-    const address = await serveForTest(reflectionServices(SERVED));
-    const answers = await ask(connectForTest(Client, address), [
+    const address = await startTestGrpcServer(reflectionServices(SERVED));
+    const answers = await ask(connectTestClient(Client, address), [
       { $case: "listServices", value: "*" },
       { $case: "fileByFilename", value: "weir/v1/types.proto" },
       { $case: "fileContainingSymbol", value: "weir.v1.DiscoveryService.Watch" },

@@ -7,9 +7,9 @@ import {
 } from "../../../src/gen/grpc/reflection/v1/reflection.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
 import { http2StreamOf } from "../../../src/shared/grpc/server/unread-answers.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import { TokenList } from "../../../src/shared/tls/token-list.ts";
-import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
 
 const TOKEN = "0123456789abcdef0123";
 
@@ -26,13 +26,13 @@ test.each([
       http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     const service = { definition: ServerReflectionService, handlers: { serverReflectionInfo } };
     const server = await startGrpcServer("127.0.0.1:0", [service], {
-      admission: new Admission(),
+      admission: new ProgramAdmission(),
       security: on.security,
     });
     onTestFinished(() => server.stop());
     const metadata = new Metadata();
     metadata.set("authorization", `Bearer ${TOKEN}`);
-    const client = connectForTest(ServerReflectionClient, server.address);
+    const client = connectTestClient(ServerReflectionClient, server.address);
     const stream = client.serverReflectionInfo(metadata);
     stream.on("data", () => undefined);
     const error = await new Promise<ServiceError>((resolve) => stream.on("error", resolve));

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { discoveryDefinition, discoveryHandlers } from "../../../src/api/grpc/discovery-server.ts";
 import { updateEncoder } from "../../../src/discovery/wire/update.ts";
 import { aControlPlane } from "../../support/control-plane/control-plane.ts";
-import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { startTestGrpcServer } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -27,16 +27,19 @@ for (let i = 0; i < ${AGENTS}; i++) {
 test.each([
   ["cancel", AGENTS],
   ["end", 0],
-])("after grpc-js agents call %s() on their Watch streams, drains wait for %i of them", async (ending, count) => {
-  const { access, watches } = aControlPlane(new FakeClock(), { encoder: updateEncoder });
-  const handlers = discoveryHandlers(access.watches, access.registry);
-  const address = await serveForTest([{ definition: discoveryDefinition, handlers }]);
-  const client = new RunningProcess(
-    process.execPath,
-    ["--input-type=module", "-e", CLIENT, address, ending],
-    {},
-  );
-  expect(await client.exited, client.stderr).toBe(0);
-  await waitUntil(() => expect(watches.size).toBe(0));
-  expect(watches.lostAgents()).toHaveLength(count);
-});
+])(
+  "after grpc-js agents call %s() on their Watch streams, drains wait for %i of them",
+  async (ending, count) => {
+    const { access, watches } = aControlPlane(new FakeClock(), { encoder: updateEncoder });
+    const handlers = discoveryHandlers(access.watches, access.registry);
+    const address = await startTestGrpcServer([{ definition: discoveryDefinition, handlers }]);
+    const client = new RunningProcess(
+      process.execPath,
+      ["--input-type=module", "-e", CLIENT, address, ending],
+      {},
+    );
+    expect(await client.exited, client.stderr).toBe(0);
+    await waitUntil(() => expect(watches.size).toBe(0));
+    expect(watches.lostAgents()).toHaveLength(count);
+  },
+);

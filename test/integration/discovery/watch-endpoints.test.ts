@@ -16,12 +16,15 @@ import {
 import { RemovalReason } from "../../../src/gen/weir/v1/types.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { aControlPlane, aRegisterInput } from "../../support/control-plane/control-plane.ts";
-import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import {
+  connectTestClient,
+  startTestGrpcServer,
+} from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aCaller, aSecuredPlane } from "../../support/identity/rights.ts";
-import { aLease } from "../../support/registry/builders.ts";
+import { aLeaseKey } from "../../support/registry/builders.ts";
 
 const ORDERS = { namespace: "", service: "orders", metadata: new Map<string, string>() };
 const V2 = new Map([["version", "2"]]);
@@ -44,9 +47,9 @@ function aReplica(sizeOf = updateEncoder.sizeOf) {
 
 async function clientOf({ access }: ControlPlane) {
   const handlers = discoveryHandlers(access.watches, access.registry);
-  return connectForTest(
+  return connectTestClient(
     DiscoveryServiceClient,
-    await serveForTest([{ definition: discoveryDefinition, handlers }]),
+    await startTestGrpcServer([{ definition: discoveryDefinition, handlers }]),
   );
 }
 
@@ -159,35 +162,38 @@ test("a metadata filter hides other endpoints, and removes an endpoint that stop
   ]);
 });
 
-test.each([1, 2, 3])("a filtered WatchEndpoints stream has valid versions and digests (seed %i)", async (seed) => {
-  const random = seededRandom(seed);
-  const { plane, clock, register } = aReplica(() => 100_000);
-  const versions = new Map([..."abcdefgh"].map((id, i) => [id, String(1 + (i % 2))]));
-  for (const [id, version] of versions) register(id, version);
-  const { call, stream } = directCall(plane, V2);
-  const set = new EndpointSet();
-  for (let step = 0; step < 200; step++) {
-    const id = "abcdefgh".charAt(random() * 8);
-    if (random() < 0.3 && versions.delete(id)) await plane.replica.deregister(aLease(id));
-    else register(id, versions.set(id, random() < 0.5 ? "1" : "2").get(id));
-    clock.advance(10);
-    call.isWritable = random() < 0.5;
-    if (!call.isWritable) continue;
-    stream.writable();
-    for (const update of call.updates.splice(0).map(updateFromWire)) {
-      if (update.type !== "endpoints") continue;
-      expect(set.apply(update, 1).outcome).not.toBe("out-of-step");
-      if (update.isLastChunk) expect(set.resumeToken()?.digest).toEqual(update.digest);
+test.each([1, 2, 3])(
+  "a filtered WatchEndpoints stream has valid versions and digests (seed %i)",
+  async (seed) => {
+    const random = seededRandom(seed);
+    const { plane, clock, register } = aReplica(() => 100_000);
+    const versions = new Map([..."abcdefgh"].map((id, i) => [id, String(1 + (i % 2))]));
+    for (const [id, version] of versions) register(id, version);
+    const { call, stream } = directCall(plane, V2);
+    const set = new EndpointSet();
+    for (let step = 0; step < 200; step++) {
+      const id = "abcdefgh".charAt(random() * 8);
+      if (random() < 0.3 && versions.delete(id)) await plane.replica.deregister(aLeaseKey(id));
+      else register(id, versions.set(id, random() < 0.5 ? "1" : "2").get(id));
+      clock.advance(10);
+      call.isWritable = random() < 0.5;
+      if (!call.isWritable) continue;
+      stream.writable();
+      for (const update of call.updates.splice(0).map(updateFromWire)) {
+        if (update.type !== "endpoints") continue;
+        expect(set.apply(update, 1).outcome).not.toBe("out-of-step");
+        if (update.isLastChunk) expect(set.resumeToken()?.digest).toEqual(update.digest);
+      }
+      const wanted = [...versions].flatMap(([name, version]) => (version === "2" ? name : []));
+      expect(
+        set
+          .endpoints()
+          .map((endpoint) => endpoint.id)
+          .sort(),
+      ).toEqual(wanted.sort());
     }
-    const wanted = [...versions].flatMap(([name, version]) => (version === "2" ? name : []));
-    expect(
-      set
-        .endpoints()
-        .map((endpoint) => endpoint.id)
-        .sort(),
-    ).toEqual(wanted.sort());
-  }
-});
+  },
+);
 
 test("changes that exceed the gRPC message limit arrive as a snapshot in chunks", async () => {
   const { plane, clock, register } = aReplica();

@@ -4,23 +4,23 @@ import { WebSocket } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  AS_TCP,
   aJoinedMesh,
-  idOf,
-  TCP_LISTENER_SPEC,
+  spiffeIdOf,
+  TCP_DEFAULTS_YAML,
+  TCP_LISTENER_YAML,
   waitForClose,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
-  echo as echoBytes,
+  echoSocket as echoBytes,
   readUntilEnd,
   readUntilText,
-  tcpService,
+  startTcpService,
 } from "../../support/proxy/tcp-service.ts";
-import { webSocketInstance } from "../../support/proxy/web-sockets.ts";
+import { startWebSocketServer } from "../../support/proxy/web-sockets.ts";
 
 const ca = await testAuthority();
 const ONLY_WEB = { allow: [{ callers: ["web"] }] };
@@ -28,14 +28,14 @@ const ONLY_WEB = { allow: [{ callers: ["web"] }] };
 async function twoCallers(port: number, more = "") {
   const mesh = await aJoinedMesh();
   const orders = await mesh.beside(await ca.identity("orders"), port, more);
-  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_SPEC);
-  const carts = await mesh.agent(await ca.identity("carts"), TCP_LISTENER_SPEC);
+  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_YAML);
+  const carts = await mesh.agent(await ca.identity("carts"), TCP_LISTENER_YAML);
   const [[inbound = 0]] = [await web.sees(), await carts.sees()];
   return { mesh, orders, web, carts, inbound };
 }
 
 test("Access rules match caller, method and normalised path, and a denial names the identity, rule and fix", async () => {
-  const { mesh, web, carts } = await twoCallers((await aServer(echo)).port);
+  const { mesh, web, carts } = await twoCallers((await aServer(echoRequestAsJson)).port);
   await mesh.apply("Access", {
     allow: [{ callers: ["web"], methods: ["GET"], paths: ["/public/*"] }],
   });
@@ -45,30 +45,30 @@ test("Access rules match caller, method and normalised path, and a denial names 
   for (const path of ["/admin", "/public/../admin", "/public/%2e%2e/admin", "/public/..%2fadmin"])
     expect((await web.ask({ path })).status, path).toBe(403);
   expect((await web.ask({ method: "POST", path: "/public/a" })).body).toContain(
-    `${idOf("web")} may not send POST /public/a to default/orders: Access default/orders allows it only the methods and paths of allow[0]`,
+    `${spiffeIdOf("web")} may not send POST /public/a to default/orders: Access default/orders allows it only the methods and paths of allow[0]`,
   );
   expect((await carts.ask({ path: "/public/a" })).body).toContain(
-    `${idOf("carts")} may not send GET /public/a to default/orders: no rule of Access default/orders names it. Add "- callers: [carts]"`,
+    `${spiffeIdOf("carts")} may not send GET /public/a to default/orders: no rule of Access default/orders names it. Add "- callers: [carts]"`,
   );
 });
 
 test("audit mode allows requests that the rules deny, but not requests that strict mode denies", async () => {
-  const { mesh, carts, inbound } = await twoCallers((await aServer(echo)).port);
+  const { mesh, carts, inbound } = await twoCallers((await aServer(echoRequestAsJson)).port);
   await mesh.apply("Access", { ...ONLY_WEB, audit: true });
   expect((await carts.ask()).status).toBe(200);
-  expect((await ask({ port: inbound })).status).toBe(403);
+  expect((await sendRequestTo({ port: inbound })).status).toBe(403);
 });
 
 test("a caller without an identity needs an explicit anonymous rule", async () => {
-  const { mesh, inbound } = await twoCallers((await aServer(echo)).port);
+  const { mesh, inbound } = await twoCallers((await aServer(echoRequestAsJson)).port);
   const allow = [{ callers: ["*"] }, { anonymous: true, paths: ["/metrics"] }];
   await mesh.apply("Access", { mode: "permissive", allow });
-  expect((await ask({ port: inbound }, { path: "/metrics" })).status).toBe(200);
-  expect((await ask({ port: inbound })).status).toBe(403);
+  expect((await sendRequestTo({ port: inbound }, { path: "/metrics" })).status).toBe(200);
+  expect((await sendRequestTo({ port: inbound })).status).toBe(403);
 });
 
 test("a denied gRPC call gets PERMISSION_DENIED, and a rule change ends only the denied streams [full]", async () => {
-  const [server] = await echoServers("a");
+  const [server] = await startGrpcEchoServers("a");
   const { mesh, web } = await twoCallers(server.port);
   const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
   const [forbidden, allowed] = [client.serverStream("hold"), client.bidi()];
@@ -86,7 +86,10 @@ test("a denied gRPC call gets PERMISSION_DENIED, and a rule change ends only the
 }, 30_000);
 
 test("open TCP connections are re-authorized when the rules change [full]", async () => {
-  const { mesh, web, carts } = await twoCallers((await tcpService(echoBytes)).port, AS_TCP);
+  const { mesh, web, carts } = await twoCallers(
+    (await startTcpService(echoBytes)).port,
+    TCP_DEFAULTS_YAML,
+  );
   const [allowed, forbidden] = [web.connect(), carts.connect()];
   for (const socket of [allowed, forbidden]) {
     socket.write("1");
@@ -98,7 +101,7 @@ test("open TCP connections are re-authorized when the rules change [full]", asyn
 });
 
 test("an open WebSocket is re-authorized when the rules change [full]", async () => {
-  const { mesh, carts } = await twoCallers(await webSocketInstance("http1"));
+  const { mesh, carts } = await twoCallers(await startWebSocketServer("http1"));
   const socket = new WebSocket(`ws://${carts.address}/`, { headers: { host: "orders.weir" } });
   onTestFinished(() => socket.terminate());
   await once(
@@ -109,7 +112,7 @@ test("an open WebSocket is re-authorized when the rules change [full]", async ()
 });
 
 test("without a control plane, an agent restores its rules and inbound port from disk, or else rejects all requests [full]", async () => {
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   const { mesh, orders, web, carts, inbound } = await twoCallers(port);
   await mesh.apply("Access", ONLY_WEB);
   await mesh.stop();
@@ -118,7 +121,7 @@ test("without a control plane, an agent restores its rules and inbound port from
   expect([(await web.ask()).status, (await carts.ask()).status]).toEqual([200, 403]);
   await again.stop();
   await mesh.beside(await ca.identity("orders"), port, `inbound: "127.0.0.1:${inbound}"`);
-  expect((await ask({ port: inbound })).body).toContain(
+  expect((await sendRequestTo({ port: inbound })).body).toContain(
     "rules of default/orders are not known yet",
   );
   expect((await carts.ask()).status).toBeGreaterThan(500);
@@ -130,6 +133,10 @@ test("rules created before a service's first instance apply from its first reque
   const port = await freePort();
   const identity = await ca.identity("orders");
   identity.change({ mode: "permissive" });
-  await mesh.beside(identity, (await aServer(echo)).port, `inbound: "127.0.0.1:${port}"`);
-  expect([403, 503]).toContain((await ask({ port })).status);
+  await mesh.beside(
+    identity,
+    (await aServer(echoRequestAsJson)).port,
+    `inbound: "127.0.0.1:${port}"`,
+  );
+  expect([403, 503]).toContain((await sendRequestTo({ port })).status);
 });

@@ -10,7 +10,7 @@ import {
 import { loadSync } from "@grpc/proto-loader";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { weirServices } from "../../../src/api/grpc/weir-services.ts";
-import { adminChanges } from "../../../src/apps/control-plane/admin/admin-changes.ts";
+import { adminPostRoutes } from "../../../src/apps/control-plane/admin/admin-changes.ts";
 import { adminPages, serverProbes } from "../../../src/apps/control-plane/admin/admin-pages.ts";
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { startRegistryHttp } from "../../../src/apps/control-plane/compat/http/registry-listener.ts";
@@ -26,10 +26,10 @@ import {
   aRegisterInput,
   NO_ALARMS,
 } from "../../support/control-plane/control-plane.ts";
-import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { startTestGrpcServer } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
   ADMIN_PAGE_RIGHTS,
   ADMIN_POST_RIGHTS,
@@ -65,7 +65,7 @@ beforeEach(async () => {
       ...plane.features.grpc().filter(({ definition }) => !("getVerdict" in definition)),
     ],
   });
-  address = await serveForTest(services);
+  address = await startTestGrpcServer(services);
 });
 
 /** Creates a gRPC client directly from the proto files, without Weir's client code. */
@@ -154,7 +154,7 @@ test.each(Object.entries(ADMIN_PAGE_RIGHTS))(
     const admin = await startAdmin("127.0.0.1:0", pages);
     onTestFinished(() => admin.stop());
     const port = Number(admin.address.split(":")[1]);
-    const answer = await ask({ port }, { path, headers: { host: "localhost" } });
+    const answer = await sendRequestTo({ port }, { path, headers: { host: "localhost" } });
     expect(asked).toEqual(verb === "open" ? [] : [verb]);
     expect(answer.status).toBe(verb === "open" ? 200 : 403);
   },
@@ -163,7 +163,7 @@ test.each(Object.entries(ADMIN_PAGE_RIGHTS))(
 test.each(Object.entries(ADMIN_POST_RIGHTS))(
   "POST %s on the admin port requires the %s right",
   async (path, verb) => {
-    const changes = adminChanges(plane.access);
+    const changes = adminPostRoutes(plane.access);
     const admin = await startAdmin("127.0.0.1:0", {}, { changes });
     onTestFinished(() => admin.stop());
     const fields = { service: "orders", instance: "a", balancing: "random", weight: 1 };
@@ -224,5 +224,5 @@ test("the access table lists every gRPC method and admin route of the control pl
   const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
   const paths = Object.keys(ADMIN_PAGE_RIGHTS).map((path) => path.split("?")[0]);
   expect(new Set(paths)).toEqual(new Set(Object.keys(pages)));
-  expect(Object.keys(ADMIN_POST_RIGHTS)).toEqual(Object.keys(adminChanges(plane.access)));
+  expect(Object.keys(ADMIN_POST_RIGHTS)).toEqual(Object.keys(adminPostRoutes(plane.access)));
 });

@@ -8,10 +8,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, TCP_LISTENER_SPEC } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, TCP_LISTENER_YAML } from "../../support/mesh/joined-mesh.ts";
 import { aMesh, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 import { readUntilEnd } from "../../support/proxy/tcp-service.ts";
 
 const NAME = "api.example.com";
@@ -65,7 +65,7 @@ test.each([
 
 test("BackendTls also applies to TCP connections and to the library's gRPC calls", async () => {
   const { ca, pair } = certified();
-  const [grpc] = await echoServers("a");
+  const [grpc] = await startGrpcEchoServers("a");
   const server = createTlsServer(
     { ...pair, ALPNProtocols: ["h2"], allowHalfOpen: true },
     (socket) => {
@@ -76,7 +76,7 @@ test("BackendTls also applies to TCP connections and to the library's gRPC calls
   );
   const mesh = await aJoinedMesh();
   await registerEndpoint(mesh.address, "b", await portOf(server), { protocol: "tcp" });
-  const agent = await mesh.agent(undefined, TCP_LISTENER_SPEC);
+  const agent = await mesh.agent(undefined, TCP_LISTENER_YAML);
   await mesh.apply("BackendTls", { ca, serverName: NAME });
   expect(String(await readUntilEnd(agent.connect().end("x")))).toBe("x");
   await aMesh(mesh.address);

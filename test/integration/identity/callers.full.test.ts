@@ -4,7 +4,7 @@ import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { consulRoutes } from "../../../src/apps/control-plane/compat/consul/consul-api.ts";
 import { INSTANCE_CALL_HANDLERS as EUREKA_CHANGES } from "../../../src/apps/control-plane/compat/eureka/changes.ts";
-import { newLookUps } from "../../../src/apps/control-plane/compat/eureka/reads.ts";
+import { createEurekaLookups } from "../../../src/apps/control-plane/compat/eureka/reads.ts";
 import { NACOS_REQUEST_HANDLERS } from "../../../src/apps/control-plane/compat/nacos/answers.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { aSecuredPlane } from "../../support/identity/rights.ts";
@@ -256,7 +256,7 @@ test.each([
             ...Object.keys(EUREKA_CHANGES).map((one) =>
               `${one} `.replace(" ", " /eureka/apps/orders/a/").replace(/\/?\s?$/, ""),
             ),
-            ...Object.keys(newLookUps()).map((one) => `GET /eureka/${one}/`),
+            ...Object.keys(createEurekaLookups()).map((one) => `GET /eureka/${one}/`),
           ]
         : Array.from(
             body.matchAll(/([A-Z]{3,}) ([a-z/]+)/g),

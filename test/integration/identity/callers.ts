@@ -7,8 +7,8 @@ import { loadSync } from "@grpc/proto-loader";
 import { onTestFinished } from "vitest";
 import { Issuer } from "../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
-import { newKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { generateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import type { AccessRequirement } from "./access-table.ts";
 
@@ -52,12 +52,12 @@ const ANY = "127.0.0.1:0";
 
 /** Starts a strict cluster with all ports enabled, and issues a certificate for each caller. */
 export async function clusterWithCallers() {
-  const cluster = await secureCluster(
+  const cluster = await startSecureCluster(
     {},
     { consul: ANY, eureka: ANY, nacos: ANY, nacosHttp: ANY, dns: ANY },
   );
   const id = "spiffe://weir/operator/admin";
-  const key = newKey();
+  const key = generateKey();
   const open = cluster.local.read();
   if (open === undefined) throw new Error("the CA cannot be read");
   const leaf = { id, holder: "a.b", services: [], hosts: [], publicKey: publicKeyOf(key) };

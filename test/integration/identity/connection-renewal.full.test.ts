@@ -6,14 +6,14 @@ import { VerifiedPeer } from "../../../src/identity/tls/verified-peer.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  AS_TCP,
   aJoinedMesh,
-  clientSocket,
-  TCP_LISTENER_SPEC,
+  closeAfterTest,
+  TCP_DEFAULTS_YAML,
+  TCP_LISTENER_YAML,
   waitForClose,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { echo, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { echoSocket, readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 
 const HOUR_MS = 3_600_000;
 const ca = await testAuthority();
@@ -32,11 +32,16 @@ async function aConnection(kind: string) {
       .write("HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n");
     socket.pipe(socket);
   });
-  if (kind === "TCP") await mesh.beside(identities.orders, (await tcpService(echo)).port, AS_TCP);
+  if (kind === "TCP")
+    await mesh.beside(
+      identities.orders,
+      (await startTcpService(echoSocket)).port,
+      TCP_DEFAULTS_YAML,
+    );
   else await mesh.beside(identities.orders, http.port);
-  const web = await mesh.agent(identities.web, `${TCP_LISTENER_SPEC}\ntimeouts: { connect: 20s }`);
+  const web = await mesh.agent(identities.web, `${TCP_LISTENER_YAML}\ntimeouts: { connect: 20s }`);
   const [inbound = 0] = await web.sees();
-  const socket = kind === "TCP" ? web.connect() : clientSocket(connect(web.port, "127.0.0.1"));
+  const socket = kind === "TCP" ? web.connect() : closeAfterTest(connect(web.port, "127.0.0.1"));
   socket.write(
     "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n",
   );
@@ -87,7 +92,7 @@ test("a connection renewal extends only that connection, and a revocation still 
   const { socket, inbound, identities, renew, judgeAfter } = await aConnection("TCP");
   const [{ cert, key }] = identities.web.svids();
   const options = { cert, key, rejectUnauthorized: false, ALPNProtocols: ["weir-tcp"] };
-  const copy = clientSocket(connectTls(inbound, "127.0.0.1", options));
+  const copy = closeAfterTest(connectTls(inbound, "127.0.0.1", options));
   copy.write("1");
   await once(copy, "data");
   await renew();

@@ -5,7 +5,11 @@ import { test as anyTest, expect, onTestFinished } from "vitest";
 import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { apiAt, secureCluster, startReplicaIn } from "../../support/identity/secure-cluster.ts";
+import {
+  connectTestApi,
+  startReplicaIn,
+  startSecureCluster,
+} from "../../support/identity/secure-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
@@ -19,7 +23,7 @@ async function guardedMesh(flags: Record<string, unknown> = {}) {
   onTestFinished(() => nats.stop());
   const client = await connect({ servers: nats.url });
   onTestFinished(() => client.close());
-  const cluster = await secureCluster({}, { nats: nats.url, replicaId: "one", ...flags });
+  const cluster = await startSecureCluster({}, { nats: nats.url, replicaId: "one", ...flags });
   const apply = (caller: string) => {
     const blank = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
     const resources = [{ name, spec: allowing(caller), ...blank }];
@@ -35,13 +39,13 @@ async function guardedMesh(flags: Record<string, unknown> = {}) {
   const another = async (replicaId: string) => {
     const flags = { nats: nats.url, replicaId, join: await cluster.token("replica", []) };
     const replica = await startReplicaIn(join(cluster.folder, replicaId), flags);
-    return { ...replica, api: () => apiAt(replica.address, { member: cluster.operator }) };
+    return { ...replica, api: () => connectTestApi(replica.address, { member: cluster.operator }) };
   };
   const streams = (await client.jetstreamManager()).streams;
   return { nats, cluster, apply, bucket, open, another, streams };
 }
 
-type Replica = { api(): ReturnType<typeof apiAt> };
+type Replica = { api(): ReturnType<typeof connectTestApi> };
 
 const specAt = async (replica: Replica) =>
   (await replica.api().resources.getResource({ name })).resource?.spec;
@@ -95,7 +99,9 @@ test("a new replica serves no services until a stream that lacks an Access resou
 
   await reports(second, "lacks changes of an Access");
   const list = () =>
-    apiAt(second.address, { member: agent }).registry.listServices({ namespace: "default" });
+    connectTestApi(second.address, { member: agent }).registry.listServices({
+      namespace: "default",
+    });
   await expect(list()).rejects.toThrow("does not have the cluster's Access");
   await reports(cluster, "lacks the last change of the Access of default/orders");
   expect(await specAt(cluster)).toBe(allowing("web"));
@@ -125,7 +131,7 @@ test("a restored replica rejects all callers until it has read the revocations m
   writeFileSync(join(cluster.stateDir, "replica-key.pem"), key);
   await cluster.start();
 
-  const ask = () => apiAt(cluster.address, { member: departed }).admin.getStatus({});
+  const ask = () => connectTestApi(cluster.address, { member: departed }).admin.getStatus({});
   await expect(ask()).rejects.toThrow("was restored from a backup");
   const headers = { "x-consul-token": token };
   const list = await fetch(`http://${consul}/v1/health/service/orders`, { headers });

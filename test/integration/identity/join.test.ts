@@ -4,20 +4,20 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readJoinToken } from "../../../src/identity/core/token-text.ts";
 import { redeemJoinCredential } from "../../../src/identity/member/enrol.ts";
-import { callWith, GRPC_TRANSPORT } from "../../../src/identity/member/identity-client.ts";
+import { callAnonymously, GRPC_TRANSPORT } from "../../../src/identity/member/identity-client.ts";
 import { tokenCredential } from "../../../src/identity/member/join-credential.ts";
 import { loadIdentity, openIdentity } from "../../../src/identity/member/open-identity.ts";
-import { newKey, publicKeyOf, signText } from "../../../src/identity/tls/keys.ts";
+import { generateKey, publicKeyOf, signText } from "../../../src/identity/tls/keys.ts";
 import { identityIn } from "../../../src/identity/tls/peer-identity.ts";
 import { conditionDetail } from "../../../src/shared/core/error-condition.ts";
 import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
+import { connectTestApi, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
 const ORDERS = ["default/orders"];
 
 test("a join token can be redeemed once, for an SVID for each of its services", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const token = await cluster.token("service", ["default/orders", "shop/cart"]);
   const member = await cluster.joinWith(token);
   expect(member.svids().map(({ id }) => id)).toEqual([
@@ -28,14 +28,17 @@ test("a join token can be redeemed once, for an SVID for each of its services", 
   expect(leaf.subjectAltName).toBe("URI:spiffe://weir/ns/default/svc/orders, DNS:member.weir");
   expect(Date.now() - Date.parse(leaf.validFrom)).toBeGreaterThan(9 * 60_000);
   expect(
-    (await apiAt(cluster.address, { member }).registry.listServices({ namespace: "default" }))
-      .services,
+    (
+      await connectTestApi(cluster.address, { member }).registry.listServices({
+        namespace: "default",
+      })
+    ).services,
   ).toEqual([]);
   await expect(cluster.joinWith(token)).rejects.toThrow(/already used once.*--uses/);
 });
 
 test("among concurrent joins, exactly as many succeed as the token allows", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const token = await cluster.token("service", ORDERS, { uses: 5 });
   const results = await Promise.allSettled(
     Array.from({ length: 9 }, () => cluster.joinWith(token)),
@@ -46,9 +49,9 @@ test("among concurrent joins, exactly as many succeed as the token allows", asyn
 });
 
 test("a join whose response was lost can be retried, and a restart needs no new token [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
-  const same = { key: newKey(), replicaId: "" };
+  const same = { key: generateKey(), replicaId: "" };
   await redeemJoinCredential(token, same, cluster.deps);
   expect((await redeemJoinCredential(token, same, cluster.deps)).certificates).toHaveLength(1);
 
@@ -61,7 +64,7 @@ test("a join whose response was lost can be retried, and a restart needs no new 
 });
 
 test("wrong, deleted and foreign tokens are rejected with the reason, and consume no uses [full]", async () => {
-  const [cluster, other] = await Promise.all([secureCluster(), secureCluster()]);
+  const [cluster, other] = await Promise.all([startSecureCluster(), startSecureCluster()]);
   const token = await cluster.token("service", ORDERS);
   const { id, secret } = readJoinToken(token);
   await expect(cluster.joinWith(token.replace(secret, "x".repeat(32)))).rejects.toThrow(
@@ -83,7 +86,7 @@ test("wrong, deleted and foreign tokens are rejected with the reason, and consum
 });
 
 test("a renewal keeps the identity, requires the previous key, and fails after a revocation [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const member = await cluster.member("service", ...ORDERS);
   const [before] = member.svids();
   await member.renew();
@@ -92,7 +95,7 @@ test("a renewal keeps the identity, requires the previous key, and fails after a
   const { id, holder = "" } = identityIn(new X509Certificate(after.cert)) ?? {};
   expect(identityIn(new X509Certificate(before.cert))).toMatchObject({ id, holder });
 
-  const thief = newKey();
+  const thief = generateKey();
   const publicKey = publicKeyOf(thief);
   const request = {
     certificate: after.cert,
@@ -100,12 +103,12 @@ test("a renewal keeps the identity, requires the previous key, and fails after a
     signature: signText(thief, "renewal", publicKey),
     receipt: "",
   };
-  const stolen = callWith(cluster.address, member.trust().roots, (api) =>
+  const stolen = callAnonymously(cluster.address, member.trust().roots, (api) =>
     api.renewCertificates(request),
   );
   await expect(stolen).rejects.toThrow("its key did not sign");
 
-  const api = apiAt(cluster.address, { member });
+  const api = connectTestApi(cluster.address, { member });
   const waiting = api.identity
     .getTrust({ knownVersion: 2n ** 50n, problem: "", receipt: "" }, 20_000)
     .catch(String);
@@ -129,7 +132,7 @@ test.each([
 ])(
   "a member joins again when %s in the renewal error shows that its certificate expired long ago [full]",
   async (_, message, detail) => {
-    const cluster = await secureCluster();
+    const cluster = await startSecureCluster();
     const renewCertificates = () =>
       Promise.reject(new MeshError("UNAUTHENTICATED", message, detail));
     const member = await loadIdentity({
@@ -139,7 +142,7 @@ test.each([
       transport: {
         ...GRPC_TRANSPORT,
         callWith: (address, roots, call) =>
-          callWith(address, roots, (api) => call({ ...api, renewCertificates })),
+          callAnonymously(address, roots, (api) => call({ ...api, renewCertificates })),
       },
     });
     await member.renew();
@@ -149,7 +152,7 @@ test.each([
 );
 
 test("a running member renews its certificate automatically, and an expired member can still renew [full]", async () => {
-  const cluster = await secureCluster({ leafLifeMs: 5_000 });
+  const cluster = await startSecureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
   // Retry, because on a busy machine the operator's first certificate can expire before it is renewed.
   const sleeper = await waitUntil("a join", () => cluster.member("service", ...ORDERS));
@@ -165,13 +168,13 @@ test("a running member renews its certificate automatically, and an expired memb
   const expired = { svids: () => [{ id: "", cert, key, expiresAtMs: Infinity }] as const };
   const stale = { ...expired, trust: () => sleeper.trust(), onChange: () => () => undefined };
   const refusal = () =>
-    apiAt(cluster.address, { member: stale })
+    connectTestApi(cluster.address, { member: stale })
       .registry.listServices({ namespace: "default" })
       .catch(String);
   await waitUntil("it is refused", async () => /orders expired at/.test(String(await refusal())));
   await waitUntil("the sleeper is back", async () => {
     await sleeper.renew();
-    return apiAt(cluster.address, { member: sleeper }).registry.listServices({
+    return connectTestApi(cluster.address, { member: sleeper }).registry.listServices({
       namespace: "default",
     });
   });
@@ -181,7 +184,7 @@ test("a running member renews its certificate automatically, and an expired memb
 }, 120_000);
 
 test("a bearer token grants access to the admin port until it is deleted, and cannot be used to join [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const token = await cluster.token("reader", ["prometheus"], { bearer: true });
   const get = (path: string, headers = {}) =>
     fetch(`http://${cluster.server().adminAddress}${path}`, { headers });
@@ -196,7 +199,7 @@ test("a bearer token grants access to the admin port until it is deleted, and ca
 });
 
 test("only replica-key.pem contains a private key, and no state file contains a token's secret [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const { secret } = readJoinToken(await cluster.token("service", ORDERS));
   await cluster.stop();
   const holding = readdirSync(cluster.stateDir).filter((name) => {

@@ -12,14 +12,14 @@ import { joinReplacingIdentity, loadIdentity } from "../../../src/identity/membe
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
   SILENT_LOG,
-  secureCluster,
   startReplicaIn,
+  startSecureCluster,
 } from "../../support/identity/secure-cluster.ts";
 
 const WEB = ["default/web"];
 
 test("a saved identity is not replaced by a token for another identity, or by a deleted token", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const folder = join(cluster.folder, "agent");
   const web = await cluster.joinWith(await cluster.token("service", WEB), folder);
   const billing = await cluster.token("service", ["default/billing"]);
@@ -45,7 +45,7 @@ test("a saved identity is not replaced by a token for another identity, or by a 
 });
 
 test("renewal preserves the identity files' owner and mode, and the saved join address", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const folder = join(cluster.folder, "laptop");
   const token = await cluster.token("reader", ["ann"]);
   const member = await joinReplacingIdentity({ ...cluster.deps, folder, join: token });
@@ -62,7 +62,7 @@ test("renewal preserves the identity files' owner and mode, and the saved join a
 });
 
 test("a joined member keeps its saved addresses and old rules at startup, and detects its revocation", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const token = await cluster.token("service", WEB);
   const stateDir = join(cluster.folder, "agent");
   const member = await cluster.joinWith(token, join(stateDir, "identity"));
@@ -86,7 +86,7 @@ test("a joined member keeps its saved addresses and old rules at startup, and de
 });
 
 test("a member keeps its certificate if a renewal returns an expired certificate", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const folder = join(cluster.folder, "agent");
   await cluster.joinWith(await cluster.token("service", WEB), folder);
   const clock = { ...systemClock, wallMs: () => Date.now() + 60 * 86_400_000 };
@@ -97,7 +97,7 @@ test("a member keeps its certificate if a renewal returns an expired certificate
 });
 
 test("a member renews immediately when its clock is set back, and the root certificate is backdated", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const folder = join(cluster.folder, "agent");
   await cluster.joinWith(await cluster.token("service", WEB), folder);
   let offsetMs = 0;
@@ -111,7 +111,7 @@ test("a member renews immediately when its clock is set back, and the root certi
 });
 
 test("with --require-ca, a server without a CA does not start", async () => {
-  const cluster = await secureCluster({}, { requireCa: true });
+  const cluster = await startSecureCluster({}, { requireCa: true });
   const emptied = startReplicaIn(join(cluster.folder, "empty"), { requireCa: true });
   await expect(emptied).rejects.toThrow("--state-dir holds no CA");
 });

@@ -1,19 +1,19 @@
 import { expect, test, vi } from "vitest";
 import { openJoinedIdentity } from "../../../src/identity/joined-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
-import { idOf } from "../../support/mesh/joined-mesh.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
+import { spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
 import { aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 
 // Mocked so that the tests control when a certificate is renewed.
 vi.mock("../../../src/identity/joined-identity.ts", () => ({ openJoinedIdentity: vi.fn() }));
 
 async function joinedLibraries() {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const joined = async (name: string) => {
     const identity = await cluster.member("service", `default/${name}`);
     vi.mocked(openJoinedIdentity).mockResolvedValueOnce({ identity, stop: () => {} } as never);
@@ -25,20 +25,20 @@ async function joinedLibraries() {
 
 test("a program that uses the library serves and sends requests with its own identity", async () => {
   const { cluster, web, orders } = await joinedLibraries();
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   const registration = await orders.register({ service: "orders", port });
   const response = await web.fetch("http://orders.weir/", { headers: { "x-weir-caller": "x" } });
-  expect(await response.json()).toMatchObject({ headers: { "x-weir-caller": idOf("web") } });
+  expect(await response.json()).toMatchObject({ headers: { "x-weir-caller": spiffeIdOf("web") } });
   const inbound = registration.local.instance.ports[0]?.port ?? 0;
-  expect((await ask({ port: inbound })).status).toBe(403);
+  expect((await sendRequestTo({ port: inbound })).status).toBe(403);
   await waitUntil("the caller is reported", async () => {
     const [seen] = (
       await cluster.api().admin.listCallers({ namespace: "default", service: "orders" })
     ).services;
-    return seen?.callers.some(({ id }) => id === idOf("web"));
+    return seen?.callers.some(({ id }) => id === spiffeIdOf("web"));
   });
   await registration.close();
-  await expect(ask({ port: inbound })).rejects.toThrow("ECONNREFUSED");
+  await expect(sendRequestTo({ port: inbound })).rejects.toThrow("ECONNREFUSED");
   await expect(web.register({ service: "orders", port })).rejects.toThrow("no certificate for");
 }, 60_000);
 
@@ -46,7 +46,7 @@ test.each(["grpc", "http1"] as const)(
   "%s calls succeed in strict mode, even while both sides renew their certificates",
   async (protocol) => {
     const { web, orders, identities } = await joinedLibraries();
-    const [server] = await echoServers("ok");
+    const [server] = await startGrpcEchoServers("ok");
     const http = await aServer((request, response) =>
       request.resume().on("end", () => response.end("ok")),
     );

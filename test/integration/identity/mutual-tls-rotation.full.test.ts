@@ -6,16 +6,16 @@ import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  AS_TCP,
   aJoinedMesh,
-  clientSocket,
-  TCP_LISTENER_SPEC,
+  closeAfterTest,
+  TCP_DEFAULTS_YAML,
+  TCP_LISTENER_YAML,
   waitForClose,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
-import { echo, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
+import { echoSocket, readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 
 const [ca, next] = [await testAuthority(), await testAuthority()];
 
@@ -46,7 +46,7 @@ test.each(["http1", "grpc"])(
   "no %s request fails while the leaf and root certificates are rotated",
   async (protocol) => {
     const mesh = await aJoinedMesh();
-    const [grpc] = await echoServers("ok");
+    const [grpc] = await startGrpcEchoServers("ok");
     const http = await aServer((request, response) =>
       request.resume().on("end", () => response.end("ok")),
     );
@@ -92,7 +92,7 @@ test("a busy connection is closed before its certificate expires, and an idle co
   const [port = 0] = await orders.sees();
   const [svid] = await ca.svids("web", { lifeMs: 7_000 });
   const open = () =>
-    clientSocket(connectTls({ host: "127.0.0.1", port, rejectUnauthorized: false, ...svid }));
+    closeAfterTest(connectTls({ host: "127.0.0.1", port, rejectUnauthorized: false, ...svid }));
   const get = async (socket: ReturnType<typeof open>) => {
     socket.write("GET / HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
     return String((await once(socket, "data"))[0]);
@@ -118,8 +118,8 @@ test.each([
     web: await ca.identity("web", { holder: "web.1" }),
     orders: await ca.identity("orders"),
   };
-  await mesh.beside(both.orders, (await tcpService(echo)).port, AS_TCP);
-  const web = await mesh.agent(both.web, TCP_LISTENER_SPEC);
+  await mesh.beside(both.orders, (await startTcpService(echoSocket)).port, TCP_DEFAULTS_YAML);
+  const web = await mesh.agent(both.web, TCP_LISTENER_YAML);
   await web.sees();
   const socket = web.connect();
   socket.write("1");
@@ -134,17 +134,17 @@ test.each([
 
 test("switching to strict mode closes open plaintext tunnels at both the instance and the caller", async () => {
   const mesh = await aJoinedMesh();
-  const { port } = await tcpService(echo);
+  const { port } = await startTcpService(echoSocket);
   const both = { web: await ca.identity("web"), orders: await ca.identity("orders") };
   for (const identity of Object.values(both)) identity.change({ mode: "permissive" });
   await registerEndpoint(mesh.address, "a-old", port, { protocol: "tcp" });
-  const web = await mesh.agent(both.web, TCP_LISTENER_SPEC);
+  const web = await mesh.agent(both.web, TCP_LISTENER_YAML);
   await web.sees();
   const outgoing = web.connect();
   outgoing.write("1");
   await readUntilText(outgoing, "1");
-  const orders = await mesh.beside(both.orders, port, AS_TCP);
-  const incoming = clientSocket(
+  const orders = await mesh.beside(both.orders, port, TCP_DEFAULTS_YAML);
+  const incoming = closeAfterTest(
     connect((await orders.sees(2)).find((one) => one !== port) ?? 0, "127.0.0.1"),
   );
   incoming.write("1");

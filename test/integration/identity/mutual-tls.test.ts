@@ -9,34 +9,34 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  AS_TCP,
   aJoinedMesh,
-  clientSocket,
-  idOf,
-  TCP_LISTENER_SPEC,
+  closeAfterTest,
+  spiffeIdOf,
+  TCP_DEFAULTS_YAML,
+  TCP_LISTENER_YAML,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
-  echo as echoBytes,
+  echoSocket as echoBytes,
   readUntilEnd,
   readUntilText,
-  tcpService,
+  startTcpService,
 } from "../../support/proxy/tcp-service.ts";
-import { echoOnce, webSocketInstance } from "../../support/proxy/web-sockets.ts";
+import { echoOverWebSocket, startWebSocketServer } from "../../support/proxy/web-sockets.ts";
 
 const ca = await testAuthority();
 const CALLER = "x-weir-caller";
-const FORGED = { [CALLER]: idOf("admin"), x_weir_caller: idOf("admin") };
+const FORGED = { [CALLER]: spiffeIdOf("admin"), x_weir_caller: spiffeIdOf("admin") };
 
 /** Starts two agents: `web`, and `orders` in front of the server at `port`. */
 async function aPair(port: number, more = "") {
   const mesh = await aJoinedMesh();
   const identities = { web: await ca.identity("web"), orders: await ca.identity("orders") };
   const orders = await mesh.beside(identities.orders, port, more);
-  const web = await mesh.agent(identities.web, TCP_LISTENER_SPEC);
+  const web = await mesh.agent(identities.web, TCP_LISTENER_YAML);
   const [inbound = 0] = await web.sees();
   return { mesh, identities, orders, web, inbound };
 }
@@ -62,15 +62,16 @@ const callersIn = ({ body }: { body: string }) =>
 test.each(["http1", "http2"])(
   "an %s server receives the verified x-weir-caller header, which clients cannot forge",
   async (protocol) => {
-    const port = protocol === "http1" ? (await aServer(echo)).port : await http2Program();
+    const port =
+      protocol === "http1" ? (await aServer(echoRequestAsJson)).port : await http2Program();
     const { web, inbound, identities } = await aPair(port, `defaults: { protocol: ${protocol} }`);
     expect(inbound).not.toBe(port);
-    const named = [[CALLER, idOf("web")]];
+    const named = [[CALLER, spiffeIdOf("web")]];
     expect(callersIn(await web.ask({ headers: FORGED }))).toEqual(named);
     expect(callersIn(await web.ask({ headers: { connection: CALLER } }))).toEqual(named);
     expect(callersIn(await askHttp2(web.port, FORGED))).toEqual(named);
     identities.orders.change({ mode: "permissive" });
-    expect(callersIn(await ask({ port: inbound }, { headers: FORGED }))).toEqual([]);
+    expect(callersIn(await sendRequestTo({ port: inbound }, { headers: FORGED }))).toEqual([]);
     expect(callersIn(await askHttp2(inbound, FORGED))).toEqual([]);
   },
 );
@@ -84,7 +85,7 @@ test("large bodies arrive intact in both directions over mutual TLS", async () =
 });
 
 test("gRPC calls and streams work over mutual TLS [full]", async () => {
-  const [server] = await echoServers("a");
+  const [server] = await startGrpcEchoServers("a");
   const { web } = await aPair(server.port, "defaults: { protocol: grpc }");
   const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
   expect(await client.say()).toBe("a");
@@ -92,53 +93,57 @@ test("gRPC calls and streams work over mutual TLS [full]", async () => {
 });
 
 test("WebSockets work over mutual TLS [full]", async () => {
-  const { web } = await aPair(await webSocketInstance("http1"));
-  expect(await echoOnce(web as never, "hello")).toContain("hello");
+  const { web } = await aPair(await startWebSocketServer("http1"));
+  expect(await echoOverWebSocket(web as never, "hello")).toContain("hello");
 });
 
 test("TCP supports half-close and server-first protocols, over mutual TLS and in plaintext [full]", async () => {
-  const { port } = await tcpService((socket) => {
+  const { port } = await startTcpService((socket) => {
     socket.write("hello ");
     echoBytes(socket);
   });
-  const { web, inbound, identities } = await aPair(port, AS_TCP);
+  const { web, inbound, identities } = await aPair(port, TCP_DEFAULTS_YAML);
   const bytes = randomBytes(1_000_000);
   const answer = await readUntilEnd(web.connect().end(bytes));
   expect(answer.equals(Buffer.concat([Buffer.from("hello "), bytes]))).toBe(true);
   expect(await readUntilText(web.connect(), "hello")).toBe("hello ");
-  const direct = () => clientSocket(connect(inbound, "127.0.0.1"));
+  const direct = () => closeAfterTest(connect(inbound, "127.0.0.1"));
   await expect(readUntilEnd(direct().end("x"))).rejects.toThrow();
   identities.orders.change({ mode: "permissive" });
   expect(await readUntilText(direct(), "hello")).toBe("hello ");
 });
 
 test("a TCP server's reset reaches the client through both agents [full]", async () => {
-  const { port } = await tcpService((socket) =>
+  const { port } = await startTcpService((socket) =>
     socket.once("data", () => socket.resetAndDestroy()),
   );
-  const socket = (await aPair(port, AS_TCP)).web.connect();
+  const socket = (await aPair(port, TCP_DEFAULTS_YAML)).web.connect();
   socket.write("x");
   await expect(readUntilEnd(socket)).rejects.toThrow("ECONNRESET");
 });
 
 test("a TCP connection goes to another instance when a server is down but its agent is up [full]", async () => {
-  const { mesh, web } = await aPair(await freePort(), AS_TCP);
-  await mesh.beside(await ca.identity("orders"), (await tcpService(echoBytes)).port, AS_TCP);
+  const { mesh, web } = await aPair(await freePort(), TCP_DEFAULTS_YAML);
+  await mesh.beside(
+    await ca.identity("orders"),
+    (await startTcpService(echoBytes)).port,
+    TCP_DEFAULTS_YAML,
+  );
   await web.sees(2);
   for (let i = 0; i < 6; i++) expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
 });
 
 test("each port of an instance gets an inbound port [full]", async () => {
   const mesh = await aJoinedMesh();
-  const [http, tcp] = [await aServer(echo), await tcpService(echoBytes)];
+  const [http, tcp] = [await aServer(echoRequestAsJson), await startTcpService(echoBytes)];
   const ports = `[{ name: a, port: ${http.port} }, { name: b, port: ${tcp.port}, protocol: tcp }]`;
   await mesh.agent(
     await ca.identity("orders"),
     `instances: [{ service: orders, id: o, ports: ${ports}, probe: { none: true } }]`,
   );
-  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_SPEC);
+  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_YAML);
   await web.sees();
-  expect(callersIn(await web.ask())).toEqual([[CALLER, idOf("web")]]);
+  expect(callersIn(await web.ask())).toEqual([[CALLER, spiffeIdOf("web")]]);
   expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
 });
 
@@ -154,12 +159,15 @@ test("a caller rejects an endpoint with another service's certificate, and sends
   await web.sees();
   const { status, body } = await web.ask();
   expect([status, requestCount]).toEqual([502, 0]);
-  expect(body).toContain(`it is ${idOf("carts")}, and not ${idOf("orders")}`);
+  expect(body).toContain(`it is ${spiffeIdOf("carts")}, and not ${spiffeIdOf("orders")}`);
 });
 
 test("a caller rejects an endpoint whose certificate is from another CA [full]", async () => {
   const mesh = await aJoinedMesh();
-  await mesh.beside(await (await testAuthority()).identity("orders"), (await aServer(echo)).port);
+  await mesh.beside(
+    await (await testAuthority()).identity("orders"),
+    (await aServer(echoRequestAsJson)).port,
+  );
   const web = await mesh.agent(await ca.identity("web"));
   await web.sees();
   expect(await web.ask()).toMatchObject({
@@ -190,7 +198,7 @@ test("a rejected caller gets a 403 with the reason, and the request never reache
   expect(await askWith(revoked)).toMatch(/403.*svc\/web.*revoked.*new token/s);
   expect(await askWith(foreign)).toMatch(/403.*not valid in this mesh.*join this cluster/s);
   expect(await askWith()).toMatch(/403.*no identity.*the mesh is strict.*--join/s);
-  expect(await ask({ port: inbound })).toMatchObject({
+  expect(await sendRequestTo({ port: inbound })).toMatchObject({
     status: 403,
     headers: { "x-weir-reason": "AD" },
   });
@@ -201,14 +209,14 @@ test("a rejected caller gets a 403 with the reason, and the request never reache
 test.each(["plaintext", "TLS"])(
   "a %s HTTP/2 caller without a certificate gets a 403 and a GOAWAY [full]",
   async (kind) => {
-    const { inbound } = await aPair((await aServer(echo)).port);
+    const { inbound } = await aPair((await aServer(echoRequestAsJson)).port);
     const to = { host: "127.0.0.1", port: inbound };
     const socket =
       kind === "TLS"
         ? connectTls({ ...to, rejectUnauthorized: false, ALPNProtocols: ["h2"] })
         : connect(to);
     const session = connectHttp2("http://orders.weir", {
-      createConnection: () => clientSocket(socket),
+      createConnection: () => closeAfterTest(socket),
     });
     onTestFinished(() => session.destroy());
     const asked = once(session, "goaway");
@@ -220,7 +228,7 @@ test.each(["plaintext", "TLS"])(
 
 test("a strict caller sends no plaintext unless the service's Access resource is permissive [full]", async () => {
   const mesh = await aJoinedMesh();
-  await registerEndpoint(mesh.address, "old", (await aServer(echo)).port);
+  await registerEndpoint(mesh.address, "old", (await aServer(echoRequestAsJson)).port);
   const identity = await ca.identity("web");
   const web = await mesh.agent(identity);
   await web.sees();

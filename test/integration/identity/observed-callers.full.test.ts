@@ -4,16 +4,16 @@ import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, idOf } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 
 const ca = await testAuthority();
 
 test("observed callers are listed in permissive mode, and the suggested rules allow the callers that have an identity", async () => {
   const mesh = await aJoinedMesh();
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   const identity = await ca.identity("orders");
   identity.change({ mode: "permissive" });
   await mesh.beside(identity, port);
@@ -21,7 +21,7 @@ test("observed callers are listed in permissive mode, and the suggested rules al
   const web = await mesh.agent(await ca.identity("web"));
   const carts = await mesh.agent(await ca.identity("shop/carts"));
   const [inbound = 0] = await web.sees();
-  await Promise.all([web.ask(), web.ask(), ask({ port: inbound })]);
+  await Promise.all([web.ask(), web.ask(), sendRequestTo({ port: inbound })]);
   const api = connectApi(mesh.address);
   onTestFinished(() => api.close());
   const seen = (what: string, wanted: object[]) =>
@@ -32,7 +32,7 @@ test("observed callers are listed in permissive mode, and the suggested rules al
       return true;
     });
   const anonymous = { id: "", address: "127.0.0.1", allowed: 1 };
-  await seen("both callers", [{ id: idOf("web"), allowed: 2 }, anonymous]);
+  await seen("both callers", [{ id: spiffeIdOf("web"), allowed: 2 }, anonymous]);
   expect((await strictObstacles(api)).map(({ text }) => text)).toEqual([
     expect.stringContaining("default/legacy has instances without mutual TLS (1: old)"),
     expect.stringContaining("127.0.0.1 called default/orders without an identity (1 requests"),
@@ -54,7 +54,7 @@ test("observed callers are listed in permissive mode, and the suggested rules al
 
 test("traffic between two services is reported as encrypted only while the caller reaches all endpoints over TLS", async () => {
   const mesh = await aJoinedMesh();
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   await mesh.beside(await ca.identity("orders"), port);
   const identity = await ca.identity("web");
   identity.change({ mode: "permissive" });

@@ -6,7 +6,11 @@ import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/stat
 import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
 import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { apiAt, secureCluster, startReplicaIn } from "../../support/identity/secure-cluster.ts";
+import {
+  connectTestApi,
+  startReplicaIn,
+  startSecureCluster,
+} from "../../support/identity/secure-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
@@ -20,7 +24,7 @@ async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
   client.subscribe(">", {
     callback: (_, { data }) => void heard.push(Buffer.from(data).toString()),
   });
-  const cluster = await secureCluster({ mode }, { nats: nats.url, replicaId: "one" });
+  const cluster = await startSecureCluster({ mode }, { nats: nats.url, replicaId: "one" });
   const token = await waitUntil("a token is made", () => cluster.token("replica", []));
   const flags = { nats: nats.url, replicaId: "two", ...(isJoined && { join: token }) };
   const second = await startReplicaIn(join(cluster.folder, "two"), flags);
@@ -86,9 +90,9 @@ test("a NATS client can forge neither Rights resources nor the CA", async () => 
     ((await bucket.get("default.mesh.Authority"))?.revision ?? 0) > forged;
   await waitUntil("a replica has written the CA again", isMended);
   expect((await cluster.api().identity.getAuthority({})).trust?.mode).toBe("strict");
-  await expect(apiAt(cluster.address).registry.listServices({ namespace: "" })).rejects.toThrow(
-    "lacks the right",
-  );
+  await expect(
+    connectTestApi(cluster.address).registry.listServices({ namespace: "" }),
+  ).rejects.toThrow("lacks the right");
   expect((await cluster.api().admin.getStatus({})).policyStore?.problem).toContain(
     "Weir did not write",
   );
@@ -102,7 +106,7 @@ test("strict mode requires all replicas to have joined, and keeps the resources 
     { name: policy, spec, etag: "", revision: 0n, changedAt: undefined, changedBy: "" },
   ];
   const apply = () =>
-    apiAt(second.address).resources.applyResources({
+    connectTestApi(second.address).resources.applyResources({
       resources,
       validateOnly: false,
       requestId: "",
@@ -146,7 +150,7 @@ test("a revoked replica cannot decrypt the next root, and a second weir init is 
   await waitUntil("it is missed", isAlone);
   await cluster.api().identity.revoke({ name: "0123456789", all: false, validateOnly: false });
 
-  const other = await secureCluster({}, { nats: nats.url, replicaId: "other" });
+  const other = await startSecureCluster({}, { nats: nats.url, replicaId: "other" });
   const problem = async () => (await other.api().identity.getAuthority({})).problem;
   await waitUntil("it names the cause", async () =>
     (await problem()).includes("another `weir init`"),
@@ -161,9 +165,9 @@ test("a replica without the CA serves no caller, and a cloned replica is reporte
     replicaId: "empty",
   });
   expect(await emptied.server().ended).toBe(1);
-  await expect(apiAt(emptied.address).registry.listServices({ namespace: "" })).rejects.toThrow(
-    /--join|shutting down/,
-  );
+  await expect(
+    connectTestApi(emptied.address).registry.listServices({ namespace: "" }),
+  ).rejects.toThrow(/--join|shutting down/);
 
   // Wait for the replicas to record their ids, so that those writes are not blamed on the cloned replica.
   await waitUntil("both replicas have recorded their ids", async () => {

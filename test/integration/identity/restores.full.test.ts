@@ -13,16 +13,16 @@ import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
-  apiAt,
+  connectTestApi,
   SILENT_LOG,
-  secureCluster,
   startReplicaIn,
+  startSecureCluster,
 } from "../../support/identity/secure-cluster.ts";
 
 const ONLY = { all: false, validateOnly: false };
 
 test("after a restore from a backup, a member reinstates the lost revocations and receives later changes", async () => {
-  const cluster = await secureCluster({ mode: "permissive" });
+  const cluster = await startSecureCluster({ mode: "permissive" });
   const agent = await cluster.member("service", "default/orders");
   const departed = await cluster.member("operator", "departed");
   const token = await cluster.token("service", ["default/web"]);
@@ -37,14 +37,14 @@ test("after a restore from a backup, a member reinstates the lost revocations an
   rmSync(cluster.stateDir, { recursive: true });
   renameSync(backup, cluster.stateDir);
   await cluster.start();
-  const api = apiAt(cluster.address, { member: agent });
+  const api = connectTestApi(cluster.address, { member: agent });
   const receipt = agent.trust().receipt?.replace('"generation":1', '"generation":9') ?? "";
   const { trust } = await api.identity.getTrust({ knownVersion: 0n, problem: "", receipt });
   expect(trust).toMatchObject({ mode: "permissive", generation: 1 });
 
   await refreshIdentityOnce(agent);
   await expect(
-    apiAt(cluster.address, { member: departed }).registry.listServices({ namespace: "" }),
+    connectTestApi(cluster.address, { member: departed }).registry.listServices({ namespace: "" }),
   ).rejects.toThrow("was revoked");
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
@@ -56,7 +56,7 @@ test("after a restore from a backup, a member reinstates the lost revocations an
 });
 
 test("a member that renews at a replica restored from a backup keeps the revocations that the backup lacks", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const agent = await cluster.member("service", "default/orders");
   const backup = join(cluster.folder, "backup");
   cpSync(cluster.stateDir, backup, { recursive: true, filter: (path) => !path.endsWith("lock") });
@@ -73,7 +73,7 @@ test("a member that renews at a replica restored from a backup keeps the revocat
 });
 
 test("a replica without JetStream keeps revocations learned from a member across a restart", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const departed = await cluster.member("operator", "departed");
   const copy = join(cluster.folder, "copy");
   cpSync(cluster.stateDir, copy, { recursive: true, filter: (path) => !path.endsWith("lock") });
@@ -82,19 +82,19 @@ test("a replica without JetStream keeps revocations learned from a member across
   await refreshIdentityOnce(cluster.operator);
   const cutOff = await startReplicaIn(copy, { nats: `nats://127.0.0.1:${await freePort()}` });
   const { receipt = "" } = cluster.operator.trust();
-  const { identity } = apiAt(cutOff.address, { member: cluster.operator });
+  const { identity } = connectTestApi(cutOff.address, { member: cluster.operator });
   await identity.getTrust({ knownVersion: 0n, problem: "", receipt });
   await waitUntil("it is saved", () => existsSync(join(copy, "receipt")));
 
   await cutOff.stop();
   await cutOff.start();
-  await expect(apiAt(cutOff.address, { member: departed }).admin.getStatus({})).rejects.toThrow(
-    "was revoked",
-  );
+  await expect(
+    connectTestApi(cutOff.address, { member: departed }).admin.getStatus({}),
+  ).rejects.toThrow("was revoked");
 });
 
 test("a rotation after a compromise gives the only replica a new key, even if it was interrupted", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const [path, nextPath] = ["replica-key.pem", "replica-key.next.pem"].map((name) =>
     join(cluster.stateDir, name),
   ) as [string, string];
@@ -113,7 +113,7 @@ test("a rotation after a compromise gives the only replica a new key, even if it
 });
 
 test("the list of certificate holders includes the operator from weir init, who cannot revoke itself", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   await cluster.member("reader", "ann");
   await refreshIdentityOnce(cluster.operator);
   const { identity } = cluster.api();
@@ -127,7 +127,7 @@ test("the list of certificate holders includes the operator from weir init, who 
 });
 
 test("a replica whose clock is months ahead does not drop tokens or revocations from the shared CA state", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   await cluster.token("reader", ["prometheus"], { bearer: true });
   await cluster.api().identity.revoke({ name: "0123456789", ...ONLY });
   const ca = new ClusterCa({

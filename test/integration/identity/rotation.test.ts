@@ -8,16 +8,16 @@ import { expect, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
 import type { MeshIdentity } from "../../../src/identity/mesh-identity.ts";
-import { newKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
+import { connectTestApi, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
 const ORDERS = "default/orders";
 
-type Cluster = Awaited<ReturnType<typeof secureCluster>>;
+type Cluster = Awaited<ReturnType<typeof startSecureCluster>>;
 
 async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" }) {
   const request = { step, caCert: own.cert, caKey: own.key, certificateTtlSeconds: 0 };
@@ -29,7 +29,9 @@ async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" 
 function waitUntilMemberServed(cluster: Cluster, member: Cluster["operator"]) {
   return waitUntil("the member is served", async () => {
     await refreshIdentityOnce(member);
-    return apiAt(cluster.address, { member }).registry.listServices({ namespace: "default" });
+    return connectTestApi(cluster.address, { member }).registry.listServices({
+      namespace: "default",
+    });
   });
 }
 
@@ -79,7 +81,7 @@ function ownCa(constraints = "CA:TRUE,pathlen:1", more = "") {
 }
 
 test("during a rotation, a member with the old root and a renewed member trust each other", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const [cutOff, renewed] = [
     await cluster.member("service", ORDERS),
     await cluster.member("service", ORDERS),
@@ -99,12 +101,14 @@ test("during a rotation, a member with the old root and a renewed member trust e
   expect(renewed.trust().roots).not.toContain(former);
   expect(await trustEachOther(renewed, cutOff)).toBe(false);
   await expect(
-    apiAt(cluster.address, { member: cutOff }).registry.listServices({ namespace: "default" }),
+    connectTestApi(cluster.address, { member: cutOff }).registry.listServices({
+      namespace: "default",
+    }),
   ).rejects.toThrow(/root|not signed/);
 });
 
 test("a member and a token that missed two rotations can still renew and join [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const sleeper = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
   for (const step of ["root", "finish", "root", "finish"]) await rotate(cluster, step);
@@ -115,7 +119,7 @@ test("a member and a token that missed two rotations can still renew and join [f
 });
 
 test("after a compromise, certificates of the old root cannot renew, and the state directory can issue a new operator [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const member = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
   await rotate(cluster, "compromised");
@@ -129,7 +133,7 @@ test("after a compromise, certificates of the old root cannot renew, and the sta
 
 test("a user-supplied CA becomes the root, and can be rotated to another user-supplied CA [full]", async () => {
   const first = ownCa();
-  const cluster = await secureCluster({ own: first });
+  const cluster = await startSecureCluster({ own: first });
   const member = await cluster.member("service", ORDERS);
   expect(member.trust().roots).toBe(first.cert.slice(first.alone.length));
   expect(await trustEachOther(member, cluster.operator)).toBe(true);
@@ -147,12 +151,12 @@ test("a user-supplied CA becomes the root, and can be rotated to another user-su
 test("a CA with name constraints and a long chain works with the names that it permits [full]", async () => {
   const permitted = "nameConstraints=critical,permitted;DNS:weir,permitted;URI:weir";
   const own = ownCa(undefined, `${permitted}\nnsComment=${"x".repeat(4_000)}`);
-  const cluster = await secureCluster({ own });
+  const cluster = await startSecureCluster({ own });
   await waitUntilMemberServed(cluster, await cluster.member("service", ORDERS));
 }, 120_000);
 
 test("an unusable CA is rejected with the reason [full]", async () => {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const good = ownCa();
   const refusals = [
     [ownCa("CA:TRUE,pathlen:0"), "needs pathlen:1"],
@@ -160,7 +164,7 @@ test("an unusable CA is rejected with the reason [full]", async () => {
     [ownCa(undefined, "extendedKeyUsage=serverAuth"), "TLS refuses"],
     [ownCa("CA:FALSE"), "is no CA"],
     [{ ...good, cert: good.alone }, "must follow it in the file"],
-    [{ ...good, key: newKey() }, "not that of the first certificate"],
+    [{ ...good, key: generateKey() }, "not that of the first certificate"],
     [{ ...good, key: "x" }, "not a private key"],
     [{ ...good, cert: "x" }, "holds no certificate"],
   ] as const;
@@ -169,7 +173,7 @@ test("an unusable CA is rejected with the reason [full]", async () => {
 }, 120_000);
 
 test("an expired root can be replaced on the replica's machine, and members recover automatically [full]", async () => {
-  const key = newKey();
+  const key = generateKey();
   const notAfterMs = Date.now() + 8_000;
   const cert = await signCertificate({
     type: "root",
@@ -180,7 +184,7 @@ test("an expired root can be replaced on the replica's machine, and members reco
     notBeforeMs: Date.now() - 60_000,
     notAfterMs,
   });
-  const cluster = await secureCluster({ own: { cert, key } });
+  const cluster = await startSecureCluster({ own: { cert, key } });
   await cluster.stop();
   await waitUntil("the root has expired", () => Date.now() > notAfterMs);
   await expect(cluster.start()).rejects.toThrow("weir ca rotate --state-dir");
@@ -192,12 +196,12 @@ test("an expired root can be replaced on the replica's machine, and members reco
 test("a cluster with its own TLS certificates accepts both their clients and mesh members [full]", async () => {
   const ca = new TestCa(scratchFolder());
   const { cert: tlsCert, key: tlsKey } = ca.issue();
-  const cluster = await secureCluster(
+  const cluster = await startSecureCluster(
     { mode: "permissive" },
     { tlsCert, tlsKey, tlsClientCa: ca.path },
   );
   const list = (access: object) =>
-    apiAt(cluster.address, access).registry.listServices({ namespace: "default" });
+    connectTestApi(cluster.address, access).registry.listServices({ namespace: "default" });
   expect(await list({ ca: ca.path, ...ca.issue() })).toEqual({ services: [] });
   expect(await list({ member: await cluster.member("service", ORDERS) })).toEqual({ services: [] });
   await expect(list({ ca: ca.path })).rejects.toThrow("no caller without an identity");

@@ -17,7 +17,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { writeTokens } from "../../support/identity/secure-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { echo } from "../../support/proxy/http-client.ts";
+import { echoRequestAsJson } from "../../support/proxy/http-client.ts";
 import { startServer } from "../../support/proxy/proxy.ts";
 
 const test = anyTest.runIf(hasTool("openssl"));
@@ -122,7 +122,7 @@ test("the CLI connects with a certificate and a token, and names whichever is mi
 });
 
 test("an agent registers, watches and relays with certificates and tokens on every port", async () => {
-  const backend = await startServer(echo);
+  const backend = await startServer(echoRequestAsJson);
   const { cert, key } = ca.issue({ commonName: "agent-1" });
   const config = join(folder, "agent.yaml");
   const settings = {

@@ -2,11 +2,11 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { trustFromWire } from "../../../src/identity/member/identity-client.ts";
-import { secureCluster, startReplicaIn } from "../../support/identity/secure-cluster.ts";
+import { startReplicaIn, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
 /** Creates a member that knows of a rotation, and whose first address is a stale replica that does not. */
 async function afterRotation() {
-  const cluster = await secureCluster();
+  const cluster = await startSecureCluster();
   const [copy, folder] = [join(cluster.folder, "copy"), join(cluster.folder, "member")];
   await cluster.joinWith(await cluster.token("service", ["default/web"]), folder);
   cpSync(cluster.stateDir, copy, { recursive: true, filter: (path) => !path.endsWith("lock") });

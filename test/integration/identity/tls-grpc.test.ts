@@ -13,7 +13,7 @@ import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { type PairFiles, TestCa } from "../../support/identity/certificates.ts";
+import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { aSecureServer, type SecureServer } from "../../support/identity/secure-server.ts";
 
 let folder: string;
@@ -37,7 +37,7 @@ async function list(address: string, settings: ControlPlaneAccessSettings): Prom
   }
 }
 
-const serve = (pair: PairFiles, clientCa?: string): Promise<SecureServer> =>
+const serve = (pair: KeyPairFiles, clientCa?: string): Promise<SecureServer> =>
   aSecureServer({ tls: { ...pair, clientCa } });
 
 /** Opens a Watch stream that is expected to fail, and resolves with how the stream ended. */

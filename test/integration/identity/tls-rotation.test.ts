@@ -14,7 +14,7 @@ import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type PairFiles, TestCa } from "../../support/identity/certificates.ts";
+import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { aSecureServer, type SecureServer } from "../../support/identity/secure-server.ts";
 
 /** A generous timeout that only guards against hangs: a hundred handshakes can be slow on a busy machine. */
@@ -24,7 +24,7 @@ const NOTICED_WITHIN_MS = 90_000;
 const PARALLEL = 4;
 
 let ca: TestCa;
-let live: PairFiles;
+let live: KeyPairFiles;
 
 beforeEach(() => {
   const folder = scratchFolder();
@@ -33,7 +33,7 @@ beforeEach(() => {
   put(ca.issue());
 });
 
-function put({ cert, key }: PairFiles): void {
+function put({ cert, key }: KeyPairFiles): void {
   copyFileSync(cert, live.cert);
   copyFileSync(key, live.key);
 }
@@ -166,7 +166,7 @@ test("during a CA rollover, clients of both CAs are accepted while both CAs are 
   const folder = scratchFolder();
   const bundle = join(folder, "clients.crt");
   const next = new TestCa(folder, "next");
-  const list = async (client: PairFiles): Promise<string> => {
+  const list = async (client: KeyPairFiles): Promise<string> => {
     const access = controlPlaneAccess({ ca: ca.path, ...client }, systemClock, quietLog);
     const api = connectApi(server.address, access);
     return await api.registry

@@ -24,7 +24,7 @@ import { startAdmin } from "../../../src/shared/http/admin-listener.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { TokenList } from "../../../src/shared/tls/token-list.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
-import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
@@ -32,7 +32,7 @@ import {
   type SecureServer,
   writeTokens,
 } from "../../support/identity/secure-server.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 const OLD = "old-0123456789abcdef";
@@ -66,7 +66,7 @@ async function list(address: string, settings: ControlPlaneAccessSettings): Prom
 function rawCall({ address }: SecureServer, ...headers: readonly string[]): Promise<ServiceError> {
   const metadata = new Metadata();
   for (const header of headers) metadata.add("authorization", header);
-  const client = connectForTest(RegistryServiceClient, address);
+  const client = connectTestClient(RegistryServiceClient, address);
   return new Promise((resolve, reject) => {
     client.listServices({ namespace: "", pageSize: 0, pageToken: "" }, metadata, (error) => {
       if (error === null) reject(new Error("the call was allowed"));
@@ -109,14 +109,14 @@ describe("the gRPC port", () => {
 
   test("gRPC health checks need no token, but reflection does", async () => {
     const { address } = await aSecureServer({ tokenFile });
-    const health = connectForTest(HealthClient, address);
+    const health = connectTestClient(HealthClient, address);
     const answer = await new Promise((resolve, reject) => {
       health.check({ service: "" }, (error, response) =>
         error ? reject(error) : resolve(response),
       );
     });
     expect(answer).toMatchObject({ status: 1 });
-    const reflection = connectForTest(ServerReflectionClient, address).serverReflectionInfo();
+    const reflection = connectTestClient(ServerReflectionClient, address).serverReflectionInfo();
     const ended = new Promise<ServiceError>((resolve) => {
       reflection.on("error", resolve);
       reflection.on("data", () => undefined);
@@ -170,8 +170,8 @@ describe("the gRPC port", () => {
       async (method) => {
         const stream = (
           method === "attach"
-            ? connectForTest(RegistryServiceClient, server.address).attach(metadata)
-            : connectForTest(DiscoveryServiceClient, server.address).watch(metadata)
+            ? connectTestClient(RegistryServiceClient, server.address).attach(metadata)
+            : connectTestClient(DiscoveryServiceClient, server.address).watch(metadata)
         ) as ClientDuplexStream<unknown, unknown>;
         const ended = new Promise((resolve) => stream.on("error", resolve));
         const welcomed = new Promise((resolve) => stream.once("data", resolve));
@@ -184,7 +184,7 @@ describe("the gRPC port", () => {
     );
 
     test("removing a token ends its pending calls", async () => {
-      const client = connectForTest(RegistryServiceClient, server.address);
+      const client = connectTestClient(RegistryServiceClient, server.address);
       const instance = anInstance({ id: "a" });
       const { address } = server;
       const api = connectApi(address, controlPlaneAccess({ token: OLD }, systemClock, quietLog));
@@ -208,7 +208,7 @@ describe("the gRPC port", () => {
 
     test("removing a token rejects its calls whose request is still being sent", async () => {
       const { path, requestSerialize, responseDeserialize } = RegistryServiceService.listServices;
-      const client = connectForTest(RegistryServiceClient, server.address);
+      const client = connectTestClient(RegistryServiceClient, server.address);
       let call: ClientWritableStream<ListServicesRequest> | undefined;
       const ended = new Promise((resolve) => {
         // An unfinished client stream simulates a slow request body.
@@ -262,7 +262,7 @@ describe("the admin port", () => {
     const admin = await startAdmin("127.0.0.1:0", pages, { security: { tokens } });
     onTestFinished(() => admin.stop());
     const port = Number(admin.address.split(":")[1]);
-    return await ask({ port }, { path, headers: { host: "localhost", ...headers } });
+    return await sendRequestTo({ port }, { path, headers: { host: "localhost", ...headers } });
   }
 
   test.each(["/healthz", "/readyz?verbose"])(
@@ -302,7 +302,7 @@ describe("the admin port", () => {
     onTestFinished(() => admin.stop());
     const headers = { host: "localhost", authorization: `Bearer ${OLD}` };
     const port = Number(admin.address.split(":")[1]);
-    const answer = await ask({ port }, { path: "/endpoints", headers });
+    const answer = await sendRequestTo({ port }, { path: "/endpoints", headers });
     expect(answer.status).toBe(401);
     expect(answer.body).toContain("was removed from this program's --token-file");
   });

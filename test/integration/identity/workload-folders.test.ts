@@ -11,7 +11,7 @@ import { Secret } from "../../../src/gen/envoy/extensions/transport_sockets/tls/
 import { SecretDiscoveryServiceClient } from "../../../src/gen/envoy/service/secret/v3/sds.ts";
 import { SpiffeWorkloadAPIClient } from "../../../src/gen/spiffe/workload.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
-import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
@@ -44,7 +44,7 @@ test("each identity has a private folder whose files follow renewals and new roo
 
 test("the Workload API serves only the socket's own identity, and pushes renewals", async () => {
   const { identity, renew, cart } = await open();
-  const client = connectForTest(SpiffeWorkloadAPIClient, `unix://${cart("api.sock")}`);
+  const client = connectTestClient(SpiffeWorkloadAPIClient, `unix://${cart("api.sock")}`);
   const [refusal] = await once(client.fetchX509Svid({}), "error");
   expect(refusal.code).toBe(status.INVALID_ARGUMENT);
   const metadata = new Metadata();
@@ -61,7 +61,7 @@ test("the Workload API serves only the socket's own identity, and pushes renewal
 
 test("SDS pushes renewals, and rejects a request for another identity", async () => {
   const { identity, renew, cart } = await open();
-  const client = connectForTest(SecretDiscoveryServiceClient, `unix://${cart("api.sock")}`);
+  const client = connectTestClient(SecretDiscoveryServiceClient, `unix://${cart("api.sock")}`);
   const stream = client.streamSecrets();
   const responses = on(stream, "data");
   const ask = (...resourceNames: string[]) =>

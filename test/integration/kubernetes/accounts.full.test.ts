@@ -8,15 +8,15 @@ import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
 import { identityIn } from "../../../src/identity/tls/peer-identity.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { apiAt, secureCluster } from "../../support/identity/secure-cluster.ts";
-import { statusFailure } from "../../support/kubernetes/fake-api-server.ts";
+import { connectTestApi, startSecureCluster } from "../../support/identity/secure-cluster.ts";
+import { kubernetesErrorReply } from "../../support/kubernetes/fake-api-server.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 async function aMesh(flags: Record<string, unknown> = {}) {
   const kubernetes = await aClusterWithAccounts();
-  const cluster = await secureCluster({}, { ...kubernetes.flags, ...flags });
+  const cluster = await startSecureCluster({}, { ...kubernetes.flags, ...flags });
   const { pin } = cluster.operator.trust();
   const joinAs = ({ folder, tokenFile }: ReturnType<typeof kubernetes.pod>, joinPin = pin) =>
     loadIdentity({
@@ -64,7 +64,7 @@ describe("a pod", () => {
     await until("ready true");
     server.stop();
     await until("ready false");
-    server.intercept = () => statusFailure(403, "forbidden");
+    server.intercept = () => kubernetesErrorReply(403, "forbidden");
     await server.start();
     await until("unavailable false");
   });
@@ -73,11 +73,11 @@ describe("a pod", () => {
     const { pod, joinAs, cluster } = await aMesh({ kubernetesRoles: "weir/controller=controller" });
     const instance = anInstance({ address: { kind: "ip", value: "192.0.2.1" } });
     const registration = { instance, defaults: undefined, leaseToken: new Uint8Array() };
-    const former = apiAt(cluster.address, {
+    const former = connectTestApi(cluster.address, {
       member: await cluster.member("operator", "weir.controller"),
     });
     await former.registry.register(registration);
-    const api = apiAt(cluster.address, { member: await joinAs(pod("weir/controller")) });
+    const api = connectTestApi(cluster.address, { member: await joinAs(pod("weir/controller")) });
     await api.registry.register(registration);
     const apply = (kind: string, spec: object) => {
       const name = { kind, namespace: "default", name: "orders" };

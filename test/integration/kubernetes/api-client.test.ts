@@ -16,7 +16,7 @@ import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, kubernetesErrorReply } from "../../support/kubernetes/fake-api-server.ts";
 
 const PODS = { apiVersion: "v1", kind: "Pod", plural: "pods" };
 const pod = (name: string, app = "a") => ({
@@ -82,9 +82,9 @@ describe("following a Kubernetes resource kind", () => {
   });
 
   test.each([
-    ["a list that breaks off", statusFailure(410, "expired")],
-    ["a lost right", statusFailure(403, "forbidden")],
-    ["a removed kind", statusFailure(404, "not found")],
+    ["a list that breaks off", kubernetesErrorReply(410, "expired")],
+    ["a lost right", kubernetesErrorReply(403, "forbidden")],
+    ["a removed kind", kubernetesErrorReply(404, "not found")],
     ["another server's 200", [200, {}] as const],
   ])("a Kubernetes watch loses no objects after %s", async (_, reply) => {
     const { server, followed, until } = await startFollowingPods(
@@ -137,7 +137,7 @@ describe("following a Kubernetes resource kind", () => {
 
   test("a Kubernetes watch finds a resource kind that is installed later", async () => {
     const { server, followed, until } = await startFollowingPods(["a"], (fake) => {
-      fake.intercept = () => statusFailure(404, "not found");
+      fake.intercept = () => kubernetesErrorReply(404, "not found");
     });
     await until(() => followed.isUnknownKind);
     expect(followed.isListed).toBe(false);
@@ -152,7 +152,7 @@ describe("a Kubernetes API request", () => {
     const [server, clock] = [await aFakeApiServer(), new FakeClock()];
     const times: number[] = [];
     server.intercept = () =>
-      times.push(clock.nowMs()) < 3 ? statusFailure(429, "slow down") : "hang";
+      times.push(clock.nowMs()) < 3 ? kubernetesErrorReply(429, "slow down") : "hang";
     let code: string | undefined;
     void server
       .client(clock)
@@ -224,7 +224,7 @@ describe("a kubeconfig", () => {
     const api = opened(folder, { server: server.url }, { exec });
     await Promise.all([api.list(PODS), api.list(PODS)]);
     server.intercept = ({ token }) =>
-      token === "t1" ? statusFailure(401, "Unauthorized") : undefined;
+      token === "t1" ? kubernetesErrorReply(401, "Unauthorized") : undefined;
     await api.list(PODS);
     expect(server.requests.map(({ token }) => token)).toEqual(["t1", "t1", "t1", "t2"]);
   });

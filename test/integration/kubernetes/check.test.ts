@@ -1,13 +1,17 @@
 import { expect, test } from "vitest";
-import { POD } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
+import { POD_KIND } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
 import { FakeCli } from "../../support/cli/fake-cli.ts";
-import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, kubernetesErrorReply } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod } from "../../support/kubernetes/service-objects.ts";
 
 async function aCluster() {
   const server = await aFakeApiServer();
   const put = (pod: ReturnType<typeof aPod>, spec: object = {}, phase = "Running") =>
-    server.put(POD, { ...pod, spec: { containers: [{ name: "a" }], ...spec }, status: { phase } });
+    server.put(POD_KIND, {
+      ...pod,
+      spec: { containers: [{ name: "a" }], ...spec },
+      status: { phase },
+    });
   const [own, wanting] = [{ "app.kubernetes.io/name": "weir" }, { "weir.mesh/agent": "true" }];
   const containers = [{ name: "a", args: ["server", "--kubernetes-accounts"] }];
   for (const name of ["s0", "s1"]) put(aPod(name, own), { serviceAccountName: "weir", containers });
@@ -43,6 +47,6 @@ test("weir check --kubernetes reports missing permissions, and pods that request
 test("weir check --kubernetes reports that the user may not review permissions, and still checks pods", async () => {
   const { server, findings } = await aCluster();
   server.intercept = ({ method }) =>
-    method === "POST" ? statusFailure(403, "forbidden") : undefined;
+    method === "POST" ? kubernetesErrorReply(403, "forbidden") : undefined;
   expect((await findings("--kubernetes")).join()).toMatch(/403: forbidden.*missed/);
 });

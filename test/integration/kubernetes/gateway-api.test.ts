@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import { certificateCheck } from "../../../src/apps/kubernetes/gateways/certificate-check.ts";
-import { KINDS } from "../../../src/apps/kubernetes/gateways/core/kinds.ts";
+import { WATCHED_KINDS } from "../../../src/apps/kubernetes/gateways/core/kinds.ts";
 import type { Gateway, Route, Secret } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
-import { startGateways } from "../../../src/apps/kubernetes/gateways/start.ts";
+import { startGatewayController } from "../../../src/apps/kubernetes/gateways/start.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { clientDependencies } from "../../../src/client/system-dependencies.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
@@ -13,16 +13,16 @@ import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, kubernetesErrorReply } from "../../support/kubernetes/fake-api-server.ts";
 import {
   aGateway,
   aRoute,
+  aRuleForServices,
   aSecret,
   aService,
-  CLASS,
-  HTTP,
+  GATEWAY_CLASS,
+  HTTP_LISTENER,
   httpsListener,
-  ruleToServices,
 } from "../../support/kubernetes/gateway-api.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 
@@ -39,9 +39,9 @@ async function aCluster() {
   const [server, { address }] = await Promise.all([aFakeApiServer(), aControlPlaneServer()]);
   const api = connectApi(address);
   onTestFinished(() => api.close());
-  server.put(KINDS.GatewayClass, CLASS);
-  server.put(KINDS.Gateway, aGateway());
-  for (const name of ["a", "b"]) server.put(KINDS.Service, aService(name));
+  server.put(WATCHED_KINDS.GatewayClass, GATEWAY_CLASS);
+  server.put(WATCHED_KINDS.Gateway, aGateway());
+  for (const name of ["a", "b"]) server.put(WATCHED_KINDS.Service, aService(name));
   const routes = async () => {
     const request = { kind: "Route", namespace: "" };
     const { resources } = await api.resources.listResources(request);
@@ -74,8 +74,10 @@ async function aCluster() {
         checkCertificate: certificateCheck(systemClock),
         ofPods: () => ({ controlPlane: [address], pin: undefined }),
       };
-      const part = startGateways(controllerConfigFrom({ flags, env: {} }), fixture, (keys) =>
-        required.push([...keys]),
+      const part = startGatewayController(
+        controllerConfigFrom({ flags, env: {} }),
+        fixture,
+        (keys) => required.push([...keys]),
       );
       onTestFinished(() => part.stop());
       /** Waits for several reconciliation passes. */
@@ -90,9 +92,9 @@ async function aCluster() {
 
 test("CRDs that are installed later are served, and two controllers stop writing once the state has converged", async () => {
   const { server, routes, controller, writes } = await aCluster();
-  server.put(KINDS.HTTPRoute, aRoute("web", [ruleToServices("a")]));
+  server.put(WATCHED_KINDS.HTTPRoute, aRoute("web", [aRuleForServices("a")]));
   server.intercept = ({ plural }) =>
-    /^gateway|routes$/.test(plural) ? statusFailure(404, "no") : undefined;
+    /^gateway|routes$/.test(plural) ? kubernetesErrorReply(404, "no") : undefined;
   const first = controller();
   await waitUntil(() => expect(first.required).toEqual([[]]));
   expect(first.part.whyNotReady()).toEqual([]);
@@ -103,12 +105,12 @@ test("CRDs that are installed later are served, and two controllers stop writing
     expect(await routes()).toEqual({ "edge-weir-80": expect.stringContaining('"shop/a"') }),
   );
   await waitUntil(() =>
-    expect(server.all<Gateway>(KINDS.Gateway)[0]?.status?.listeners).toMatchObject([
+    expect(server.all<Gateway>(WATCHED_KINDS.Gateway)[0]?.status?.listeners).toMatchObject([
       { attachedRoutes: 1 },
     ]),
   );
   await Promise.all([first.turns(), second.turns()]);
-  expect(server.all(KINDS.Deployment)).toMatchObject([
+  expect(server.all(WATCHED_KINDS.Deployment)).toMatchObject([
     { metadata: { name: "edge-weir" }, spec: { replicas: 2 } },
   ]);
   expect(first.required.at(-1)).toEqual(["shop/a"]);
@@ -116,12 +118,15 @@ test("CRDs that are installed later are served, and two controllers stop writing
   await Promise.all([first.turns(), second.turns()]);
   expect(writes()).toBe(before);
 
-  server.put(KINDS.GatewayClass, { ...CLASS, spec: { controllerName: "example.com/other" } });
+  server.put(WATCHED_KINDS.GatewayClass, {
+    ...GATEWAY_CLASS,
+    spec: { controllerName: "example.com/other" },
+  });
   await waitUntil(() =>
-    expect(server.all<Route>(KINDS.HTTPRoute)[0]?.status).toEqual({ parents: [] }),
+    expect(server.all<Route>(WATCHED_KINDS.HTTPRoute)[0]?.status).toEqual({ parents: [] }),
   );
   await waitUntil(async () =>
-    expect([await routes(), server.all(KINDS.Deployment), first.required.at(-1)]).toEqual([
+    expect([await routes(), server.all(WATCHED_KINDS.Deployment), first.required.at(-1)]).toEqual([
       {},
       [],
       [],
@@ -133,15 +138,15 @@ test("the controller does not overwrite user-created Routes and Services, and re
   const { server, routes, controller, applyRoute } = await aCluster();
   await applyRoute("a", { sticky: "ip" });
   await applyRoute("elsewhere", { managedBy: "weir.mesh/gateway in another-cluster" });
-  const own = server.put(KINDS.Service, aService("edge-weir"));
-  server.put(KINDS.HTTPRoute, aRoute("web", [ruleToServices("b")], OF_A));
+  const own = server.put(WATCHED_KINDS.Service, aService("edge-weir"));
+  server.put(WATCHED_KINDS.HTTPRoute, aRoute("web", [aRuleForServices("b")], OF_A));
   await controller().turns();
   expect(await routes()).toMatchObject({ a: '{"sticky":"ip"}', elsewhere: expect.anything() });
-  expect(server.all(KINDS.Service)).toContainEqual(own);
-  expect(JSON.stringify(server.all(KINDS.HTTPRoute))).toContain(
+  expect(server.all(WATCHED_KINDS.Service)).toContainEqual(own);
+  expect(JSON.stringify(server.all(WATCHED_KINDS.HTTPRoute))).toContain(
     "the Weir Route shop/a has another author",
   );
-  expect(JSON.stringify(server.all(KINDS.Gateway))).toContain(
+  expect(JSON.stringify(server.all(WATCHED_KINDS.Gateway))).toContain(
     "the Service shop/edge-weir was not made for a Gateway",
   );
 });
@@ -150,7 +155,7 @@ test("a controller that cannot list a resource kind removes nothing, and reports
   const { server, routes, controller, applyRoute } = await aCluster();
   await applyRoute("a", { managedBy: "weir.mesh/gateway in kubernetes" });
   server.intercept = ({ plural }) =>
-    plural === "grpcroutes" ? statusFailure(503, "away") : undefined;
+    plural === "grpcroutes" ? kubernetesErrorReply(503, "away") : undefined;
   const { part, required } = controller();
   const asked = () => server.requests.filter(({ plural }) => plural === "grpcroutes").length;
   await waitUntil(() =>
@@ -169,19 +174,19 @@ test("the controller copies a TLS Secret only while its certificate is valid", a
   const put = (days: number) => {
     const { cert, key } = ca.issue({ days });
     return server.put(
-      KINDS.Secret,
+      WATCHED_KINDS.Secret,
       aSecret("tls", readFileSync(cert, "utf8"), readFileSync(key, "utf8")),
     );
   };
   const copy = () =>
-    server.all<Secret>(KINDS.Secret).find(({ metadata }) => metadata.name === "edge-weir");
+    server.all<Secret>(WATCHED_KINDS.Secret).find(({ metadata }) => metadata.name === "edge-weir");
   const { data } = put(30);
-  server.put(KINDS.Gateway, aGateway([HTTP, httpsListener("tls")]));
+  server.put(WATCHED_KINDS.Gateway, aGateway([HTTP_LISTENER, httpsListener("tls")]));
   controller();
   await waitUntil(() => expect(copy()?.data?.["shop_tls.key"]).toBe(data?.["tls.key"]));
   put(-1);
   await waitUntil(() =>
-    expect(JSON.stringify(server.all(KINDS.Gateway))).toMatch(
+    expect(JSON.stringify(server.all(WATCHED_KINDS.Gateway))).toMatch(
       /tls.crt of the Secret shop\/tls: .* expired/,
     ),
   );
@@ -195,5 +200,5 @@ test("the controller reports missing and ineffective gateway settings", async ()
   );
   const { server, controller } = await aCluster();
   await controller({ image: undefined }).turns();
-  expect(JSON.stringify(server.all(KINDS.Gateway))).toContain("give it --image");
+  expect(JSON.stringify(server.all(WATCHED_KINDS.Gateway))).toContain("give it --image");
 });

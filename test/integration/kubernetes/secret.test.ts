@@ -1,6 +1,9 @@
 import { X509Certificate } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
-import { keepCaBundle, WEBHOOKS } from "../../../src/apps/kubernetes/injection/ca-bundle.ts";
+import {
+  keepCaBundle,
+  WEBHOOK_CONFIGURATION,
+} from "../../../src/apps/kubernetes/injection/ca-bundle.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -27,11 +30,11 @@ test("the webhook's CA bundle is restored after its configuration is replaced", 
   const [server, clock] = [await aFakeApiServer(), new FakeClock()];
   const bare = { metadata: { name: "hook" }, webhooks: [{ name: "a", clientConfig: {} }] };
   const trusting = [{ webhooks: [{ name: "a", clientConfig: { caBundle: btoa("CA") } }] }];
-  server.put(WEBHOOKS, bare);
+  server.put(WEBHOOK_CONFIGURATION, bare);
   const fixture = { kubernetes: server.client(), clock, log: quietLog };
   onTestFinished(await keepCaBundle("hook", async () => "CA", fixture));
-  expect(server.all(WEBHOOKS)).toMatchObject(trusting);
-  server.put(WEBHOOKS, bare);
+  expect(server.all(WEBHOOK_CONFIGURATION)).toMatchObject(trusting);
+  server.put(WEBHOOK_CONFIGURATION, bare);
   clock.advance(5_000);
-  await waitUntil(() => expect(server.all(WEBHOOKS)).toMatchObject(trusting));
+  await waitUntil(() => expect(server.all(WEBHOOK_CONFIGURATION)).toMatchObject(trusting));
 });

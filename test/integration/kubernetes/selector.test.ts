@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { holderOfPod } from "../../../src/apps/control-plane/identity/io/enrolment/names.ts";
 import { PodStates } from "../../../src/apps/control-plane/identity/io/kubernetes/pod-states.ts";
-import { POD } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
-import { SERVICE } from "../../../src/shared/kubernetes/core/service-selector.ts";
+import { POD_KIND } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
+import { SERVICE_KIND } from "../../../src/shared/kubernetes/core/service-selector.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
@@ -10,7 +10,7 @@ import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 test("a pod with weir.mesh/while-selected is out of rotation while its Service does not select it", async () => {
   const server = await aFakeApiServer();
   const putPod = (name: string, color: string, annotations: Record<string, string>) =>
-    server.put(POD, {
+    server.put(POD_KIND, {
       metadata: {
         namespace: "shop",
         name,
@@ -20,7 +20,7 @@ test("a pod with weir.mesh/while-selected is out of rotation while its Service d
       spec: { containers: [] },
     }).metadata as { uid?: string };
   const select = (color: string) =>
-    server.put(SERVICE, {
+    server.put(SERVICE_KIND, {
       metadata: { namespace: "shop", name: "site" },
       spec: { selector: { color } },
     });

@@ -1,17 +1,17 @@
 import { expect, onTestFinished, test } from "vitest";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import {
+  ENDPOINT_SLICE,
   type ServiceObject,
-  SLICE,
   type SliceObject,
 } from "../../../src/apps/kubernetes/services/core/objects.ts";
-import { startServices } from "../../../src/apps/kubernetes/services/start.ts";
+import { startServiceSync } from "../../../src/apps/kubernetes/services/start.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { clientDependencies } from "../../../src/client/system-dependencies.ts";
 import type { Instance } from "../../../src/shared/core/instance.ts";
 import { MetricsText } from "../../../src/shared/core/metrics-text.ts";
-import { POD } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
-import { SERVICE } from "../../../src/shared/kubernetes/core/service-selector.ts";
+import { POD_KIND } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
+import { SERVICE_KIND } from "../../../src/shared/kubernetes/core/service-selector.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
@@ -22,7 +22,7 @@ import {
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aCaller } from "../../support/identity/rights.ts";
-import { aFakeApiServer, statusFailure } from "../../support/kubernetes/fake-api-server.ts";
+import { aFakeApiServer, kubernetesErrorReply } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -66,7 +66,7 @@ async function aFixture() {
   const warnings: string[] = [];
   const log = { ...quietLog, warn: (fields: object) => void warnings.push(JSON.stringify(fields)) };
   const hosts = new Map<string, string[]>();
-  for (const name of ["p1", "p2", "p3"]) kubernetes.put(POD, aPod(name));
+  for (const name of ["p1", "p2", "p3"]) kubernetes.put(POD_KIND, aPod(name));
 
   function aController(flags: Record<string, string> = {}, awaitsRequired = false) {
     const config = controllerConfigFrom({
@@ -82,7 +82,7 @@ async function aFixture() {
       ofPods: () => ({ controlPlane: [], pin: undefined }),
       checkCertificate: () => undefined,
     };
-    const controller = startServices(config, fixture, { awaitsRequired });
+    const controller = startServiceSync(config, fixture, { awaitsRequired });
     onTestFinished(() => controller.stop());
     return controller;
   }
@@ -101,7 +101,7 @@ async function aFixture() {
   async function inKubernetes(expected: string): Promise<void> {
     const list = () =>
       kubernetes
-        .all<SliceObject>(SLICE)
+        .all<SliceObject>(ENDPOINT_SLICE)
         .filter(({ metadata }) => metadata.name.includes("-weir-"))
         .flatMap(({ endpoints }) => endpoints ?? [])
         .map(({ addresses, conditions }) => `${addresses}${conditions?.ready ? "" : "!"}`)
@@ -129,8 +129,8 @@ async function aFixture() {
 test("two controllers sync a service's pods and machines in both directions, without copying any back", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
-  kubernetes.put(SERVICE, aService("shop", { "weir.mesh/import": "true", ...EXPORTED }));
-  kubernetes.put(SLICE, aSlice("shop-a", "p1 p2?"));
+  kubernetes.put(SERVICE_KIND, aService("shop", { "weir.mesh/import": "true", ...EXPORTED }));
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1 p2?"));
   const [controller] = [aController(), aController()];
   await register("vm", "192.0.2.50");
   await inWeir("p1:healthy p2:unhealthy vm:healthy");
@@ -140,20 +140,20 @@ test("two controllers sync a service's pods and machines in both directions, wit
   controller?.writeMetrics(text);
   expect(text.toString()).toContain('weir_kubernetes_endpoints{direction="import"} 2');
 
-  kubernetes.put(SLICE, aSlice("shop-a", "p1! p2 p3"));
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1! p2 p3"));
   await api.registry.drain({ lease: lease("vm"), deadlineMs: 0 });
   await inWeir("p1:draining p2:healthy p3:healthy vm:draining");
   await inKubernetes("192.0.2.50!");
 
   // A new pod reuses the name and address of the terminated pod. The operator's drain remains in effect.
   await api.registry.drain({ lease: lease("p3@kubernetes"), deadlineMs: 0 });
-  kubernetes.put(SLICE, aSlice("shop-a", "p1 p3"));
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1 p3"));
   await api.registry.deregister({ lease: lease("vm") });
   await inWeir("p1:healthy p3:draining");
   await clock.skipGracePeriod();
   await inWeir("p1:healthy p3:draining");
   await inKubernetes("");
-  kubernetes.delete(SERVICE, "default/shop");
+  kubernetes.delete(SERVICE_KIND, "default/shop");
   await inWeir("");
 });
 
@@ -161,8 +161,8 @@ test("a controller removes instances that ended while no controller ran, and kee
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
   for (const name of ["shop", "cart"]) {
-    kubernetes.put(SERVICE, aService(name, { "weir.mesh/import": "true", ...EXPORTED }));
-    kubernetes.put(SLICE, aSlice(`${name}-a`, "p1 p2"));
+    kubernetes.put(SERVICE_KIND, aService(name, { "weir.mesh/import": "true", ...EXPORTED }));
+    kubernetes.put(ENDPOINT_SLICE, aSlice(`${name}-a`, "p1 p2"));
   }
   await register("vm", "192.0.2.50");
   await register("w1", "192.0.2.60", {
@@ -174,14 +174,16 @@ test("a controller removes instances that ended while no controller ran, and kee
   await first.stop();
   await inWeir("p1:healthy p2:healthy vm:healthy w1:healthy");
 
-  kubernetes.put(SLICE, aSlice("shop-a", "p2 p3"));
-  kubernetes.delete(SERVICE, "default/cart");
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p2 p3"));
+  kubernetes.delete(SERVICE_KIND, "default/cart");
   await api.registry.deregister({ lease: lease("vm") });
   // Adds a leftover slice for a service that is unknown to Weir.
-  const [slice] = kubernetes.all<SliceObject>(SLICE).filter((one) => one.metadata.ownerReferences);
+  const [slice] = kubernetes
+    .all<SliceObject>(ENDPOINT_SLICE)
+    .filter((one) => one.metadata.ownerReferences);
   const labels = { ...slice?.metadata.labels, "kubernetes.io/service-name": "old" };
-  kubernetes.put(SERVICE, aService("old", EXPORTED));
-  kubernetes.put(SLICE, {
+  kubernetes.put(SERVICE_KIND, aService("old", EXPORTED));
+  kubernetes.put(ENDPOINT_SLICE, {
     ...slice,
     metadata: { namespace: "default", name: "old-weir-1", labels },
   });
@@ -196,8 +198,8 @@ test("a controller removes instances that ended while no controller ran, and kee
 
 test("nothing is removed while the API server is down, and pods are registered again after the control plane loses its state [full]", async () => {
   const { kubernetes, plane, clock, aController, inWeir } = await aFixture();
-  kubernetes.put(SERVICE, aService("shop"));
-  kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
+  kubernetes.put(SERVICE_KIND, aService("shop"));
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1 p2"));
   aController();
   await inWeir("p1:healthy p2:healthy");
   kubernetes.stop();
@@ -209,7 +211,7 @@ test("nothing is removed while the API server is down, and pods are registered a
   await plane.stop();
   await aControlPlaneServer({ listen: plane.address, settleAfter: "5m" });
   await inWeir("p1:healthy p2:healthy");
-  kubernetes.put(SLICE, aSlice("shop-a", "p2 p3"));
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p2 p3"));
   kubernetes.compact();
   await kubernetes.start();
   await inWeir("p2:healthy p3:healthy");
@@ -218,7 +220,7 @@ test("nothing is removed while the API server is down, and pods are registered a
 test("EndpointSlices are kept while the control plane is down or unsettled, and while a name does not resolve [full]", async () => {
   const { kubernetes, plane, clock, hosts, warnings, aController, inKubernetes, register } =
     await aFixture();
-  kubernetes.put(SERVICE, aService("shop", EXPORTED));
+  kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));
   hosts.set("vm.test", ["192.0.2.50"]);
   await register("vm", "vm.test");
   const first = aController();
@@ -238,7 +240,7 @@ test("EndpointSlices are kept while the control plane is down or unsettled, and 
 
 test("exportServices creates Services and later deletes them, but never modifies a Service that others created", async () => {
   const { kubernetes, clock, warnings, aController, inKubernetes, register } = await aFixture();
-  const theirs = kubernetes.put(SERVICE, aService("cart", {}));
+  const theirs = kubernetes.put(SERVICE_KIND, aService("cart", {}));
   await register("vm", "192.0.2.50");
   await register("vm", "192.0.2.51", { service: "cart" });
   const first = aController({ exportServices: "default/*" });
@@ -246,25 +248,25 @@ test("exportServices creates Services and later deletes them, but never modifies
   await waitUntil(() => expect(warnings.join()).toMatch(/default\/cart.*is left alone/));
   await register("vm2", "192.0.2.52", { ports: [{ name: "db", port: 5432, protocol: "tcp" }] });
   const ports = () =>
-    kubernetes.all<ServiceObject>(SERVICE)[1]?.spec?.ports?.map(({ port }) => port);
+    kubernetes.all<ServiceObject>(SERVICE_KIND)[1]?.spec?.ports?.map(({ port }) => port);
   await waitUntil(() => expect(ports()).toEqual([80, 5432]));
   await first.stop();
 
   const next = aController();
   await waitUntil(() => expect(next.whyNotReady()).toEqual([]));
   await clock.skipGracePeriod();
-  await waitUntil(() => expect(kubernetes.all(SERVICE)).toEqual([theirs]));
+  await waitUntil(() => expect(kubernetes.all(SERVICE_KIND)).toEqual([theirs]));
   await inKubernetes("");
 });
 
 test("an EndpointSlice is kept until its replacement has been written [full]", async () => {
   const { kubernetes, warnings, aController, inKubernetes, register, clock } = await aFixture();
-  kubernetes.put(SERVICE, aService("shop", EXPORTED));
+  kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));
   await register("vm", "192.0.2.50");
   aController();
   await inKubernetes("192.0.2.50");
   kubernetes.intercept = ({ method }) =>
-    method === "PATCH" ? statusFailure(403, "no quota") : undefined;
+    method === "PATCH" ? kubernetesErrorReply(403, "no quota") : undefined;
   await register("vm", "2001:db8::50", { registrationId: "next" as Instance["registrationId"] });
   await waitUntil(() => expect(warnings.join()).toMatch(/no quota.*it stays/));
   await inKubernetes("192.0.2.50");
@@ -275,14 +277,14 @@ test("an EndpointSlice is kept until its replacement has been written [full]", a
 
 test("a required Service stays imported until a restarted controller knows which Services are required [full]", async () => {
   const { kubernetes, clock, aController, inWeir } = await aFixture();
-  kubernetes.put(SERVICE, aService("shop", {}));
-  kubernetes.put(SLICE, aSlice("shop-a", "p1"));
+  kubernetes.put(SERVICE_KIND, aService("shop", {}));
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1"));
   const first = aController({}, true);
   first.require(new Set(["default/shop"]));
   await inWeir("p1:healthy");
   await first.stop();
   const next = aController({}, true);
-  kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1 p2"));
   await inWeir("p1:healthy p2:healthy");
   await clock.skipGracePeriod();
   await inWeir("p1:healthy p2:healthy");

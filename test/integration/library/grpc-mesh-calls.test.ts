@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { type EchoServer, echoServers } from "../../support/proxy/echo-server.ts";
+import { type EchoServer, startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
 async function oneServer(): Promise<{ a: EchoServer; mesh: ChannelMesh; client: EchoClient }> {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh("peak_ewma");
   mesh.open();
   mesh.setEndpoints([endpointOf(a)]);
@@ -21,13 +21,16 @@ test.each([
   { code: status.UNAVAILABLE, counts: "failed", because: "the endpoint cannot" },
   { code: status.INTERNAL, counts: "failed", because: "the endpoint is broken" },
   { code: status.CANCELLED, counts: "cancelled", because: "nobody wanted the answer" },
-] as const)("the gRPC status $code counts as $counts, because $because", async ({ code, counts }) => {
-  const { mesh, client } = await oneServer();
-  const before = mesh.upstream().stats[counts];
-  expect(await client.say(`fail ${code}`)).toBe(`${code}: told to fail ${code}`);
-  expect(mesh.upstream().stats[counts]).toBe(before + 1);
-  expect(mesh.inFlight()).toEqual({ a: 0 });
-});
+] as const)(
+  "the gRPC status $code counts as $counts, because $because",
+  async ({ code, counts }) => {
+    const { mesh, client } = await oneServer();
+    const before = mesh.upstream().stats[counts];
+    expect(await client.say(`fail ${code}`)).toBe(`${code}: told to fail ${code}`);
+    expect(mesh.upstream().stats[counts]).toBe(before + 1);
+    expect(mesh.inFlight()).toEqual({ a: 0 });
+  },
+);
 
 test("cancelled and timed-out calls no longer count as in flight", async () => {
   const { a, mesh, client } = await oneServer();
@@ -89,7 +92,7 @@ test("no call remains in flight after its server is killed", async () => {
 });
 
 test("an endpoint that drains while credentials are fetched is not called", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
 /** Makes calls continuously in 16 concurrent loops, and counts the responses. */
 class Load {
@@ -35,7 +35,7 @@ class Load {
 }
 
 test("no call fails under load while instances are drained, killed and restarted one at a time", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh("least_request");
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
@@ -47,7 +47,7 @@ test("no call fails under load while instances are drained, killed and restarted
   a.kill();
   await load.until("b", 50);
   mesh.setEndpoints([endpointOf(b)]);
-  const [a2] = await echoServers("a");
+  const [a2] = await startGrpcEchoServers("a");
   mesh.setEndpoints([endpointOf(a2, { process: "a-2" }), endpointOf(b)]);
   await load.until("a", 50);
   mesh.setEndpoints([
@@ -62,7 +62,7 @@ test("no call fails under load while instances are drained, killed and restarted
 });
 
 test("retryable calls do not fail under load when an instance is killed without a drain", async () => {
-  const [a, b, c] = await echoServers("a", "b", "c");
+  const [a, b, c] = await startGrpcEchoServers("a", "b", "c");
   const mesh = new ChannelMesh("peak_ewma");
   mesh.open("default", { retryUnavailable: true });
   mesh.setEndpoints([endpointOf(a), endpointOf(b), endpointOf(c)]);

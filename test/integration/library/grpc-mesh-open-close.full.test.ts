@@ -7,10 +7,10 @@ import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
 test("a gRPC client created before the mesh fails with a clear error, and works once the mesh is open", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const client = new EchoClient("weir:orders");
   expect(await client.say()).toBe("14: no mesh is open in this process: call Mesh.connect first");
   const ready = promisify(client.client.waitForReady.bind(client.client))(Date.now() + 10_000);
@@ -24,7 +24,7 @@ test("a gRPC client created before the mesh fails with a clear error, and works 
 });
 
 test("after the mesh closes, calls fail immediately, even with waitForReady, until a mesh is open again", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   const close = mesh.open();
   mesh.setEndpoints([endpointOf(a)]);
@@ -45,7 +45,7 @@ test("after the mesh closes, calls fail immediately, even with waitForReady, unt
 });
 
 test("a gRPC target can name one of several meshes, and otherwise uses the default mesh", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const [one, two] = [new ChannelMesh(), new ChannelMesh()];
   const closeOne = one.open("one");
   one.setEndpoints([endpointOf(a)]);
@@ -72,7 +72,7 @@ test("a gRPC target can name one of several meshes, and otherwise uses the defau
 });
 
 test("the same service name in another namespace resolves to a different service", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a)]);
@@ -84,7 +84,7 @@ test("the same service name in another namespace resolves to a different service
 });
 
 test("a call to an unregistered service fails with the service's name, and works once an instance registers", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([], "payments");
@@ -97,7 +97,7 @@ test("a call to an unregistered service fails with the service's name, and works
 });
 
 test("a call to a service whose endpoints are all unhealthy fails with that reason", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a, { state: "unhealthy" }), endpointOf(b, { state: "unhealthy" })]);
@@ -112,7 +112,7 @@ test("a call to a service whose endpoints are all unhealthy fails with that reas
 });
 
 test("calls fail after 5 s without a response from the control plane, and work once it responds", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const clock = new FakeClock();
   const mesh = new ChannelMesh("round_robin", clock);
   mesh.open();
@@ -127,7 +127,7 @@ test("calls fail after 5 s without a response from the control plane, and work o
 });
 
 test("draining endpoints receive calls if no other endpoints remain", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a, { state: "draining", revision: 1 })]);
@@ -135,7 +135,7 @@ test("draining endpoints receive calls if no other endpoints remain", async () =
 });
 
 test("an endpoint that restarts at the same address starts with no calls in flight", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a)]);
@@ -159,7 +159,7 @@ test.each(["weir:Orders", "weir:orders:8080", "weir://orders", "weir:/orders", "
 );
 
 test("the user's methodConfig applies, including its timeouts", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a)]);
@@ -172,7 +172,7 @@ test("the user's methodConfig applies, including its timeouts", async () => {
 });
 
 test("an idle channel uses the current endpoints when it wakes up", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a)]);
@@ -187,7 +187,7 @@ test("an idle channel uses the current endpoints when it wakes up", async () => 
 });
 
 test("a process exits after its mesh is closed, even if its gRPC clients were never closed", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const script = new URL("../../support/mesh/channel-mesh-program.ts", import.meta.url);
   const child = spawn(process.execPath, [script.pathname, String(a.port)], {
     stdio: ["ignore", "pipe", "inherit"],

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
 /** Waits until the client is connected to all servers. Before that, calls go only to the connected servers. */
 async function waitUntilConnectedToAll(
@@ -18,7 +18,7 @@ async function waitUntilConnectedToAll(
 }
 
 test("gRPC channels balance per call, not per connection", async () => {
-  const servers = await echoServers("a", "b", "c");
+  const servers = await startGrpcEchoServers("a", "b", "c");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints(servers.map((server) => endpointOf(server)));
@@ -31,7 +31,7 @@ test("gRPC channels balance per call, not per connection", async () => {
 });
 
 test("gRPC channels respect weights, and a weight change opens no new connection", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh("weighted_round_robin");
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
@@ -47,7 +47,7 @@ test("gRPC channels respect weights, and a weight change opens no new connection
 });
 
 test("least_request counts calls that start concurrently", async () => {
-  const servers = await echoServers("a", "b", "c");
+  const servers = await startGrpcEchoServers("a", "b", "c");
   const mesh = new ChannelMesh("least_request_full_scan");
   mesh.open();
   mesh.setEndpoints(servers.map((server) => endpointOf(server)));
@@ -67,7 +67,7 @@ test("least_request counts calls that start concurrently", async () => {
 });
 
 test("a removed endpoint completes its calls and streams, and no call fails", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
@@ -91,7 +91,7 @@ test("a removed endpoint completes its calls and streams, and no call fails", as
 });
 
 test("a draining endpoint receives no new calls, completes its open calls, and can be killed without failures", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
@@ -113,7 +113,7 @@ test("a draining endpoint receives no new calls, completes its open calls, and c
 });
 
 test("undoing a drain opens no new connection", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
@@ -127,7 +127,7 @@ test("undoing a drain opens no new connection", async () => {
 });
 
 test("killing an instance fails only the calls that were in flight there", async () => {
-  const [a, b, c] = await echoServers("a", "b", "c");
+  const [a, b, c] = await startGrpcEchoServers("a", "b", "c");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b), endpointOf(c)]);
@@ -151,7 +151,7 @@ test("killing an instance fails only the calls that were in flight there", async
 });
 
 test("with retryUnavailable, killing an instance fails no call", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open("default", { retryUnavailable: true });
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
@@ -169,7 +169,7 @@ test("with retryUnavailable, killing an instance fails no call", async () => {
 test.each([false, true])(
   "all four gRPC call types work, with retries: %s",
   async (retryUnavailable) => {
-    const [a] = await echoServers("a");
+    const [a] = await startGrpcEchoServers("a");
     const mesh = new ChannelMesh();
     mesh.open("default", { retryUnavailable });
     mesh.setEndpoints([endpointOf(a)]);
@@ -191,7 +191,7 @@ test.each([false, true])(
 );
 
 test("closing a client closes all its connections, even after endpoint changes", async () => {
-  const [a, b] = await echoServers("a", "b");
+  const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();
   mesh.setEndpoints([endpointOf(a), endpointOf(b)]);

@@ -3,14 +3,14 @@ import { brotliCompressSync, gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import type { Mesh } from "../../../src/apps/library/main.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
+import { aMeshOf, echoRequest, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
 async function ask(mesh: Mesh, init: RequestInit): Promise<SeenRequest> {
   return (await (await mesh.fetch("http://echo.weir/a%20b?c=%2F#d", init)).json()) as SeenRequest;
 }
 
 test("mesh.fetch sends the caller's headers along with fetch's default headers", async () => {
-  const mesh = await aMeshOf({ echo });
+  const mesh = await aMeshOf({ echo: echoRequest });
   const headers = new Headers({ "X-One": " a ", accept: "text/*", "user-agent": "mine/1" });
   headers.append("x-many", "1");
   headers.append("x-many", "2");
@@ -38,7 +38,7 @@ test("mesh.fetch sends the caller's headers along with fetch's default headers",
 });
 
 test("mesh.fetch supports all standard methods and custom methods", async () => {
-  const mesh = await aMeshOf({ echo });
+  const mesh = await aMeshOf({ echo: echoRequest });
   const methods = { get: "GET", post: "POST", PUT: "PUT", delete: "DELETE", PATCH: "PATCH" };
   for (const [said, sent] of Object.entries({ ...methods, options: "OPTIONS", REPORT: "REPORT" })) {
     expect((await ask(mesh, { method: said })).method).toBe(sent);
@@ -207,7 +207,7 @@ test("a transport failure rejects with a MeshError, which is the cause of the er
 });
 
 test("mesh.fetch can replace the global fetch [full]", async () => {
-  const mesh = await aMeshOf({ echo });
+  const mesh = await aMeshOf({ echo: echoRequest });
   const before = globalThis.fetch;
   globalThis.fetch = mesh.fetch;
   try {

@@ -1,7 +1,7 @@
 import { PassThrough, Readable, Stream } from "node:stream";
 import { request, FormData as UndiciForm, Request as UndiciRequest } from "undici";
 import { expect, test } from "vitest";
-import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
+import { aMeshOf, echoRequest, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
 const URL_OF_ECHO = "http://echo.weir/";
 const POST = { method: "POST" };
@@ -54,7 +54,7 @@ function oldStream(): Stream {
 }
 
 test("fetch sends each kind of body with its type and its length", async () => {
-  const mesh = await aMeshOf({ echo });
+  const mesh = await aMeshOf({ echo: echoRequest });
   const kinds: readonly [string, RequestInit, ReceivedBody][] = [
     ["text", { body: "zwölf" }, [TEXT, "known", "zwölf"]],
     ["no text", { body: "" }, [TEXT, "known", ""]],
@@ -94,7 +94,7 @@ test("fetch sends each kind of body with its type and its length", async () => {
 });
 
 test("mesh.fetch accepts a native or undici Request, as the input, as the options, or with overriding options", async () => {
-  const mesh = await aMeshOf({ echo });
+  const mesh = await aMeshOf({ echo: echoRequest });
   const init = { method: "PUT", headers: { "x-a": "1" }, body: "one item" };
   const made = () => new Request(`${URL_OF_ECHO}a?b`, init);
   const another = () => new UndiciRequest(`${URL_OF_ECHO}a?b`, init) as unknown as Request;
@@ -118,7 +118,7 @@ test("mesh.fetch accepts a native or undici Request, as the input, as the option
 });
 
 test("undici's request sends each kind of body with its type and its length", async () => {
-  const mesh = await aMeshOf({ echo });
+  const mesh = await aMeshOf({ echo: echoRequest });
   type Options = NonNullable<Parameters<typeof request>[1]>;
   const kinds: readonly [string, () => unknown, ReceivedBody][] = [
     ["text", () => "zwölf", [undefined, "known", "zwölf"]],
@@ -142,7 +142,7 @@ test("undici's request sends each kind of body with its type and its length", as
 });
 
 test("a stream body is sent with the caller's Content-Length", async () => {
-  const mesh = await aMeshOf({ echo });
+  const mesh = await aMeshOf({ echo: echoRequest });
   const headers = { "content-length": "5" };
   const { dispatcher } = mesh;
   const body = Readable.from([bytes]);

@@ -2,13 +2,13 @@ import type { RequestListener } from "node:http";
 import { interceptors, request } from "undici";
 import { expect, test } from "vitest";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
+import { aMeshOf, echoRequest, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
 /** Responds to `/STATUS?to=LOCATION` with that redirect, and echoes all other requests. */
 const moved: RequestListener = (request, response) => {
   const url = new URL(request.url ?? "", "http://moved.weir");
   const status = Number(url.pathname.slice(1));
-  if (!(status > 0)) return echo(request, response);
+  if (!(status > 0)) return echoRequest(request, response);
   const to = url.searchParams.get("to");
   request.resume().on("end", () => {
     response.writeHead(status, to === null ? {} : { location: to }).end("moved");
@@ -16,7 +16,7 @@ const moved: RequestListener = (request, response) => {
 };
 
 const STATUSES = [301, 302, 303, 307, 308];
-const SERVICES = { moved, other: echo };
+const SERVICES = { moved, other: echoRequest };
 
 function from(status: number, to: string): string {
   return `http://moved.weir/${status}?to=${encodeURIComponent(to)}`;

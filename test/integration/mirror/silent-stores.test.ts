@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { EntryStore } from "../../../src/apps/mirror/entry-store.ts";
 import { etcdStore } from "../../../src/apps/mirror/io/etcd/etcd-store.ts";
-import { int } from "../../../src/apps/mirror/io/zookeeper/jute.ts";
+import { encodeInt } from "../../../src/apps/mirror/io/zookeeper/jute.ts";
 import { zookeeperStore } from "../../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
 import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
@@ -28,12 +28,15 @@ function follow(store: EntryStore): string[] {
 
 test("an unresponsive ZooKeeper is detected, even though pings can still be sent", async () => {
   const framed = (...fields: Buffer[]) =>
-    Buffer.concat([int(Buffer.concat(fields).length), ...fields]);
+    Buffer.concat([encodeInt(Buffer.concat(fields).length), ...fields]);
   // The fake sends a session response and an empty child list, and then stays silent.
   const server = createServer((socket) => {
     socket.on("error", () => undefined).resume();
     socket.write(
-      Buffer.concat([framed(Buffer.alloc(36)), framed(int(1), Buffer.alloc(12), int(0))]),
+      Buffer.concat([
+        framed(Buffer.alloc(36)),
+        framed(encodeInt(1), Buffer.alloc(12), encodeInt(0)),
+      ]),
     );
   });
   onTestFinished(() => void server.close());

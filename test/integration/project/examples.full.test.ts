@@ -9,7 +9,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { buildPackageInto } from "../../support/programs/built-package.ts";
-import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
 
 /** Tests docs/start/adding-a-service.md and the programs in examples/ as real processes, with a real control plane. */
 
@@ -70,7 +70,12 @@ function startDocumented(name: string, port: number, below = ""): RunningProcess
 }
 
 async function endpointsOf(service: string): Promise<readonly { readonly state: string }[]> {
-  const text = await runIn(folder, "weir", ["endpoints", service, "-o", "json"], environment);
+  const text = await runProgramIn(
+    folder,
+    "weir",
+    ["endpoints", service, "-o", "json"],
+    environment,
+  );
   return JSON.parse(text).endpoints;
 }
 

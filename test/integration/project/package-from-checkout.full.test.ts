@@ -9,8 +9,8 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { freshClone } from "../../support/programs/fresh-clone.ts";
-import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { aCollector } from "../../support/telemetry/collector.ts";
 
 /** Tests each installation method of docs/start/installing.md from a fresh clone without dependencies or a build. */
@@ -26,14 +26,14 @@ const TRACE = "0af7651916cd43dd8448eb211c80319c";
 async function install(what: string): Promise<{ project: string; weir: string }> {
   const project = scratchFolder();
   writeFileSync(join(project, "package.json"), '{ "private": true, "type": "module" }\n');
-  await runIn(project, "npm", ["install", ...QUIET, what]);
+  await runProgramIn(project, "npm", ["install", ...QUIET, what]);
   return { project, weir: join(project, "node_modules", ".bin", "weir") };
 }
 
 /** Installs `what` globally under a temporary prefix. @returns the path of the `weir` command. */
 async function installGlobally(what: string): Promise<string> {
   const prefix = scratchFolder();
-  await runIn(prefix, "npm", ["install", "--global", "--prefix", prefix, ...QUIET, what]);
+  await runProgramIn(prefix, "npm", ["install", "--global", "--prefix", prefix, ...QUIET, what]);
   return join(prefix, "bin", "weir");
 }
 
@@ -65,7 +65,7 @@ async function expectCommandWorks(weir: string): Promise<string> {
   ]);
   const headers = { host: "orders.weir", traceparent: `00-${TRACE}-b7ad6b7169203331-01` };
   await waitUntil("the agent relays", async () => {
-    return (await ask({ port: listen }, { headers })).body === "served";
+    return (await sendRequestTo({ port: listen }, { headers })).body === "served";
   });
   await waitUntil("a span", () => collector.spans.length > 0);
   expect(collector.spans[0]).toMatchObject({ traceId: TRACE, serviceName: "weir-agent" });
@@ -82,15 +82,20 @@ async function expectLibraryWorks(project: string, controlPlane: string): Promis
   const options = ["--module", "NodeNext", "--target", "ES2022", "--strict", "program.ts"];
   // package.full.test.ts checks the declarations themselves.
   const tsc = repositoryFile("node_modules/.bin/tsc");
-  await runIn(project, tsc, ["--ignoreConfig", "--skipLibCheck", ...options]);
-  expect(await runIn(project, process.execPath, ["program.js"])).toBe("served\n");
+  await runProgramIn(project, tsc, ["--ignoreConfig", "--skipLibCheck", ...options]);
+  expect(await runProgramIn(project, process.execPath, ["program.js"])).toBe("served\n");
 }
 
 test(
   "npm pack of a fresh clone gives a tarball that works without the clone, in a project and globally",
   async () => {
     const [clone, folder] = [freshClone(), scratchFolder()];
-    const name = await runIn(clone, "npm", ["pack", "--silent", "--pack-destination", folder]);
+    const name = await runProgramIn(clone, "npm", [
+      "pack",
+      "--silent",
+      "--pack-destination",
+      folder,
+    ]);
     const tarball = join(folder, name.trim());
     rmSync(clone, { recursive: true });
     const { project, weir } = await install(tarball);
@@ -119,9 +124,9 @@ test(
   async () => {
     const clone = freshClone();
     const author = ["-c", "user.name=a", "-c", "user.email=a@localhost"];
-    await runIn(clone, "git", ["init", "--quiet"]);
-    await runIn(clone, "git", ["add", "."]);
-    await runIn(clone, "git", [...author, "commit", "--quiet", "-m", "all"]);
+    await runProgramIn(clone, "git", ["init", "--quiet"]);
+    await runProgramIn(clone, "git", ["add", "."]);
+    await runProgramIn(clone, "git", [...author, "commit", "--quiet", "-m", "all"]);
     const { project, weir } = await install(`git+file://${clone}`);
     rmSync(clone, { recursive: true });
     await expectLibraryWorks(project, await expectCommandWorks(weir));

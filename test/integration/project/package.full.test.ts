@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { fetchDashboardFiles } from "../../support/control-plane/dashboard-files.ts";
 import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
-import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
 
 /** Tests the package as users get it: packed, installed in an empty folder, and run from there. */
 
@@ -47,14 +47,14 @@ beforeAll(async () => {
   root = mkdtempSync(join(tmpdir(), "weir-package-"));
   folder = join(root, "app");
   mkdirSync(folder);
-  const report = await runIn(repositoryFile("."), "npm", [
+  const report = await runProgramIn(repositoryFile("."), "npm", [
     ...["pack", "--json", "--silent", "--pack-destination", root],
   ]);
   const [tarball] = JSON.parse(report.slice(report.indexOf("[")));
   packed = tarball.files;
   writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
   const quiet = ["--prefer-offline", "--no-audit", "--no-fund"];
-  await runIn(folder, "npm", ["install", ...quiet, join(root, tarball.filename)]);
+  await runProgramIn(folder, "npm", ["install", ...quiet, join(root, tarball.filename)]);
   weir = join(folder, "node_modules", ".bin", "weir");
   server = start(["server", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"]);
   const [, address = ""] = await server.line(/gRPC API +(\S+)/);
@@ -79,7 +79,7 @@ afterAll(async () => {
 /** Runs `node FILE` in the installation folder. @returns its output. */
 async function node(file: string): Promise<string> {
   const env = terminalEnvironment({ WEIR_CONTROL_PLANE: controlPlane });
-  return await runIn(folder, process.execPath, [file], env);
+  return await runProgramIn(folder, process.execPath, [file], env);
 }
 
 function example(name: string): string {
@@ -108,18 +108,18 @@ test("the package contains the runtime files, declarations and source maps, and 
 });
 
 test("npx weir runs", async () => {
-  expect(await runIn(folder, "npx", ["--no-install", "weir", "version"])).toMatch(
+  expect(await runProgramIn(folder, "npx", ["--no-install", "weir", "version"])).toMatch(
     /^weir \d+\.\d+\.\d+ \(Node v[\d.]+\) commit \S+\n$/,
   );
 });
 
 test("the installed server lists registered instances, and supports gRPC reflection", async () => {
   const ask = ["endpoints", "hello", "-o", "json", "--server", controlPlane];
-  const { endpoints } = JSON.parse(await runIn(folder, weir, ask));
+  const { endpoints } = JSON.parse(await runProgramIn(folder, weir, ask));
   expect(endpoints).toHaveLength(2);
   const list = ["curl", "--protocol", "grpc", "--http2-prior-knowledge", "--list-methods"];
   const buf = repositoryFile("node_modules/.bin/buf");
-  expect(await runIn(folder, buf, [...list, `http://${controlPlane}`])).toContain(
+  expect(await runProgramIn(folder, buf, [...list, `http://${controlPlane}`])).toContain(
     "weir.v1.RegistryService/Register",
   );
 });
@@ -153,22 +153,26 @@ test.each([{ skipLibCheck: true }, { skipLibCheck: false }])(
     const project = { compilerOptions, files: ["library.ts"] };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project));
     writeFileSync(join(folder, "package.json"), '{ "private": true, "type": "module" }\n');
-    await runIn(folder, repositoryFile("node_modules/.bin/tsc"), ["-p", "."]);
+    await runProgramIn(folder, repositoryFile("node_modules/.bin/tsc"), ["-p", "."]);
     expect(await node("out/library.js")).toContain("hello from");
   },
 );
 
 test("importing the package in an unsupported Node version fails with a clear message", async () => {
-  const said = await runIn(folder, process.execPath, ["--import", OLD_NODE, "-e", IMPORT]);
+  const said = await runProgramIn(folder, process.execPath, ["--import", OLD_NODE, "-e", IMPORT]);
   expect(said).toMatch(/^NODE_TOO_OLD weir-mesh needs Node 22\.19 or newer, this is 22\.18\.0: /);
 });
 
 test("a real outdated Node, if the machine has one, also gets a clear version error", async () => {
   const candidates = ["/usr/bin/node", "/usr/local/bin/node"].filter((path) => existsSync(path));
   for (const candidate of candidates) {
-    const version = await runIn(folder, candidate, ["-p", "process.versions.node"]);
+    const version = await runProgramIn(folder, candidate, ["-p", "process.versions.node"]);
     if (Number.parseInt(version, 10) >= 22) continue;
-    expect(await runIn(folder, candidate, ["-e", IMPORT])).toMatch(/^NODE_TOO_OLD weir-mesh needs/);
-    await expect(runIn(folder, candidate, [weir, "version"])).rejects.toThrow("needs Node 22.19");
+    expect(await runProgramIn(folder, candidate, ["-e", IMPORT])).toMatch(
+      /^NODE_TOO_OLD weir-mesh needs/,
+    );
+    await expect(runProgramIn(folder, candidate, [weir, "version"])).rejects.toThrow(
+      "needs Node 22.19",
+    );
   }
 });

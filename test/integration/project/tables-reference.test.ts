@@ -4,7 +4,11 @@ import { expect, test } from "vitest";
 import { ALL_RULES } from "../../../src/apps/cli/check/rules.ts";
 import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
 import { CATALOGUE } from "../../../src/diagnosis/catalogue.ts";
-import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/routing/core/route-fields.ts";
+import {
+  CLIENT_KINDS,
+  type ClientKind,
+  ROUTE_FIELDS,
+} from "../../../src/routing/core/route-fields.ts";
 import { NATS_DEFECTS } from "../../../src/shared/core/nats-versions.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 
@@ -40,9 +44,9 @@ const TABLES = [
   },
   {
     page: "docs/tasks/routes.md",
-    head: ["field", ...Object.values(CALLERS)],
+    head: ["field", ...Object.values(CLIENT_KINDS)],
     rows: Object.entries(ROUTE_FIELDS).map(([field, support]) => {
-      const cells = (Object.keys(CALLERS) as Caller[]).map((caller) => support[caller]);
+      const cells = (Object.keys(CLIENT_KINDS) as ClientKind[]).map((caller) => support[caller]);
       return [
         `\`${field}\``,
         ...cells.map((one) => (typeof one === "string" ? SUPPORT[one] : one.but)),

@@ -7,19 +7,19 @@ import { WriteBatch } from "../../../src/proxy/connections/write-batch.ts";
 import { ConcurrencyLimit } from "../../../src/proxy/core/concurrency-limit.ts";
 import { PoolWaiters } from "../../../src/proxy/core/pool-waiters.ts";
 import { Http1Pool } from "../../../src/proxy/http1/connection-pool.ts";
-import { RequestBlock } from "../../../src/proxy/http2/request-block.ts";
+import { RequestHeaderBlock } from "../../../src/proxy/http2/request-block.ts";
 import { OPEN } from "../../../src/proxy/mux/frames.ts";
 import { MuxServer } from "../../../src/proxy/mux/mux-server.ts";
 import { MuxStream } from "../../../src/proxy/mux/mux-stream.ts";
 import type { RelayContext } from "../../../src/proxy/relay/relay-context.ts";
 import { RequestPath } from "../../../src/proxy/request/request-path.ts";
 import { AdmissionQueue } from "../../../src/shared/core/admission-queue.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { frameBytes } from "../../support/proxy/http2-frames.ts";
+import { encodeFrame } from "../../support/proxy/http2-frames.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, sendRaw, startProxy } from "../../support/proxy/proxy.ts";
-import { tcpService } from "../../support/proxy/tcp-service.ts";
+import { startTcpService } from "../../support/proxy/tcp-service.ts";
 
 async function proxyTo(port: number, connectTimeoutMs = 20_000) {
   const proxy = await startProxy([endpointAt("a", port, undefined, "http2")], {
@@ -39,7 +39,7 @@ test("requests are shed without parsing their headers, and later requests keep a
   await ask(0);
   await ask(0);
   const hasRoom = vi.spyOn(proxy.admission.streams, "hasRoomWithin").mockReturnValue(false);
-  const read = vi.spyOn(RequestBlock, "read");
+  const read = vi.spyOn(RequestHeaderBlock, "read");
   const shed = await Promise.all(Array.from({ length: 50 }, (_, id) => ask(id)));
   expect(
     new Set(shed.map(({ status, headers }) => `${status} ${headers["x-weir-reason"]}`)),
@@ -129,7 +129,7 @@ test("a connect timeout fails no waiting request while another connection still 
     { maxConcurrentStreams: 1 },
   );
   let count = 0;
-  const wire = await tcpService((socket) => {
+  const wire = await startTcpService((socket) => {
     if (++count !== 2)
       socket.pipe(connect(server.port, "127.0.0.1").on("error", () => {})).pipe(socket);
   });
@@ -156,7 +156,7 @@ function http1PoolTo(port: number) {
 }
 
 test("an HTTP/1.1 pool connects again when a busy instance has not accepted a connection", async () => {
-  const { pool, take } = http1PoolTo((await tcpService(() => undefined)).port);
+  const { pool, take } = http1PoolTo((await startTcpService(() => undefined)).port);
   const taken = take();
   for (const connection of pool.connections) {
     connection.timedOutWhileBusy = true;
@@ -169,7 +169,7 @@ test("a request head buffered in the write batch is sent before its body and bef
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(WriteBatch.prototype, "add").mockReturnValue();
   const received = Promise.withResolvers<string>();
-  const { port } = await tcpService((socket) => received.resolve(text(socket)));
+  const { port } = await startTcpService((socket) => received.resolve(text(socket)));
   const connection = await http1PoolTo(port).take();
   connection.write("head ", Buffer.alloc(0));
   connection.write("", Buffer.from("body "));
@@ -183,12 +183,13 @@ test("a multiplexed stream is confirmed at once, but served only when the admiss
   vi.spyOn(AdmissionQueue.prototype, "tryStart").mockReturnValue(false);
   const enqueue = vi.spyOn(AdmissionQueue.prototype, "enqueue").mockReturnValue();
   const options = { isVerified: true, accept: vi.fn(), drain: vi.fn() };
-  const { port } = await tcpService(
-    (socket) => void new MuxServer({ admission: new Admission() } as RelayContext, socket, options),
+  const { port } = await startTcpService(
+    (socket) =>
+      void new MuxServer({ admission: new ProgramAdmission() } as RelayContext, socket, options),
   );
   const client = connect(port, "127.0.0.1").on("error", () => {});
   onTestFinished(() => void client.destroy());
-  const open = frameBytes({ type: OPEN, flags: 0, id: 1, payload: Buffer.alloc(0) });
+  const open = encodeFrame({ type: OPEN, flags: 0, id: 1, payload: Buffer.alloc(0) });
   client.write(open);
   expect(await once(client, "data")).toEqual([open]);
   expect(options.accept).not.toHaveBeenCalled();

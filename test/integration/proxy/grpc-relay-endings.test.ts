@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { type ServerDuplexStream, type ServerUnaryCall, status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { textServer } from "../../support/control-plane/text-server.ts";
+import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 import { startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { closedPort, type TestProxy } from "../../support/proxy/proxy.ts";
-import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
+import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grpc.ts";
 
 /** Tests load balancing, cancellation and failures of gRPC calls through the agent. */
 
@@ -24,7 +24,7 @@ function sayOften(client: EchoClient, count: number, request = "hello"): Promise
 /** Starts a server that records its calls and never responds. */
 async function silentServer() {
   const calls: (ServerUnaryCall<string, string> | ServerDuplexStream<string, string>)[] = [];
-  const server = await textServer({
+  const server = await startTextServer({
     unary: (call) => void calls.push(call),
     bidi: (call) => {
       calls.push(call);
@@ -37,8 +37,8 @@ async function silentServer() {
 
 test("an expired deadline ends the call at the client and at the service", async () => {
   const server = await silentServer();
-  const proxy = await proxyToGrpc([server]);
-  const answer = clientOf(proxy).say("hello", { deadlineMs: 2_000 });
+  const proxy = await startGrpcProxy([server]);
+  const answer = proxyEchoClient(proxy).say("hello", { deadlineMs: 2_000 });
   expect(await answer).toMatch(/^4: /);
   await nothingInFlight(proxy);
   await waitUntil("the service gives up", () => server.calls[0]?.cancelled);
@@ -49,17 +49,17 @@ test("a 404 response without a gRPC status is UNIMPLEMENTED for the client and c
   const { port } = await startHttp2Server((_request, response) => {
     response.writeHead(404).end();
   });
-  const proxy = await proxyToGrpc([{ port }]);
-  expect(await clientOf(proxy).say()).toMatch(/^12: /);
+  const proxy = await startGrpcProxy([{ port }]);
+  expect(await proxyEchoClient(proxy).say()).toMatch(/^12: /);
   await nothingInFlight(proxy);
   expect(proxy.service.stats).toMatchObject({ succeeded: 0, failed: 1 });
 });
 
 test("a unary call that the client cancels is cancelled at the service", async () => {
   const server = await silentServer();
-  const proxy = await proxyToGrpc([server]);
+  const proxy = await startGrpcProxy([server]);
   const answer = new Promise<string>((resolve) => {
-    const call = clientOf(proxy).start("hello", resolve);
+    const call = proxyEchoClient(proxy).start("hello", resolve);
     void waitUntil("it arrived", () => server.calls.length === 1, { timeoutMs: PATIENCE_MS }).then(
       () => call.cancel(),
     );
@@ -72,8 +72,8 @@ test("a unary call that the client cancels is cancelled at the service", async (
 
 test("a stream that the client cancels is cancelled at the service", async () => {
   const server = await silentServer();
-  const proxy = await proxyToGrpc([server]);
-  const call = clientOf(proxy).bidi();
+  const proxy = await startGrpcProxy([server]);
+  const call = proxyEchoClient(proxy).bidi();
   call.on("error", () => undefined);
   call.write("hello");
   await waitUntil("it arrived", () => server.calls.length === 1);
@@ -84,8 +84,8 @@ test("a stream that the client cancels is cancelled at the service", async () =>
 
 test("the calls of a client that disconnects are cancelled at the service", async () => {
   const server = await silentServer();
-  const proxy = await proxyToGrpc([server]);
-  const client = clientOf(proxy);
+  const proxy = await startGrpcProxy([server]);
+  const client = proxyEchoClient(proxy);
   const call = client.bidi();
   call.on("error", () => undefined);
   call.write("hello");
@@ -97,21 +97,21 @@ test("the calls of a client that disconnects are cancelled at the service", asyn
 });
 
 test("calls to an endpoint that refuses connections go to another one", async () => {
-  const [a] = await echoServers("a");
-  const proxy = await proxyToGrpc([{ port: await closedPort() }, a]);
-  const answers = await sayOften(clientOf(proxy), 20);
+  const [a] = await startGrpcEchoServers("a");
+  const proxy = await startGrpcProxy([{ port: await closedPort() }, a]);
+  const answers = await sayOften(proxyEchoClient(proxy), 20);
   expect(answers).toEqual(answers.map(() => "a"));
 });
 
 test("if all endpoints refuse connections, the gRPC error names the endpoint that was tried", async () => {
-  const proxy = await proxyToGrpc([{ port: await closedPort() }]);
-  const answer = await clientOf(proxy).say();
+  const proxy = await startGrpcProxy([{ port: await closedPort() }]);
+  const answer = await proxyEchoClient(proxy).say();
   expect(answer).toMatch(/^14: .*orders-0 at 127\.0\.0\.1:\d+.*Check that the instance runs/);
 });
 
 test("a call to a service without endpoints fails with UNAVAILABLE and the reason", async () => {
-  const proxy = await proxyToGrpc([]);
-  expect(await clientOf(proxy).say()).toBe(`14: 503: ${proxy.service.whyEmpty()}.`);
+  const proxy = await startGrpcProxy([]);
+  expect(await proxyEchoClient(proxy).say()).toBe(`14: 503: ${proxy.service.whyEmpty()}.`);
   await nothingInFlight(proxy);
 });
 
@@ -121,8 +121,10 @@ test.each([
 ])(
   "a call to the unroutable authority $authority fails with an explanation",
   async ({ authority, says }) => {
-    const [a] = await echoServers("a");
-    const client = clientOf(await proxyToGrpc([a]), { "grpc.default_authority": authority });
+    const [a] = await startGrpcEchoServers("a");
+    const client = proxyEchoClient(await startGrpcProxy([a]), {
+      "grpc.default_authority": authority,
+    });
     const answer = await client.say();
     expect(answer).toMatch(/^14: /);
     expect(answer).toContain(says);
@@ -130,9 +132,9 @@ test.each([
 );
 
 test("concurrent calls on one connection are spread evenly across all endpoints", async () => {
-  const servers = await echoServers("a", "b", "c", "d");
-  const proxy = await proxyToGrpc(servers);
-  const answers = sayOften(clientOf(proxy), 100, "hold");
+  const servers = await startGrpcEchoServers("a", "b", "c", "d");
+  const proxy = await startGrpcProxy(servers);
+  const answers = sayOften(proxyEchoClient(proxy), 100, "hold");
   const held = () => servers.map(({ heldCount }) => heldCount);
   await waitUntil("all have arrived", () => held().reduce((a, b) => a + b) === 100);
   expect(held()).toEqual([25, 25, 25, 25]);
@@ -145,15 +147,15 @@ test("concurrent calls on one connection are spread evenly across all endpoints"
 
 test("no call fails before, during or after a server's graceful shutdown", async () => {
   const held: (() => void)[] = [];
-  const leaving = await textServer({
+  const leaving = await startTextServer({
     unary: ({ request }, reply) => {
       if (request === "hold") held.push(() => reply(null, "held"));
       else reply(null, "leaving");
     },
   });
-  const [staying] = await echoServers("staying");
-  const proxy = await proxyToGrpc([leaving, staying]);
-  const client = clientOf(proxy);
+  const [staying] = await startGrpcEchoServers("staying");
+  const proxy = await startGrpcProxy([leaving, staying]);
+  const client = proxyEchoClient(proxy);
   const slow = sayOften(client, 10, "hold");
   await waitUntil("calls are under way", () => held.length + staying.heldCount === 10);
   const quick: Promise<string[]>[] = [];
@@ -174,9 +176,9 @@ test("no call fails before, during or after a server's graceful shutdown", async
 });
 
 test("when an endpoint dies, its in-flight calls fail and later calls go to another endpoint", async () => {
-  const [a, b] = await echoServers("a", "b");
-  const proxy = await proxyToGrpc([a, b]);
-  const client = clientOf(proxy);
+  const [a, b] = await startGrpcEchoServers("a", "b");
+  const proxy = await startGrpcProxy([a, b]);
+  const client = proxyEchoClient(proxy);
   const held = sayOften(client, 2, "hold");
   await waitUntil("both are asked", () => a.heldCount === 1 && b.heldCount === 1);
   a.kill();
@@ -191,9 +193,9 @@ test("when an endpoint dies, its in-flight calls fail and later calls go to anot
 });
 
 test("a stream whose endpoint dies ends with UNAVAILABLE instead of OK", async () => {
-  const [a] = await echoServers("a");
-  const proxy = await proxyToGrpc([a]);
-  const call = clientOf(proxy).serverStream("hold");
+  const [a] = await startGrpcEchoServers("a");
+  const proxy = await startGrpcProxy([a]);
+  const call = proxyEchoClient(proxy).serverStream("hold");
   expect(await once(call, "data")).toEqual(["a 1"]);
   a.kill();
   const [error] = (await once(call, "error")) as [{ code: status }];

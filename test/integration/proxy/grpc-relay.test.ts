@@ -8,10 +8,10 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { type TextHandlers, textServer } from "../../support/control-plane/text-server.ts";
+import { startTextServer, type TextCallHandlers } from "../../support/control-plane/text-server.ts";
 import type { EchoClient } from "../../support/proxy/echo-client.ts";
 import { ECHO_METHODS } from "../../support/proxy/echo-server.ts";
-import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
+import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grpc.ts";
 
 /** Tests that the agent relays everything between a gRPC client and a gRPC server unchanged. */
 
@@ -21,7 +21,7 @@ const LONG_MESSAGES = {
   "grpc.max_send_message_length": 16 * 1024 * 1024,
 };
 
-const answerBack: TextHandlers["unary"] = (call, reply) => reply(null, call.request);
+const answerBack: TextCallHandlers["unary"] = (call, reply) => reply(null, call.request);
 
 /** Makes a unary call with `metadata`. Resolves with the initial metadata, the trailers and any error. */
 function callWith(client: EchoClient, metadata: Metadata) {
@@ -52,13 +52,13 @@ function callWith(client: EchoClient, metadata: Metadata) {
 }
 
 test("a unary gRPC call is relayed to the service and back", async () => {
-  const server = await textServer({ unary: answerBack });
-  const client = clientOf(await proxyToGrpc([server]));
+  const server = await startTextServer({ unary: answerBack });
+  const client = proxyEchoClient(await startGrpcProxy([server]));
   expect(await client.say("hello")).toBe("hello");
 });
 
 test("messages of a client's stream arrive in their order", async () => {
-  const server = await textServer({
+  const server = await startTextServer({
     clientStream: (call, reply) => {
       let all = "";
       call.on("data", (text: string) => {
@@ -67,31 +67,31 @@ test("messages of a client's stream arrive in their order", async () => {
       call.on("end", () => reply(null, all));
     },
   });
-  const client = clientOf(await proxyToGrpc([server]));
+  const client = proxyEchoClient(await startGrpcProxy([server]));
   const messages = Array.from({ length: 1_000 }, (_, index) => String(index));
   expect(await client.clientStream(messages)).toBe(`${messages.join(",")},`);
 });
 
 test("messages of a server's stream arrive in their order", async () => {
-  const server = await textServer({
+  const server = await startTextServer({
     serverStream: (call) => {
       for (let index = 0; index < 1_000; index++) call.write(`${call.request} ${index}`);
       call.end();
     },
   });
-  const client = clientOf(await proxyToGrpc([server]));
+  const client = proxyEchoClient(await startGrpcProxy([server]));
   const received: string[] = await client.serverStream("piece").toArray();
   expect(received).toEqual(Array.from({ length: 1_000 }, (_, index) => `piece ${index}`));
 });
 
 test("messages of a bidirectional stream are relayed immediately in both directions", async () => {
-  const server = await textServer({
+  const server = await startTextServer({
     bidi: (call) => {
       call.on("data", (text: string) => call.write(`${text}!`));
       call.on("end", () => call.end());
     },
   });
-  const call = clientOf(await proxyToGrpc([server])).bidi();
+  const call = proxyEchoClient(await startGrpcProxy([server])).bidi();
   for (let turn = 0; turn < 50; turn++) {
     call.write(`turn ${turn}`);
     expect(await once(call, "data")).toEqual([`turn ${turn}!`]);
@@ -101,9 +101,9 @@ test("messages of a bidirectional stream are relayed immediately in both directi
 });
 
 test("messages of 4 MB pass both ways, several at once on one connection", async () => {
-  const server = await textServer({ unary: answerBack }, LONG_MESSAGES);
-  const proxy = await proxyToGrpc([server]);
-  const client = clientOf(proxy, LONG_MESSAGES);
+  const server = await startTextServer({ unary: answerBack }, LONG_MESSAGES);
+  const proxy = await startGrpcProxy([server]);
+  const client = proxyEchoClient(proxy, LONG_MESSAGES);
   const texts = Array.from({ length: 4 }, () => randomBytes(2 * 1024 * 1024).toString("hex"));
   const answers = await Promise.all(texts.map((text) => client.say(text)));
   // Avoids `toEqual` on the texts, because the diff would be megabytes long.
@@ -112,8 +112,8 @@ test("messages of 4 MB pass both ways, several at once on one connection", async
 });
 
 test("a compressed gRPC message reaches the service intact", async () => {
-  const server = await textServer({ unary: answerBack });
-  const client = clientOf(await proxyToGrpc([server]), {
+  const server = await startTextServer({ unary: answerBack });
+  const client = proxyEchoClient(await startGrpcProxy([server]), {
     "grpc.default_compression_algorithm": compressionAlgorithms.gzip,
   });
   const text = "the same again ".repeat(10_000);
@@ -123,7 +123,7 @@ test("a compressed gRPC message reaches the service intact", async () => {
 test("metadata passes both ways: binary, repeated, and in whatever case it was written", async () => {
   const everyByte = Buffer.from(Array.from({ length: 256 }, (_, index) => index));
   let received = new Metadata();
-  const server = await textServer({
+  const server = await startTextServer({
     unary: (call, reply) => {
       received = call.metadata;
       const initial = new Metadata();
@@ -143,7 +143,7 @@ test("metadata passes both ways: binary, repeated, and in whatever case it was w
   metadata.add("twice", "two");
   metadata.set("empty", "");
   metadata.set("all-bytes-bin", everyByte);
-  const client = clientOf(await proxyToGrpc([server]));
+  const client = proxyEchoClient(await startGrpcProxy([server]));
   const { initial, trailing, error } = await callWith(client, metadata);
   expect(error).toBeNull();
   expect(received.getMap()).toMatchObject({
@@ -159,10 +159,10 @@ test("metadata passes both ways: binary, repeated, and in whatever case it was w
 });
 
 test("the service sees the authority that its client asked for", async () => {
-  const server = await textServer({
+  const server = await startTextServer({
     unary: (call: ServerUnaryCall<string, string>, reply) => reply(null, call.getHost()),
   });
-  expect(await clientOf(await proxyToGrpc([server])).say()).toBe("orders.weir");
+  expect(await proxyEchoClient(await startGrpcProxy([server])).say()).toBe("orders.weir");
 });
 
 const CODES = Object.entries(status).filter(
@@ -172,28 +172,28 @@ const CODES = Object.entries(status).filter(
 test.each(CODES)("the gRPC status %s reaches the client with its details", async (_name, code) => {
   const details = "100 % of „Bücher“ are\nsold out";
   const packed = Buffer.from([8, 5, 0, 255]);
-  const server = await textServer({
+  const server = await startTextServer({
     unary: (_call, reply) => {
       const metadata = new Metadata();
       metadata.set("grpc-status-details-bin", packed);
       reply({ code, details, metadata });
     },
   });
-  const client = clientOf(await proxyToGrpc([server]));
+  const client = proxyEchoClient(await startGrpcProxy([server]));
   const { error, trailing } = await callWith(client, new Metadata());
   expect(error).toMatchObject({ code, details });
   expect(trailing.get("grpc-status-details-bin")).toEqual([packed]);
 });
 
 test("messages sent before a stream's error still reach the client", async () => {
-  const server = await textServer({
+  const server = await startTextServer({
     serverStream: (call) => {
       call.write("one");
       call.write("two");
       call.emit("error", { code: status.DATA_LOSS, details: "the rest is gone" });
     },
   });
-  const call = clientOf(await proxyToGrpc([server])).serverStream("hello");
+  const call = proxyEchoClient(await startGrpcProxy([server])).serverStream("hello");
   const received: string[] = [];
   call.on("data", (text: string) => received.push(text));
   const [error] = (await once(call, "error")) as [ServiceError];
@@ -202,7 +202,7 @@ test("messages sent before a stream's error still reach the client", async () =>
 });
 
 test("a call to an unimplemented method returns the service's own error", async () => {
-  const server = await textServer({});
-  const answer = await clientOf(await proxyToGrpc([server])).say();
+  const server = await startTextServer({});
+  const answer = await proxyEchoClient(await startGrpcProxy([server])).say();
   expect(answer).toMatch(/^12: The server does not implement the method/);
 });

@@ -5,10 +5,10 @@ import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { MAX_HEAD_BYTES } from "../../../src/proxy/http1-parser/request-head.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
-import { rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 /** Tests clients and services that use different HTTP versions. */
 
@@ -32,7 +32,7 @@ async function oldToNew(listener: Parameters<typeof startHttp2Server>[0]): Promi
 }
 
 test("HTTP/2 to HTTP/1.1: the service receives an ordinary HTTP/1.1 request without pseudo-headers", async () => {
-  const client = await newToOld(echo);
+  const client = await newToOld(echoRequestAsJson);
   const { status, body } = await client.ask({ path: "/a?b=c", headers: { cookie: "a=1; b=2" } });
   expect(status).toBe(200);
   const { headers, ...rest } = JSON.parse(body);
@@ -97,7 +97,7 @@ test("HTTP/2 to HTTP/1.1: a response head of the maximum size reaches the client
 
 test("HTTP/2 to HTTP/1.1: an early response ends the unfinished request", async () => {
   // Unlike Node's server, this endpoint keeps the connection open and waits for the rest of the body.
-  const { port } = await rawEndpoint((socket, text) => {
+  const { port } = await startRawEndpoint((socket, text) => {
     if (text.endsWith("\r\n\r\n"))
       socket.write("HTTP/1.1 413 No\r\ncontent-length: 8\r\n\r\ntoo much");
   });
@@ -121,7 +121,7 @@ test("HTTP/2 to HTTP/1.1: failed requests leak no timers", async () => {
 
 test("HTTP/1.1 to HTTP/2: the service receives an ordinary HTTP/2 request without hop-by-hop headers", async () => {
   const proxy = await oldToNew(echoHttp2);
-  const { status, body } = await ask(proxy, {
+  const { status, body } = await sendRequestTo(proxy, {
     path: "/a?b=c",
     headers: { "X-Mixed-Case": "Kept As It Is", connection: "x-private", "x-private": "1" },
   });
@@ -144,7 +144,7 @@ test.each([
   { body: randomBytes(500_000).toString("hex"), headers: { "transfer-encoding": "chunked" } },
 ])("HTTP/1.1 to HTTP/2: a body with $headers arrives whole", async ({ body, headers }) => {
   const proxy = await oldToNew((request, response) => void request.pipe(response));
-  const answer = await ask(proxy, { method: "POST", headers, body });
+  const answer = await sendRequestTo(proxy, { method: "POST", headers, body });
   expect(answer.status).toBe(200);
   expect(answer.body === body).toBe(true);
 });
@@ -159,7 +159,7 @@ test.each([
     response.end();
   });
   const { method, status, headers } = wanted;
-  expect(await ask(proxy, { method })).toMatchObject({ status, headers, body: "" });
+  expect(await sendRequestTo(proxy, { method })).toMatchObject({ status, headers, body: "" });
 });
 
 test("HTTP/1.1 to HTTP/2: trailers follow the body", async () => {
@@ -177,13 +177,15 @@ test("HTTP/1.1 to HTTP/2: trailers follow the body", async () => {
 });
 
 test("a service registered with the wrong HTTP version causes an error that explains the mismatch", async () => {
-  const old = await startServer(echo);
+  const old = await startServer(echoRequestAsJson);
   onTestFinished(old.stop);
   const grpc = { method: "POST", headers: { "content-type": "application/grpc" } };
   const { headers } = await new Http2Client(await proxyTo(old.port, "http1")).ask(grpc);
   expect(headers["grpc-message"]).toContain("it speaks HTTP/1.1 on this port, and no HTTP/2");
   const { port } = await startHttp2Server(echoHttp2);
-  expect((await ask(await proxyTo(port, "http1"))).body).toContain("with protocol: grpc, or http2");
+  expect((await sendRequestTo(await proxyTo(port, "http1"))).body).toContain(
+    "with protocol: grpc, or http2",
+  );
 });
 
 test("HTTP/1.1 to HTTP/2: the client's connection stays usable after a response to an unfinished request", async () => {

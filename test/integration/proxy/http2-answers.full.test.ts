@@ -6,13 +6,13 @@ import {
   HEADERS,
   RST_STREAM,
 } from "../../../src/proxy/http2/frames.ts";
-import { responseBlock } from "../../../src/proxy/http2/response-block.ts";
+import { encodeResponseBlock } from "../../../src/proxy/http2/response-block.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Frame } from "../../support/proxy/http2-frames.ts";
 import { Http2Client } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
-import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
+import { startRawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
 /** Tests how the agent handles malformed HTTP/2 responses. */
 
@@ -20,7 +20,7 @@ type Part = Omit<Frame, "id">;
 
 function headers(fields: Readonly<Record<string, string>>, isEnd = false): Part {
   const flags = END_HEADERS | (isEnd ? END_STREAM : 0);
-  return { type: HEADERS, flags, payload: responseBlock(Object.entries(fields)) };
+  return { type: HEADERS, flags, payload: encodeResponseBlock(Object.entries(fields)) };
 }
 
 function data(text: string, isEnd = false): Part {
@@ -31,7 +31,7 @@ function data(text: string, isEnd = false): Part {
 const settings = { requestTimeoutMs: 1_500, idleTimeoutMs: 1_500 };
 
 async function proxyTo(answer: readonly Part[]) {
-  const endpoint = await rawHttp2Endpoint(answer);
+  const endpoint = await startRawHttp2Endpoint(answer);
   const orders = endpointAt("orders-0", endpoint.port, undefined, "http2");
   const proxy = await startProxy([orders], { settings });
   onTestFinished(() => proxy.stop());
@@ -59,7 +59,7 @@ test.each([
   "a malformed response ($what) yields 502 for HTTP/1.1 and HTTP/2 clients",
   async ({ answer }) => {
     const { proxy } = await proxyTo(answer);
-    expect(await ask(proxy)).toMatchObject({ status: 502 });
+    expect(await sendRequestTo(proxy)).toMatchObject({ status: 502 });
     expect(await new Http2Client(proxy).ask()).toMatchObject({ status: 502 });
     expect(proxy.path.inFlight).toBe(0);
   },
@@ -88,7 +88,7 @@ test.each([
     const { proxy } = await proxyTo(answer);
     const isWhole = ({ status }: { readonly status: number }) => status === 200;
     const isBroken = () => false;
-    expect(await ask(proxy).then(isWhole, isBroken)).toBe(false);
+    expect(await sendRequestTo(proxy).then(isWhole, isBroken)).toBe(false);
     expect(await new Http2Client(proxy).ask().then(isWhole, isBroken)).toBe(false);
     await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
   },
@@ -102,7 +102,7 @@ test.each([
   "the agent resets a response stream with $what that the endpoint leaves open",
   async ({ answer }) => {
     const { proxy, endpoint } = await proxyTo(answer);
-    await ask(proxy).catch(() => undefined);
+    await sendRequestTo(proxy).catch(() => undefined);
     const isClosed = () => endpoint.received.includes(RESET_OF_FIRST);
     await waitUntil("the endpoint is told", isClosed);
     expect(proxy.path.inFlight).toBe(0);
@@ -116,7 +116,7 @@ test.each([
   { what: "says nothing any more", answer: [] },
 ])("after an endpoint $what, the next request uses a new connection", async ({ answer }) => {
   const askOnce = [
-    (proxy: TestProxy) => ask(proxy, { method: "POST" }),
+    (proxy: TestProxy) => sendRequestTo(proxy, { method: "POST" }),
     (proxy: TestProxy) => new Http2Client(proxy).ask({ method: "POST" }),
   ];
   for (const once of askOnce) {

@@ -11,7 +11,7 @@ import {
   MAX_STREAM_WINDOW,
 } from "../../../src/proxy/http2/window-budget.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
@@ -62,7 +62,7 @@ async function proxyTo(port: number, protocol: "http1" | "http2") {
 async function warmProxy() {
   const link = await distant((await startHttp2Server(sized)).port);
   const proxy = await proxyTo(link.port, "http2");
-  expect((await ask(proxy, { path: `/${4 * MB}` })).body.length).toBe(4 * MB);
+  expect((await sendRequestTo(proxy, { path: `/${4 * MB}` })).body.length).toBe(4 * MB);
   return { link, proxy };
 }
 
@@ -74,7 +74,7 @@ async function untilStalled(proxy: TestProxy, link: { receivedBytes: number }, s
   await waitUntil("nothing moves", async () => {
     const before = link.receivedBytes;
     for (let count = 0; count < 2; count++)
-      expect((await ask(proxy, { path: "/0" })).status).toBe(200);
+      expect((await sendRequestTo(proxy, { path: "/0" })).status).toBe(200);
     return link.receivedBytes - before < 1_000;
   });
   return link.receivedBytes - start;
@@ -103,7 +103,7 @@ test("the agent buffers no more than the client budget for an HTTP/2 client that
   expect(held).toBeGreaterThan(2 * unenlarged);
   // Allows 0.1 % for frame overhead.
   expect(held).toBeLessThan((MAX_CLIENT_BUDGET + unenlarged) * 1.001);
-  expect((await ask(proxy, { path: `/${MB}` })).body.length).toBe(MB);
+  expect((await sendRequestTo(proxy, { path: `/${MB}` })).body.length).toBe(MB);
   client.session.destroy();
   await nothingIsHeld();
 });

@@ -5,10 +5,10 @@ import {
   DATA,
   END_HEADERS,
   END_STREAM,
-  errorName,
   GOAWAY,
   HAS_PRIORITY,
   HEADERS,
+  http2ErrorName,
   PING,
   PREFACE,
   PRIORITY,
@@ -16,10 +16,10 @@ import {
   SETTINGS,
   WINDOW_UPDATE,
 } from "../../../src/proxy/http2/frames.ts";
-import { responseBlock } from "../../../src/proxy/http2/response-block.ts";
-import { type Frame, frameBytes, framesOf } from "../../support/proxy/http2-frames.ts";
+import { encodeResponseBlock } from "../../../src/proxy/http2/response-block.ts";
+import { encodeFrame, type Frame, parseFrames } from "../../support/proxy/http2-frames.ts";
 import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
-import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
+import { startRawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
 /** Tests which RFC 9113 stream error or connection error each invalid frame causes. */
 
@@ -34,7 +34,7 @@ const frame = (type: number, id: number, hex = "", flags = 0): Frame => ({
 
 const headers = (id: number, flags: number, fields: object = HEAD): Frame => ({
   ...frame(HEADERS, id, "", END_HEADERS | flags),
-  payload: responseBlock(Object.entries(fields)),
+  payload: encodeResponseBlock(Object.entries(fields)),
 });
 
 const OPEN = headers(1, 0);
@@ -48,21 +48,21 @@ const LAST_PING = frame(PING, 0, "ff".repeat(8));
  * @returns the errors that the agent sends before it acknowledges the PING or closes the connection
  */
 async function errorsAfter(frames: readonly Frame[]): Promise<string> {
-  const { port } = await rawHttp2Endpoint([]);
+  const { port } = await startRawHttp2Endpoint([]);
   const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
   onTestFinished(() => proxy.stop());
   const socket = connect(proxy.port, "127.0.0.1");
   socket.write(
-    Buffer.concat([PREFACE, ...[frame(SETTINGS, 0), ...frames, LAST_PING].map(frameBytes)]),
+    Buffer.concat([PREFACE, ...[frame(SETTINGS, 0), ...frames, LAST_PING].map(encodeFrame)]),
   );
   let received = Buffer.alloc(0);
   for await (const piece of socket) {
     received = Buffer.concat([received, piece]);
     if (received.includes(LAST_PING.payload)) break;
   }
-  const errors = framesOf(received).flatMap(({ type, payload }) => {
-    if (type === RST_STREAM) return `stream ${errorName(payload.readUInt32BE())}`;
-    return type === GOAWAY ? `connection ${errorName(payload.readUInt32BE(4))}` : [];
+  const errors = parseFrames(received).flatMap(({ type, payload }) => {
+    if (type === RST_STREAM) return `stream ${http2ErrorName(payload.readUInt32BE())}`;
+    return type === GOAWAY ? `connection ${http2ErrorName(payload.readUInt32BE(4))}` : [];
   });
   return errors.join(", ");
 }

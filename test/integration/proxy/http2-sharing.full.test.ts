@@ -8,15 +8,15 @@ import {
 import { setTimeout as delay } from "node:timers/promises";
 import { Metadata } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
-import { textServer } from "../../support/control-plane/text-server.ts";
+import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ECHO_METHODS, echoServers } from "../../support/proxy/echo-server.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { ECHO_METHODS, startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
-import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
-import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
+import { startRawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
+import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grpc.ts";
 
 /** Tests that clients which share the agent's connections to an endpoint do not affect each other. */
 
@@ -92,7 +92,7 @@ test.each([
   "calls above a server's concurrent stream limit all succeed on $connection connection",
   async (way) => {
     const held: (() => void)[] = [];
-    const server = await textServer(
+    const server = await startTextServer(
       {
         unary: ({ request }, reply) => {
           if (request === "hold") held.push(() => reply(null, "held"));
@@ -101,7 +101,7 @@ test.each([
       },
       { "grpc.max_concurrent_streams": 2 },
     );
-    const client = clientOf(await proxyToGrpc([server]));
+    const client = proxyEchoClient(await startGrpcProxy([server]));
     if (way.isWarm) await client.say();
     let isOver = false;
     const answers = Promise.all(Array.from({ length: 20 }, () => client.say("hold"))).finally(
@@ -119,7 +119,7 @@ test.each([
 
 test("headers that span several HTTP/2 frames are relayed", async () => {
   let received = "";
-  const server = await textServer({
+  const server = await startTextServer({
     unary: ({ metadata }, reply) => {
       received = String(metadata.get("long"));
       const trailing = new Metadata();
@@ -127,7 +127,7 @@ test("headers that span several HTTP/2 frames are relayed", async () => {
       reply(null, "done", trailing);
     },
   });
-  const { client } = clientOf(await proxyToGrpc([server]));
+  const { client } = proxyEchoClient(await startGrpcProxy([server]));
   const { path, requestSerialize, responseDeserialize } = ECHO_METHODS.unary;
   const metadata = new Metadata();
   const text = "0123456789".repeat(2_500);
@@ -147,21 +147,21 @@ test("headers that span several HTTP/2 frames are relayed", async () => {
 });
 
 test("a gRPC call without a deadline may outlast the request timeout", async () => {
-  const server = await textServer({
+  const server = await startTextServer({
     clientStream: (_call, reply) => void delay(300).then(() => reply(null, "done")),
   });
-  const proxy = await proxyToGrpc([server], { settings: { requestTimeoutMs: 50 } });
-  expect(await clientOf(proxy).clientStream(["hello"])).toBe("done");
+  const proxy = await startGrpcProxy([server], { settings: { requestTimeoutMs: 50 } });
+  expect(await proxyEchoClient(proxy).clientStream(["hello"])).toBe("done");
 });
 
 test.runIf(IS_LINUX)("an agent that hands its port over fails no call", async () => {
-  const [a] = await echoServers("a");
+  const [a] = await startGrpcEchoServers("a");
   const listen = { takeOver: true };
-  const old = await proxyToGrpc([a], listen);
-  const client = clientOf(old);
+  const old = await startGrpcProxy([a], listen);
+  const client = proxyEchoClient(old);
   const held = Array.from({ length: 5 }, () => client.say("hold"));
   await waitUntil("calls are under way", () => a.heldCount === 5);
-  await proxyToGrpc([a], { ...listen, listen: old.address });
+  await startGrpcProxy([a], { ...listen, listen: old.address });
   const stopped = old.listener.stop(PATIENCE_MS);
   const answers: string[] = [];
   for (let round = 0; round < 50; round++) answers.push(await client.say());
@@ -205,7 +205,7 @@ test("headers above the instance's own limit yield 431 for HTTP/1.1 and HTTP/2 c
   onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const large = { headers: { large: "x".repeat(9_000) } };
-  for (const { status, body } of [await client.ask(large), await ask(proxy, large)]) {
+  for (const { status, body } of [await client.ask(large), await sendRequestTo(proxy, large)]) {
     expect(status).toBe(431);
     expect(body).toContain("it accepts 8192 bytes of headers");
   }
@@ -234,12 +234,12 @@ test("a client that cancels over a thousand requests does not break another clie
 });
 
 test("calls to a frozen instance fail early only for clients that use keepalive", async () => {
-  const endpoint = await rawHttp2Endpoint([]);
+  const endpoint = await startRawHttp2Endpoint([]);
   const orders = endpointAt("orders-0", endpoint.port, undefined, "grpc");
   const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 300_000 } });
   onTestFinished(() => proxy.stop());
-  const patient = clientOf(proxy).say();
-  const pinging = clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
+  const patient = proxyEchoClient(proxy).say();
+  const pinging = proxyEchoClient(proxy, { "grpc.keepalive_time_ms": 20 }).say();
   await waitUntil("both have arrived", () => proxy.service.stats.inFlight === 2);
   const target = proxy.service.targetOf(orders, "grpc");
   const pool = target && proxy.pools.http2.poolFor(target);
@@ -259,7 +259,7 @@ test("calls to an idle instance stay open while it answers keepalive probes", as
   const orders = endpointAt("orders-0", port, undefined, "grpc");
   const proxy = await startProxy([orders]);
   onTestFinished(() => proxy.stop());
-  void clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
+  void proxyEchoClient(proxy, { "grpc.keepalive_time_ms": 20 }).say();
   await waitUntil("it is connected", () => sessions.size === 1);
   let probeCount = 0;
   for (const session of sessions) session.on("remoteSettings", () => probeCount++);

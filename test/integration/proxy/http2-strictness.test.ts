@@ -1,6 +1,6 @@
 import { connect as connectSocket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { literalField } from "../../../src/proxy/http2/block-builder.ts";
+import { encodeLiteralField } from "../../../src/proxy/http2/block-builder.ts";
 import {
   DATA,
   END_HEADERS,
@@ -12,18 +12,18 @@ import {
   SETTINGS,
 } from "../../../src/proxy/http2/frames.ts";
 import { HeaderReader } from "../../../src/proxy/http2/header-reader.ts";
-import { echo } from "../../support/proxy/http-client.ts";
-import { type Frame, frameBytes, framesOf } from "../../support/proxy/http2-frames.ts";
+import { echoRequestAsJson } from "../../support/proxy/http-client.ts";
+import { encodeFrame, type Frame, parseFrames } from "../../support/proxy/http2-frames.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** Tests malformed requests that could break an upstream connection shared with other clients. */
 
 const VALID = [
-  literalField(":method", "POST"),
-  literalField(":scheme", "http"),
-  literalField(":path", "/"),
-  literalField(":authority", "orders.weir"),
+  encodeLiteralField(":method", "POST"),
+  encodeLiteralField(":scheme", "http"),
+  encodeLiteralField(":path", "/"),
+  encodeLiteralField(":authority", "orders.weir"),
 ];
 
 /** A header field with invalid Huffman coding: its last byte is padded with zeros instead of ones. */
@@ -45,13 +45,13 @@ function answerTo({ port }: TestProxy, frames: readonly Frame[]): Promise<string
     const socket = connectSocket(port, "127.0.0.1");
     onTestFinished(() => void socket.destroy());
     const settings = { type: SETTINGS, flags: 0, id: 0, payload: Buffer.alloc(0) };
-    socket.write(Buffer.concat([PREFACE, ...[settings, ...frames].map(frameBytes)]));
+    socket.write(Buffer.concat([PREFACE, ...[settings, ...frames].map(encodeFrame)]));
     let received = Buffer.alloc(0);
     socket.on("error", reject);
     socket.on("close", () => reject(new Error("the connection was closed without a word")));
     socket.on("data", (piece: Buffer) => {
       received = Buffer.concat([received, piece]);
-      for (const { type, payload } of framesOf(received)) {
+      for (const { type, payload } of parseFrames(received)) {
         if (type === HEADERS) resolve(`status ${statusOf(payload)}`);
         if (type === RST_STREAM) resolve(`stream error ${payload.readUInt32BE()}`);
         if (type === GOAWAY) resolve(`connection error ${payload.readUInt32BE(4)}`);
@@ -78,7 +78,7 @@ async function sharedProxy(protocol: "http1" | "http2") {
         })
       : await startServer((request, response) => {
           seen.push(`${request.method} ${JSON.stringify(request.headers)}`);
-          echo(request, response);
+          echoRequestAsJson(request, response);
         });
   const proxy = await startProxy([endpointAt("orders-0", server.port, undefined, protocol)]);
   onTestFinished(() => proxy.stop());
@@ -88,37 +88,37 @@ async function sharedProxy(protocol: "http1" | "http2") {
 test.each([
   {
     what: "a value with a line's end",
-    fields: [literalField("a", "b\r\nevil: 1")],
+    fields: [encodeLiteralField("a", "b\r\nevil: 1")],
     is: "status 400",
   },
-  { what: "a value with a zero", fields: [literalField("a", "\0")], is: "status 400" },
+  { what: "a value with a zero", fields: [encodeLiteralField("a", "\0")], is: "status 400" },
   { what: "a text in no known code", fields: [NO_HUFFMAN], is: "connection error 9" },
   {
     what: "two lengths",
-    fields: ["1", "1"].map((n) => literalField("content-length", n)),
+    fields: ["1", "1"].map((n) => encodeLiteralField("content-length", n)),
     body: "1",
     is: "status 400",
   },
   {
     what: "a length that is none",
-    fields: [literalField("content-length", "0x1")],
+    fields: [encodeLiteralField("content-length", "0x1")],
     body: "1",
     is: "status 400",
   },
   {
     what: "a length without a body",
-    fields: [literalField("content-length", "1")],
+    fields: [encodeLiteralField("content-length", "1")],
     is: "status 400",
   },
   {
     what: "a body that is too short",
-    fields: [literalField("content-length", "2")],
+    fields: [encodeLiteralField("content-length", "2")],
     body: "1",
     is: "stream error 1",
   },
   {
     what: "a body that is too long",
-    fields: [literalField("content-length", "2")],
+    fields: [encodeLiteralField("content-length", "2")],
     body: "123",
     is: "stream error 1",
   },

@@ -1,10 +1,15 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { ServiceSettings } from "../../../src/proxy/upstream/upstream-service.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
-import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import {
+  echoSocket,
+  readUntilEnd,
+  readUntilText,
+  startTcpService,
+} from "../../support/proxy/tcp-service.ts";
 import { openListener } from "../../support/proxy/tcp-test-listener.ts";
 
 const ONE_CONNECTION = { maxConnectionsPerEndpoint: 1, connectTimeoutMs: 300, retryAttempts: 0 };
@@ -22,7 +27,7 @@ async function aFullPool(settings: Partial<ServiceSettings>) {
     settings: { ...ONE_CONNECTION, ...settings },
   });
   onTestFinished(() => proxy.stop());
-  const first = ask(proxy, { path: "/held" });
+  const first = sendRequestTo(proxy, { path: "/held" });
   await waitUntil(() => expect(held).toHaveLength(1));
   const finish = async () => {
     held[0]?.();
@@ -33,7 +38,7 @@ async function aFullPool(settings: Partial<ServiceSettings>) {
 
 test("a request waits for a free connection beyond the connect timeout", async () => {
   const { proxy, finish } = await aFullPool({});
-  const waiting = ask(proxy);
+  const waiting = sendRequestTo(proxy);
   const sinceMs = performance.now();
   await waitUntil("two connect timeouts have passed", () => performance.now() - sinceMs > 600);
   await finish();
@@ -48,7 +53,7 @@ test.each([
   "a request that waits for a pooled connection is rejected after $limit, with an error that names the setting",
   async ({ settings }) => {
     const { proxy, finish } = await aFullPool(settings);
-    const { status, headers, body } = await ask(proxy);
+    const { status, headers, body } = await sendRequestTo(proxy);
     expect([status, headers["x-weir-reason"]]).toEqual([503, "UO"]);
     expect(body).toContain("pool.maxConnectionsPerEndpoint");
     await finish();
@@ -61,7 +66,7 @@ test("requests that time out in the pool's queue are not reported as connect fai
   const settings = { ...ONE_CONNECTION, maxConnectionsPerEndpoint: 4, requestTimeoutMs: 1_000 };
   const proxy = await startProxy([endpointAt("a", server.port)], { settings });
   onTestFinished(() => proxy.stop());
-  const responses = await Promise.all(Array.from({ length: 40 }, () => ask(proxy)));
+  const responses = await Promise.all(Array.from({ length: 40 }, () => sendRequestTo(proxy)));
   const bodies = responses.filter(({ status }) => status !== 504).map(({ body }) => body);
   for (const body of bodies) expect(body).toContain("all 4 connections to it are in use");
 });
@@ -70,7 +75,7 @@ async function aFullTcpPool(
   priorities: readonly number[],
   settings: Partial<ServiceSettings> = {},
 ) {
-  const services = await Promise.all(priorities.map(() => tcpService(echo)));
+  const services = await Promise.all(priorities.map(() => startTcpService(echoSocket)));
   const endpoints = services.map(({ port }, i) => ({
     ...endpointAt(`db-${i}`, port, undefined, "tcp"),
     priority: priorities[i] ?? 0,

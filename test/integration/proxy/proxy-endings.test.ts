@@ -12,7 +12,7 @@ import {
   startProxy,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
-import { alwaysRespondWith, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 async function proxyTo(port: number, options?: TestProxyOptions) {
   const proxy = await startProxy([endpointAt("orders-0", port)], options);
@@ -39,7 +39,7 @@ const GET = `GET / HTTP/1.1\r\n${HOST}\r\n`;
 const OK = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 
 test("the agent closes the connection of a client that half-closes while it awaits a response", async () => {
-  const endpoint = await rawEndpoint((socket) => socket.on("end", () => socket.end()));
+  const endpoint = await startRawEndpoint((socket) => socket.on("end", () => socket.end()));
   const proxy = await proxyTo(endpoint.port);
   const { socket } = client(proxy.port, true);
   socket.end(GET);
@@ -49,7 +49,7 @@ test("the agent closes the connection of a client that half-closes while it awai
 });
 
 test("requests that a client sent before it closed its side are all answered", async () => {
-  const endpoint = await rawEndpoint(alwaysRespondWith(OK));
+  const endpoint = await startRawEndpoint(alwaysRespondWith(OK));
   const proxy = await proxyTo(endpoint.port);
   const { socket, received } = client(proxy.port, true);
   socket.end(GET + GET + GET);
@@ -58,7 +58,7 @@ test("requests that a client sent before it closed its side are all answered", a
 });
 
 test("data that an endpoint sends after an early response is not forwarded to the client", async () => {
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     if (!text.endsWith("half")) return;
     socket.write(OK);
     setTimeout(() => socket.end("HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\n\r\n"), 30);
@@ -72,7 +72,7 @@ test("data that an endpoint sends after an early response is not forwarded to th
 });
 
 test("the client receives the response of an endpoint that rejects an upload and closes the connection", async () => {
-  const endpoint = await rawEndpoint((socket) => {
+  const endpoint = await startRawEndpoint((socket) => {
     socket.pause();
     socket.end("HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 3\r\n\r\nbig");
     setTimeout(() => socket.destroy(), 20);
@@ -91,7 +91,7 @@ test("the client receives the response of an endpoint that rejects an upload and
 
 test("a slow client receives the whole response before the connection closes", async () => {
   const body = "x".repeat(8_000_000);
-  const endpoint = await rawEndpoint(
+  const endpoint = await startRawEndpoint(
     alwaysRespondWith(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`),
   );
   const proxy = await proxyTo(endpoint.port);
@@ -107,7 +107,7 @@ test("a slow client receives the whole response before the connection closes", a
 
 test("an upstream connection that was paused for a slow client can serve the next client", async () => {
   const body = "x".repeat(8_000_000);
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("half")) {
       socket.write(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
     } else if (text.endsWith("\r\n\r\n")) socket.write(OK);
@@ -129,7 +129,7 @@ test("an upstream connection that was paused for a slow client can serve the nex
 
 test("a tunnel resumes when its client reads again, and is reset when its endpoint resets", async () => {
   const bytes = 20_000_000;
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("\r\n\r\n")) {
       socket.write("HTTP/1.1 101 Switching\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n");
       socket.write("y".repeat(bytes));
@@ -167,7 +167,7 @@ test.each([
     got: "upgrade: x/2",
   },
 ])("the proxy relays $what", async ({ request, sent, got }) => {
-  const endpoint = await rawEndpoint(alwaysRespondWith(sent));
+  const endpoint = await startRawEndpoint(alwaysRespondWith(sent));
   const proxy = await proxyTo(endpoint.port);
   const received = await sendRaw(proxy.port, `${request}Connection: close\r\n\r\n`);
   expect(received).toContain(got);
@@ -175,7 +175,7 @@ test.each([
 });
 
 test("an endpoint that closes after every response gets a new connection for each request", async () => {
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("once")) socket.end(OK);
   });
   const proxy = await proxyTo(endpoint.port);
@@ -189,7 +189,7 @@ test("an endpoint that closes after every response gets a new connection for eac
 });
 
 test("the agent does not retry a POST that fails on a reused connection, and closes the client's connection", async () => {
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("first")) socket.write(OK);
     else if (text.endsWith("again")) socket.resetAndDestroy();
   });

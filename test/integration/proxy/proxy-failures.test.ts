@@ -1,7 +1,7 @@
 import { request as httpRequest } from "node:http";
 import { afterEach, expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
   closedPort,
   endpointAt,
@@ -33,10 +33,10 @@ async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Pr
 
 test("a refused connection is retried on another endpoint, for any method", async () => {
   const dead = await closedPort();
-  const alive = await server(echo);
+  const alive = await server(echoRequestAsJson);
   const proxy = await proxyTo([dead, alive]);
   for (let i = 0; i < 4; i++) {
-    const { status } = await ask(proxy, { method: "POST", body: "once" });
+    const { status } = await sendRequestTo(proxy, { method: "POST", body: "once" });
     expect(status).toBe(200);
   }
   expect(proxy.service.stats.retries).toBeGreaterThan(0);
@@ -46,7 +46,7 @@ test("a refused connection is retried on another endpoint, for any method", asyn
 test("with retries disabled, a refused connection yields a 502 that names the endpoint", async () => {
   const dead = await closedPort();
   const proxy = await proxyTo([dead], { settings: { retryAttempts: 0 } });
-  const { status, headers, body } = await ask(proxy);
+  const { status, headers, body } = await sendRequestTo(proxy);
   expect(status).toBe(502);
   expect(headers["x-weir-reason"]).toBe("UF");
   expect(body).toContain(`orders-0 at 127.0.0.1:${dead}`);
@@ -56,7 +56,7 @@ test("with retries disabled, a refused connection yields a 502 that names the en
 
 test("if all attempts fail, the 502 response lists every endpoint that was tried", async () => {
   const ports = [await closedPort(), await closedPort(), await closedPort()];
-  const { status, body } = await ask(await proxyTo(ports));
+  const { status, body } = await sendRequestTo(await proxyTo(ports));
   expect(status).toBe(502);
   expect(body).toContain("after 3 attempts");
   for (const port of ports) expect(body).toContain(`:${port}`);
@@ -71,10 +71,11 @@ test.each([
   "a $method request whose upstream connection is reset ends with status $status",
   async ({ method, status }) => {
     const cutting = await server((request) => request.socket.destroy());
-    const proxy = await proxyTo([cutting, await server(echo)]);
-    const statuses = [await ask(proxy, { method }), await ask(proxy, { method })].map(
-      (answer) => answer.status,
-    );
+    const proxy = await proxyTo([cutting, await server(echoRequestAsJson)]);
+    const statuses = [
+      await sendRequestTo(proxy, { method }),
+      await sendRequestTo(proxy, { method }),
+    ].map((answer) => answer.status);
     expect(statuses.sort()).toEqual([200, status]);
   },
 );
@@ -85,8 +86,8 @@ test("a small response that is truncated is retried on another endpoint", async 
     response.write("only half");
     setImmediate(() => response.destroy());
   });
-  const proxy = await proxyTo([breaking, await server(echo)]);
-  const answers = [await ask(proxy), await ask(proxy)];
+  const proxy = await proxyTo([breaking, await server(echoRequestAsJson)]);
+  const answers = [await sendRequestTo(proxy), await sendRequestTo(proxy)];
   expect(answers.map(({ status }) => status)).toEqual([200, 200]);
   expect(proxy.service.stats.retries).toBeGreaterThan(0);
 });
@@ -97,14 +98,14 @@ test("a large response that the endpoint aborts is aborted at the client without
     response.write("x".repeat(50_000), () => response.destroy());
   });
   const proxy = await proxyTo([breaking]);
-  await expect(ask(proxy)).rejects.toThrow("aborted");
+  await expect(sendRequestTo(proxy)).rejects.toThrow("aborted");
   expect(proxy.service.stats).toMatchObject({ failed: 1, retries: 0 });
 });
 
 test("an endpoint that does not respond yields a 504", async () => {
   const silent = await server(() => {});
   const proxy = await proxyTo([silent], { settings: { requestTimeoutMs: 50 } });
-  const { status, headers } = await ask(proxy);
+  const { status, headers } = await sendRequestTo(proxy);
   expect(status).toBe(504);
   expect(headers["x-weir-reason"]).toBe("UT");
   expect(proxy.service.inFlightOf("orders-0", "orders-0-run")).toBe(0);
@@ -112,13 +113,15 @@ test("an endpoint that does not respond yields a 504", async () => {
 
 test("an endpoint that does not speak HTTP yields a 502", async () => {
   const port = await server((request) => request.socket.end("SSH-2.0-x\r\n"));
-  const { status, headers } = await ask(await proxyTo([port]));
+  const { status, headers } = await sendRequestTo(await proxyTo([port]));
   expect(status).toBe(502);
   expect(headers["x-weir-reason"]).toBe("UP");
 });
 
 test("an incomplete request body yields a 408 and does not count as an endpoint failure", async () => {
-  const proxy = await proxyTo([await server(echo)], { settings: { requestTimeoutMs: 50 } });
+  const proxy = await proxyTo([await server(echoRequestAsJson)], {
+    settings: { requestTimeoutMs: 50 },
+  });
   const head = "POST / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n";
   const received = await sendRaw(proxy.port, `${head}Content-Length: 10\r\n\r\nhalf`);
   expect(received).toMatch(/^HTTP\/1\.1 408 /);
@@ -136,9 +139,9 @@ test("a request above the in-flight limit gets a 503", async () => {
     release();
   });
   const proxy = await proxyTo([port], { maxInFlight: 1 });
-  const first = ask(proxy);
+  const first = sendRequestTo(proxy);
   await arrived;
-  const second = await ask(proxy);
+  const second = await sendRequestTo(proxy);
   expect(second.status).toBe(503);
   expect(second.headers["x-weir-reason"]).toBe("UO");
   for (const answer of waiting) answer();

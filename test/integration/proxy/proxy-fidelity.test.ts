@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, sendRaw, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
-import { alwaysRespondWith, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 async function proxyTo(port: number): Promise<TestProxy> {
   const proxy = await startProxy([endpointAt("orders-0", port)]);
@@ -38,7 +38,7 @@ test.each([
     got: `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: X-Sum\r\n${CLOSE}2;a=b\r\nok\r\n0\r\nX-Sum: 7\r\n\r\n`,
   },
 ])("the proxy forwards $what to the client unchanged", async ({ sent, got }) => {
-  const endpoint = await rawEndpoint(alwaysRespondWith(sent));
+  const endpoint = await startRawEndpoint(alwaysRespondWith(sent));
   const proxy = await proxyTo(endpoint.port);
   expect(await sendRaw(proxy.port, GET)).toBe(got);
 });
@@ -48,14 +48,14 @@ test.each([
   { what: "bytes above 0x7f in the target", line: "GET /caf\xc3\xa9?q=\xe4 HTTP/1.1" },
   { what: "characters that a URL should not hold", line: 'GET /a"b{c}|\\^ HTTP/1.1' },
 ])("the proxy forwards a request line with $what unchanged", async ({ line }) => {
-  const endpoint = await rawEndpoint(alwaysRespondWith("HTTP/1.1 204 OK\r\n\r\n"));
+  const endpoint = await startRawEndpoint(alwaysRespondWith("HTTP/1.1 204 OK\r\n\r\n"));
   const proxy = await proxyTo(endpoint.port);
   await sendRaw(proxy.port, Buffer.from(`${line}\r\n${HOST}Connection: close\r\n\r\n`, "latin1"));
   expect(endpoint.received.split("\r\n")[0]).toBe(line);
 });
 
 test("a close-delimited body arrives complete, and an upstream reset is passed on to the client", async () => {
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     socket.write("HTTP/1.1 200 OK\r\n\r\nhello");
     setImmediate(() => (text.includes("/breaks") ? socket.resetAndDestroy() : socket.end(" you")));
   });
@@ -70,7 +70,7 @@ test("a close-delimited body arrives complete, and an upstream reset is passed o
 });
 
 test("an HTTP/1.0 client gets the body without chunks", async () => {
-  const endpoint = await rawEndpoint(
+  const endpoint = await startRawEndpoint(
     alwaysRespondWith(
       "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n3\r\nay!\r\n0\r\n\r\n",
     ),
@@ -81,7 +81,7 @@ test("an HTTP/1.0 client gets the body without chunks", async () => {
 });
 
 test("an HTTP/1.0 connection stays open if the client requests keep-alive", async () => {
-  const endpoint = await rawEndpoint(
+  const endpoint = await startRawEndpoint(
     alwaysRespondWith("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"),
   );
   const proxy = await proxyTo(endpoint.port);
@@ -92,7 +92,7 @@ test("an HTTP/1.0 connection stays open if the client requests keep-alive", asyn
 });
 
 test("Expect: 100-continue is forwarded to the endpoint, and the endpoint's 100 Continue to the client", async () => {
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("\r\n\r\n")) socket.write("HTTP/1.1 100 Continue\r\n\r\n");
     if (text.endsWith("hello")) socket.write("HTTP/1.1 204 OK\r\n\r\n");
   });
@@ -112,7 +112,7 @@ test("Expect: 100-continue is forwarded to the endpoint, and the endpoint's 100 
 });
 
 test("a client that half-closes after its request still gets the response", async () => {
-  const endpoint = await rawEndpoint((socket) => {
+  const endpoint = await startRawEndpoint((socket) => {
     setTimeout(() => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"), 50);
   });
   const proxy = await proxyTo(endpoint.port);
@@ -128,7 +128,7 @@ test("a client that half-closes after its request still gets the response", asyn
 });
 
 test("each chunk of an upload is forwarded as soon as it arrives", async () => {
-  const endpoint = await rawEndpoint((socket, text) => {
+  const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("0\r\n\r\n")) socket.write("HTTP/1.1 204 OK\r\n\r\n");
   });
   const proxy = await proxyTo(endpoint.port);
@@ -145,7 +145,7 @@ test("each chunk of an upload is forwarded as soon as it arrives", async () => {
 
 test("extra bytes that an endpoint sends after its response are discarded", async () => {
   const answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
-  const endpoint = await rawEndpoint(
+  const endpoint = await startRawEndpoint(
     alwaysRespondWith(`${answer}HTTP/1.1 200 OK\r\nX-Other: 1\r\n\r\n`),
   );
   const proxy = await proxyTo(endpoint.port);
@@ -157,7 +157,7 @@ test("extra bytes that an endpoint sends after its response are discarded", asyn
 });
 
 test("sequential requests reuse one upstream connection", async () => {
-  const endpoint = await rawEndpoint(
+  const endpoint = await startRawEndpoint(
     alwaysRespondWith("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"),
   );
   const proxy = await proxyTo(endpoint.port);

@@ -2,7 +2,7 @@ import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ServiceSettings } from "../../../src/proxy/upstream/upstream-service.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 async function proxyTo(
@@ -66,7 +66,7 @@ test("a response that stalls in the middle is aborted after the idle timeout", a
     },
     { idleTimeoutMs: 100 },
   );
-  await expect(ask(proxy)).rejects.toThrow("aborted");
+  await expect(sendRequestTo(proxy)).rejects.toThrow("aborted");
   expect(proxy.accessLines).toContainEqual(expect.objectContaining({ flags: "UR", status: 200 }));
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
@@ -80,7 +80,7 @@ test("a short response whose body outlasts the request timeout arrives complete"
     },
     { requestTimeoutMs: 1_000 },
   );
-  expect((await ask(proxy)).body).toBe("firstlater");
+  expect((await sendRequestTo(proxy)).body).toBe("firstlater");
 });
 
 test("open event streams do not use up the connection limit for other requests", async () => {
@@ -100,5 +100,5 @@ test("open event streams do not use up the connection limit for other requests",
     socket.write("GET /events HTTP/1.1\r\nHost: orders.weir\r\n\r\n");
   }
   await waitUntil(() => expect(streamCount).toBe(6));
-  expect((await ask(proxy)).body).toBe("page");
+  expect((await sendRequestTo(proxy)).body).toBe("page");
 });

@@ -1,6 +1,6 @@
 import { createServer, request as httpRequest } from "node:http";
 import { afterEach, expect, test } from "vitest";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
   endpointAt,
   sendRaw,
@@ -30,8 +30,11 @@ async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Pr
 }
 
 test("an HTTP/1.1 request reaches its service with x-forwarded headers", async () => {
-  const proxy = await proxyTo([await server(echo)]);
-  const { status, body } = await ask(proxy, { path: "/a?b=c", headers: { accept: "text/x" } });
+  const proxy = await proxyTo([await server(echoRequestAsJson)]);
+  const { status, body } = await sendRequestTo(proxy, {
+    path: "/a?b=c",
+    headers: { accept: "text/x" },
+  });
   expect(status).toBe(200);
   expect(JSON.parse(body)).toMatchObject({
     method: "GET",
@@ -49,9 +52,9 @@ test("an HTTP/1.1 request reaches its service with x-forwarded headers", async (
 });
 
 test("the proxy extends a request's forwarding headers and strips its hop-by-hop headers", async () => {
-  const proxy = await proxyTo([await server(echo)]);
+  const proxy = await proxyTo([await server(echoRequestAsJson)]);
   const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00";
-  const { body } = await ask(proxy, {
+  const { body } = await sendRequestTo(proxy, {
     headers: {
       "x-forwarded-for": "10.1.1.1",
       "x-forwarded-proto": "https",
@@ -90,7 +93,7 @@ test("the proxy strips a response's hop-by-hop headers and keeps repeated header
     ]);
     response.end("ok");
   });
-  const { headers } = await ask(await proxyTo([port]));
+  const { headers } = await sendRequestTo(await proxyTo([port]));
   expect(headers["set-cookie"]).toEqual(["a=1", "b=2"]);
   expect(headers["x-kept"]).toBe("yes");
   expect(headers).not.toHaveProperty("x-private");
@@ -104,9 +107,9 @@ test.each([
   { method: "DELETE", body: "with a body" },
   { method: "GET", body: "with a body" },
 ])("the body of a $method request is forwarded", async ({ method, body }) => {
-  const proxy = await proxyTo([await server(echo)]);
+  const proxy = await proxyTo([await server(echoRequestAsJson)]);
   const headers = { "content-length": String(body.length) };
-  const answer = await ask(proxy, { method, body, headers });
+  const answer = await sendRequestTo(proxy, { method, body, headers });
   expect(JSON.parse(answer.body)).toMatchObject({ method, body });
 });
 
@@ -123,9 +126,9 @@ test("a small binary response is forwarded byte for byte", async () => {
 });
 
 test("a chunked request is forwarded as a single request", async () => {
-  const proxy = await proxyTo([await server(echo)]);
+  const proxy = await proxyTo([await server(echoRequestAsJson)]);
   const headers = { "transfer-encoding": "chunked" };
-  const answer = await ask(proxy, { method: "POST", body: "in chunks", headers });
+  const answer = await sendRequestTo(proxy, { method: "POST", body: "in chunks", headers });
   expect(JSON.parse(answer.body)).toMatchObject({ body: "in chunks" });
 });
 
@@ -156,24 +159,24 @@ test("HEAD, 204 and 304 have no body and keep the connection usable", async () =
 });
 
 test("an absolute-form target, as sent by http_proxy clients, overrides the Host header for routing", async () => {
-  const proxy = await proxyTo([await server(echo)]);
+  const proxy = await proxyTo([await server(echoRequestAsJson)]);
   const path = "http://orders.weir/x?y";
-  const { body } = await ask(proxy, { path, headers: { host: "elsewhere.weir" } });
+  const { body } = await sendRequestTo(proxy, { path, headers: { host: "elsewhere.weir" } });
   expect(JSON.parse(body)).toMatchObject({ url: "/x?y", headers: { host: "orders.weir" } });
 });
 
 test("a request is routed to a service by its path prefix", async () => {
   const route = { pathPrefix: "/api", namespace: "default", service: "orders", stripPrefix: true };
-  const proxy = await proxyTo([await server(echo)], { routes: [route] });
-  const { body } = await ask(proxy, { path: "/api/x", headers: { host: "localhost" } });
+  const proxy = await proxyTo([await server(echoRequestAsJson)], { routes: [route] });
+  const { body } = await sendRequestTo(proxy, { path: "/api/x", headers: { host: "localhost" } });
   expect(JSON.parse(body)).toMatchObject({ url: "/x", headers: { host: "localhost" } });
 });
 
 test("a path prefix route rejects a foreign Host (DNS rebinding) with a 403 that names routeHosts", async () => {
   const route = { pathPrefix: "/api", namespace: "default", service: "orders", stripPrefix: true };
-  const proxy = await proxyTo([await server(echo)], { routes: [route] });
+  const proxy = await proxyTo([await server(echoRequestAsJson)], { routes: [route] });
   const headers = { host: `page.example:${proxy.port}` };
-  const answer = await ask(proxy, { path: "/api/x", headers });
+  const answer = await sendRequestTo(proxy, { path: "/api/x", headers });
   expect(answer.status).toBe(403);
   expect(answer.body).toContain('routeHosts: ["page.example"]');
   expect(proxy.service.stats.begun).toBe(0);
@@ -185,12 +188,12 @@ test("requests are balanced individually across endpoints", async () => {
   );
   const proxy = await proxyTo(ports);
   const bodies: string[] = [];
-  for (let i = 0; i < 6; i++) bodies.push((await ask(proxy)).body);
+  for (let i = 0; i < 6; i++) bodies.push((await sendRequestTo(proxy)).body);
   expect(bodies.sort().join("")).toBe("aabbcc");
 });
 
 test("a client that sends Expect: 100-continue gets 100 Continue, and its body is forwarded", async () => {
-  const proxy = await proxyTo([await server(echo)]);
+  const proxy = await proxyTo([await server(echoRequestAsJson)]);
   const answer = await new Promise<string>((resolve, reject) => {
     const request = httpRequest({
       port: proxy.port,
@@ -225,7 +228,9 @@ test.each([
   "a request to $host, which has no endpoints, gets a $status with an explanation",
   async (expected) => {
     const proxy = await proxyTo([]);
-    const { status, headers, body } = await ask(proxy, { headers: { host: expected.host } });
+    const { status, headers, body } = await sendRequestTo(proxy, {
+      headers: { host: expected.host },
+    });
     expect(status).toBe(expected.status);
     expect(headers["x-weir-reason"]).toBe(expected.reason);
     expect(body).toContain(expected.text);
@@ -234,19 +239,19 @@ test.each([
 
 test("a unix socket can be an endpoint", async () => {
   const socketPath = `/tmp/weir-proxy-${process.pid}.sock`;
-  const unix = createServer(echo);
+  const unix = createServer(echoRequestAsJson);
   await new Promise<void>((resolve) => unix.listen(socketPath, resolve));
   cleanups.push(() => new Promise((resolve) => unix.close(() => resolve())));
   const proxy = await startProxy([endpointAt("u", 0, { kind: "unix", value: socketPath })]);
   cleanups.push(proxy.stop);
-  expect((await ask(proxy)).status).toBe(200);
+  expect((await sendRequestTo(proxy)).status).toBe(200);
 });
 
 test("a host name can be an endpoint", async () => {
-  const port = await server(echo);
+  const port = await server(echoRequestAsJson);
   const proxy = await startProxy([endpointAt("h", port, { kind: "hostname", value: "localhost" })]);
   cleanups.push(proxy.stop);
-  expect((await ask(proxy)).status).toBe(200);
+  expect((await sendRequestTo(proxy)).status).toBe(200);
 });
 
 test("retiring an endpoint lets its in-flight request finish and closes its idle connections", async () => {
@@ -265,8 +270,8 @@ test("retiring an endpoint lets its in-flight request finish and closes its idle
   });
   cleanups.push(started.stop);
   const proxy = await proxyTo([started.port]);
-  await ask(proxy, { path: "/fast" });
-  const slow = ask(proxy, { path: "/slow" });
+  await sendRequestTo(proxy, { path: "/fast" });
+  const slow = sendRequestTo(proxy, { path: "/slow" });
   await arrived;
   proxy.retire("orders-0");
   expect(proxy.pools.http1.size).toBe(0);
@@ -274,5 +279,5 @@ test("retiring an endpoint lets its in-flight request finish and closes its idle
   expect((await slow).body).toBe("slow");
   // The server's close completes only if the proxy has closed all its connections.
   await new Promise<void>((resolve) => started.server.close(() => resolve()));
-  expect((await ask(proxy)).status).toBe(502);
+  expect((await sendRequestTo(proxy)).status).toBe(502);
 });

@@ -13,7 +13,11 @@ import { TokenList } from "../../../src/shared/tls/token-list.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { ask, echo, type TestResponse } from "../../support/proxy/http-client.ts";
+import {
+  echoRequestAsJson,
+  sendRequestTo,
+  type TestResponse,
+} from "../../support/proxy/http-client.ts";
 import {
   endpointAt,
   sendRaw,
@@ -27,7 +31,7 @@ const TOKENS = new TokenList([{ name: "app", token: TOKEN }]);
 
 /** Starts a proxy in front of one endpoint that echoes each request. */
 async function secureProxy(security: ListenerSecurity): Promise<TestProxy> {
-  const backend = await startServer(echo);
+  const backend = await startServer(echoRequestAsJson);
   onTestFinished(() => backend.stop());
   const proxy = await startProxy([endpointAt("orders-1", backend.port)], {
     listener: { security },
@@ -177,7 +181,7 @@ describe("a proxy port with tokens", () => {
     "the proxy accepts a token as %s, and does not forward it to the endpoint",
     async (_how, value) => {
       const proxy = await secureProxy({ tokens: TOKENS });
-      const answer = await ask(proxy, { headers: { "proxy-authorization": value } });
+      const answer = await sendRequestTo(proxy, { headers: { "proxy-authorization": value } });
       expect(answer.status).toBe(200);
       expect(answer.body).not.toContain("proxy-authorization");
       expect(answer.body).not.toContain(TOKEN);
@@ -193,7 +197,7 @@ describe("a proxy port with tokens", () => {
     "a request without a valid proxy token (%s) gets a 407 with instructions",
     async (_what, headers) => {
       const proxy = await secureProxy({ tokens: TOKENS });
-      const answer = await ask(proxy, { headers });
+      const answer = await sendRequestTo(proxy, { headers });
       expect(answer.status).toBe(407);
       expect(answer.headers["proxy-authenticate"]).toContain("Bearer");
       expect(answer.body).toContain("send Proxy-Authorization: Bearer TOKEN");
@@ -215,6 +219,6 @@ describe("a proxy port with tokens", () => {
       "proxy-authorization": `Bearer ${TOKEN}`,
       authorization: "Bearer for-orders",
     };
-    expect((await ask(proxy, { headers })).body).toContain("for-orders");
+    expect((await sendRequestTo(proxy, { headers })).body).toContain("for-orders");
   });
 });

@@ -18,7 +18,7 @@ import {
   type TestProxy,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
-import { echo, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { echoSocket, readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 import { connectThrough } from "../../support/proxy/tunnel.ts";
 
 const CONNECT = "CONNECT orders.weir:80 HTTP/1.1\r\nHost: orders.weir:80\r\n\r\n";
@@ -79,7 +79,7 @@ test("bytes sent immediately after the CONNECT request are not lost", async () =
 });
 
 test("in a tunnel to a tcp service, the server may send first", async () => {
-  const service = await tcpService((socket) => socket.end("220 ready\r\n"));
+  const service = await startTcpService((socket) => socket.end("220 ready\r\n"));
   const proxy = await proxyTo([service.port], {}, "tcp");
   const { status, socket } = await connectThrough(proxy.port, "orders.weir:25");
   expect(status).toBe(200);
@@ -96,7 +96,7 @@ test.each([
   { words: "bytes that no text begins with", sent: "\x00\x00\x00\x08" },
   { words: "what could become HTTP, and does not go on", sent: "PING" },
 ])("a tunnel that starts with $words is relayed as plain TCP", async ({ sent }) => {
-  const proxy = await proxyTo([(await tcpService(echo)).port]);
+  const proxy = await proxyTo([(await startTcpService(echoSocket)).port]);
   const { socket } = await connectThrough(proxy.port, "orders.weir:6379");
   socket.write(sent);
   expect(await readUntilText(socket, sent)).toBe(sent);

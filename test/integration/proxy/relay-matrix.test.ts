@@ -4,9 +4,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { frameBytes } from "../../support/proxy/http2-frames.ts";
+import { encodeFrame } from "../../support/proxy/http2-frames.ts";
 import { startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { inboundTo } from "../../support/proxy/inbound.ts";
+import { startInboundTo } from "../../support/proxy/inbound.ts";
 import {
   endpointAt,
   startProxy,
@@ -15,9 +15,9 @@ import {
 } from "../../support/proxy/proxy.ts";
 import { type CallOptions, grpcStatusOf, startCall } from "../../support/proxy/relay-call.ts";
 import {
-  echoOnce,
+  echoOverWebSocket,
+  startWebSocketServer,
   type WebSocketSupport,
-  webSocketInstance,
 } from "../../support/proxy/web-sockets.ts";
 
 /** All combinations of client protocol, instance protocol and agents on the path (one, two, or two joined). */
@@ -44,7 +44,7 @@ type Listener = (request: IncomingMessage, response: Response) => void;
 
 async function proxyTo({ instance, agents }: Way, port: number, options?: TestProxyOptions) {
   const identity = agents === "2 joined" ? ORDERS : undefined;
-  const first = agents === 1 ? port : await inboundTo(port, instance, identity);
+  const first = agents === 1 ? port : await startInboundTo(port, instance, identity);
   const proxy = await startProxy([endpointAt("orders-0", first, undefined, instance)], {
     ...options,
     identity,
@@ -98,7 +98,7 @@ function reset(response: Response, code: number) {
 }
 
 function resetFrame(id: number, code: number) {
-  return frameBytes({ type: 3, flags: 0, id, payload: Buffer.from([0, 0, 0, code]) });
+  return encodeFrame({ type: 3, flags: 0, id, payload: Buffer.from([0, 0, 0, code]) });
 }
 
 /** Returns the session's real socket. Node's `session.socket` exposes only a Proxy object. */
@@ -265,17 +265,19 @@ describe.each(WAYS.filter(({ client }) => client === "http1"))(
     test.each(accepted)(
       "a WebSocket relays messages and closes cleanly if the instance's upgrade support is %s",
       async (upgrades) => {
-        const proxy = await proxyTo(way, await webSocketInstance(upgrades));
+        const proxy = await proxyTo(way, await startWebSocketServer(upgrades));
         const text = "x".repeat(500_000);
-        expect((await echoOnce(proxy, text)) === text).toBe(true);
+        expect((await echoOverWebSocket(proxy, text)) === text).toBe(true);
         await waitUntil("it has ended", () => proxy.path.inFlight === 0);
         expect(proxy.service.stats).toMatchObject({ succeeded: 1, failed: 0 });
       },
     );
 
     test("a WebSocket is rejected with an explanation if the instance supports no upgrades", async () => {
-      const proxy = await proxyTo(way, await webSocketInstance("none"));
-      expect(await echoOnce(proxy, "hello")).toMatch(/^502: .*speaks only HTTP\/2.*RFC 8441/);
+      const proxy = await proxyTo(way, await startWebSocketServer("none"));
+      expect(await echoOverWebSocket(proxy, "hello")).toMatch(
+        /^502: .*speaks only HTTP\/2.*RFC 8441/,
+      );
     });
   },
 );

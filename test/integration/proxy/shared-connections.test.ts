@@ -12,10 +12,10 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import { aJoinedMesh, waitForClose } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
-import { inboundTo } from "../../support/proxy/inbound.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
+import { startInboundTo } from "../../support/proxy/inbound.ts";
 import { endpointAt, startProxy, type TestProxyOptions } from "../../support/proxy/proxy.ts";
-import { tcpService } from "../../support/proxy/tcp-service.ts";
+import { startTcpService } from "../../support/proxy/tcp-service.ts";
 
 /** Tests HTTP/1.1 connections between two joined agents, multiplexed over a shared TLS connection. */
 
@@ -32,7 +32,7 @@ async function proxyTo(port: number, settings: TestProxyOptions["settings"] = PA
 /** Starts a TCP relay in front of `port`. Tests can count and freeze the relay's connections. */
 async function wireTo(port: number) {
   const inner: Socket[] = [];
-  const wire = await tcpService((socket) => {
+  const wire = await startTcpService((socket) => {
     const onward = connect(port, "127.0.0.1").on("error", () => {});
     inner.push(onward);
     socket.pipe(onward).pipe(socket);
@@ -46,16 +46,16 @@ test("300 concurrent requests need only three TLS handshakes", async () => {
   const { port } = await aServer((_, response) => {
     if (held.push(() => response.end("ok")) === 300) for (const answer of held) answer();
   });
-  const { wire } = await wireTo(await inboundTo(port, "http1", identity));
+  const { wire } = await wireTo(await startInboundTo(port, "http1", identity));
   const proxy = await proxyTo(wire.port);
-  const answers = await Promise.all(Array.from({ length: 300 }, () => ask(proxy)));
+  const answers = await Promise.all(Array.from({ length: 300 }, () => sendRequestTo(proxy)));
   expect(new Set(answers.map(({ body }) => body))).toEqual(new Set(["ok"]));
   expect(wire.acceptedCount).toBe(3);
 });
 
 test("multiplexed bodies of any size arrive intact, however slowly they are read", async () => {
   const { port } = await aServer((incoming, response) => incoming.pipe(response));
-  const proxy = await proxyTo(await inboundTo(port, "http1", identity));
+  const proxy = await proxyTo(await startInboundTo(port, "http1", identity));
   const random = seededRandom(1);
   const digest = (bytes: Buffer) => createHash("sha1").update(bytes).digest("hex");
   const echoes = async (size: number, pauseMs: number) => {
@@ -81,13 +81,13 @@ test("a client that does not read applies backpressure to the server without blo
     if (url === "/") response.end("ok");
     else response.on("drain", pump).emit("drain");
   });
-  const proxy = await proxyTo(await inboundTo(port, "http1", identity));
+  const proxy = await proxyTo(await startInboundTo(port, "http1", identity));
   const call = request(`${proxy.url}/endless`, { headers: { host: "orders.weir" } }).end();
   onTestFinished(() => void call.on("error", () => {}).destroy());
   await once(call, "response");
   await waitUntil("the program is stopped", async () => {
     const before = sentBytes;
-    expect((await ask(proxy)).body).toBe("ok");
+    expect((await sendRequestTo(proxy)).body).toBe("ok");
     await delay(100);
     return sentBytes === before;
   });
@@ -98,13 +98,13 @@ test("an unresponsive shared connection is replaced by a new connection [full]",
   const { port } = await aServer(
     ({ url }, response) => void (url === "/" ? response.end("ok") : response.write("x")),
   );
-  const { wire, freeze } = await wireTo(await inboundTo(port, "http1", identity));
+  const { wire, freeze } = await wireTo(await startInboundTo(port, "http1", identity));
   const proxy = await proxyTo(wire.port, { connectTimeoutMs: 1_000 });
   const call = request(`${proxy.url}/open`, { headers: { host: "orders.weir" } }).end();
   onTestFinished(() => void call.on("error", () => {}).destroy());
   (await once(call, "response"))[0].on("error", () => {});
   freeze();
-  await waitUntil("a response", async () => (await ask(proxy)).body === "ok");
+  await waitUntil("a response", async () => (await sendRequestTo(proxy)).body === "ok");
 }, 30_000);
 
 test("a server that terminates mutual TLS itself gets ordinary, non-multiplexed connections", async () => {
@@ -114,7 +114,11 @@ test("a server that terminates mutual TLS itself gets ordinary, non-multiplexed 
   await once(server, "listening");
   onTestFinished(() => void server.close());
   const proxy = await proxyTo((server.address() as AddressInfo).port);
-  const answers = await Promise.all([ask(proxy), ask(proxy), ask(proxy)]);
+  const answers = await Promise.all([
+    sendRequestTo(proxy),
+    sendRequestTo(proxy),
+    sendRequestTo(proxy),
+  ]);
   expect(answers.map(({ body }) => body)).toEqual(["ok", "ok", "ok"]);
 });
 
@@ -123,7 +127,7 @@ test.each([
   ["a frame that is too long", [255, 0, 0, 0, 0, 0, 0, 0, 1]],
   ["a stream that is opened twice", [0, 0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 1]],
 ])("the agent closes a multiplexed connection on %s", async (_, bytes) => {
-  const port = await inboundTo(1, "http1", identity);
+  const port = await startInboundTo(1, "http1", identity);
   const options = { rejectUnauthorized: false, ALPNProtocols: [MUX_PROTOCOL] };
   const socket = connectTls({ host: "127.0.0.1", port, ...options }).on("error", () => {});
   socket.resume().write(Buffer.from(bytes));

@@ -2,7 +2,7 @@ import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
-import { readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import { readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 import { openListener } from "../../support/proxy/tcp-test-listener.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nHost: orders.weir\r\n\r\n";
@@ -18,7 +18,7 @@ test.each(["http1", "tcp"] as const)(
   async (protocol) => {
     let isFrozen = false;
     const serve = (socket: Socket) => socket.on("data", () => isFrozen || socket.write(RESPONSE));
-    const [primary, backup] = [await tcpService(serve), await tcpService(serve)];
+    const [primary, backup] = [await startTcpService(serve), await startTcpService(serve)];
     const endpoints = [primary, backup].map(({ port }, priority) => ({
       ...endpointAt(`db-${priority}`, port, undefined, protocol),
       priority,

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { test as anyTest, expect, onTestFinished } from "vitest";
 import { EndpointConnection } from "../../../src/proxy/connections/endpoint-connection.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
-import { echo, tcpService } from "../../support/proxy/tcp-service.ts";
+import { echoSocket, startTcpService } from "../../support/proxy/tcp-service.ts";
 
 const test = anyTest.runIf(IS_LINUX);
 
@@ -24,14 +24,14 @@ function connectOnce(port: number, sourceAddress: string): Promise<number> {
 }
 
 test("consecutive connections from a source address occupy few local ports", async () => {
-  const { port } = await tcpService(echo);
+  const { port } = await startTcpService(echoSocket);
   const ports = new Set<number>();
   for (let i = 0; i < 50; i++) ports.add(await connectOnce(port, "127.0.0.21"));
   expect(ports.size).toBeLessThan(5);
 });
 
 test("a connection uses another source port if a program has bound the previous port", async () => {
-  const { port } = await tcpService(echo);
+  const { port } = await startTcpService(echoSocket);
   const first = await connectOnce(port, "127.0.0.22");
   const other = createServer().listen(first, "127.0.0.22");
   onTestFinished(() => void other.close());

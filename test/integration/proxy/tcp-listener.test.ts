@@ -10,14 +10,19 @@ import {
   type TestProxy,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
-import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import {
+  echoSocket,
+  readUntilEnd,
+  readUntilText,
+  startTcpService,
+} from "../../support/proxy/tcp-service.ts";
 import { openListener } from "../../support/proxy/tcp-test-listener.ts";
 
 /** A payload size that exceeds all buffers between client and instance. */
 const MANY_BYTES = 10 * 1024 * 1024;
 
 test("TCP connections go to the instance with the fewest connections, and refused connections are retried", async () => {
-  const services = [await tcpService(greet), await tcpService(greet)];
+  const services = [await startTcpService(greet), await startTcpService(greet)];
   const proxy = await proxyTo([await closedPort(), ...services.map(({ port }) => port)]);
   const { open } = await openListener(proxy);
   const sockets: Socket[] = [];
@@ -52,10 +57,10 @@ test.each([
 });
 
 test("either side of a TCP connection may half-close and still receive the other side's data", async () => {
-  const answering = await tcpService((socket) => {
+  const answering = await startTcpService((socket) => {
     readUntilEnd(socket).then((all) => socket.end(`heard ${all}`), raise);
   });
-  const telling = await tcpService((socket) => {
+  const telling = await startTcpService((socket) => {
     socket.end("bye");
     readUntilEnd(socket).then((all) => heard.push(String(all)), raise);
   });
@@ -72,7 +77,7 @@ test("either side of a TCP connection may half-close and still receive the other
 });
 
 test("a TCP connection that the instance resets is reset at the client and not retried", async () => {
-  const service = await tcpService(greet);
+  const service = await startTcpService(greet);
   const proxy = await proxyTo([service.port]);
   const socket = (await openListener(proxy)).open();
   await readUntilText(socket, "ready");
@@ -86,7 +91,7 @@ test("a TCP connection that the instance resets is reset at the client and not r
 
 test("a client's TCP reset is propagated to the instance", async () => {
   const endings: string[] = [];
-  const service = await tcpService((socket) => {
+  const service = await startTcpService((socket) => {
     greet(socket);
     socket.on("error", ({ message }) => endings.push(message));
   });
@@ -101,7 +106,7 @@ test("a client's TCP reset is propagated to the instance", async () => {
 test("slow readers receive 10 MB intact in both directions", async () => {
   const bytes = Buffer.alloc(MANY_BYTES, "0123456789");
   const received: Buffer[] = [];
-  const service = await tcpService((socket) => {
+  const service = await startTcpService((socket) => {
     socket.end(bytes);
     readSlowly(socket).then((all) => received.push(all), raise);
   });
@@ -115,7 +120,7 @@ test("slow readers receive 10 MB intact in both directions", async () => {
 });
 
 test("a TCP connection stays open after its instance is removed from the service", async () => {
-  const service = await tcpService(echo);
+  const service = await startTcpService(echoSocket);
   const proxy = await proxyTo([service.port]);
   const socket = (await openListener(proxy)).open();
   socket.write("before");
@@ -130,7 +135,7 @@ test("a TCP connection stays open after its instance is removed from the service
 });
 
 test("a connection that its instance has closed completely is released, although the client keeps its socket", async () => {
-  const service = await tcpService((socket) => socket.end("bye"));
+  const service = await startTcpService((socket) => socket.end("bye"));
   const proxy = await proxyTo([service.port]);
   const socket = (await openListener(proxy)).open();
   socket.allowHalfOpen = true;
@@ -142,7 +147,7 @@ test("a connection that its instance has closed completely is released, although
 });
 
 test("with an explicit connect timeout, a connection beyond the limit is reset", async () => {
-  const service = await tcpService(greet);
+  const service = await startTcpService(greet);
   const proxy = await proxyTo([service.port], {
     settings: { maxConnectionsPerEndpoint: 1, limitsPoolWait: true },
   });
@@ -159,7 +164,7 @@ test("with an explicit connect timeout, a connection beyond the limit is reset",
 });
 
 test("a stopping TCP listener closes its port immediately and lets open connections finish", async () => {
-  const proxy = await proxyTo([(await tcpService(echo)).port]);
+  const proxy = await proxyTo([(await startTcpService(echoSocket)).port]);
   const listener = await openListener(proxy);
   const socket = listener.open();
   socket.write("1");
@@ -173,7 +178,7 @@ test("a stopping TCP listener closes its port immediately and lets open connecti
 });
 
 test("a stopping TCP listener closes the remaining connections after the grace period", async () => {
-  const proxy = await proxyTo([(await tcpService(greet)).port]);
+  const proxy = await proxyTo([(await startTcpService(greet)).port]);
   const listener = await openListener(proxy);
   const socket = listener.open();
   await readUntilText(socket, "ready");
@@ -187,8 +192,8 @@ test("a stopping TCP listener closes the remaining connections after the grace p
 test.runIf(process.platform === "linux")(
   "a new TCP listener takes over the port of a running listener",
   async () => {
-    const old = await openListener(await proxyTo([(await tcpService(greet)).port]));
-    const proxy = await proxyTo([(await tcpService(greet)).port]);
+    const old = await openListener(await proxyTo([(await startTcpService(greet)).port]));
+    const proxy = await proxyTo([(await startTcpService(greet)).port]);
     const listen = `127.0.0.1:${old.port}`;
     await expect(openListener(proxy, { listen })).rejects.toThrow("another process holds it");
     const successor = await openListener(proxy, { listen }, true);

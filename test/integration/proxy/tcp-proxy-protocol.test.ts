@@ -10,7 +10,12 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
-import { echo, readUntilEnd, readUntilText, tcpService } from "../../support/proxy/tcp-service.ts";
+import {
+  echoSocket,
+  readUntilEnd,
+  readUntilText,
+  startTcpService,
+} from "../../support/proxy/tcp-service.ts";
 import { openListener } from "../../support/proxy/tcp-test-listener.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 
@@ -23,7 +28,11 @@ function headerOf(client: string, port = 4_711): Buffer {
 }
 
 test("source hashing uses the client address from the PROXY protocol header", async () => {
-  const services = [await tcpService(echo), await tcpService(echo), await tcpService(echo)];
+  const services = [
+    await startTcpService(echoSocket),
+    await startTcpService(echoSocket),
+    await startTcpService(echoSocket),
+  ];
   const proxy = await proxyTo(services.map(({ port }) => port));
   const { open } = await openListener(proxy, { acceptProxyProtocol: true });
   const chosen = async (client: string) => {
@@ -52,7 +61,7 @@ test.each([
 ])(
   "a connection without a complete PROXY header is reset, with a warning that contains $says",
   async ({ bytes, says, isEnding = false }) => {
-    const service = await tcpService(echo);
+    const service = await startTcpService(echoSocket);
     const proxy = await proxyTo([service.port]);
     const { open, warnings } = await openListener(proxy, { acceptProxyProtocol: true });
     const socket = open();

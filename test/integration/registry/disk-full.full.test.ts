@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { canMount, SmallDisk } from "../../support/programs/small-disk.ts";
+import { canMountTmpfs, SmallDisk } from "../../support/programs/small-disk.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 async function weir(...args: string[]): Promise<{ code: number | string; said: string }> {
@@ -28,7 +28,7 @@ async function idsAt(at: readonly string[]): Promise<string[]> {
   return endpoints.map(({ id }) => id).sort();
 }
 
-test.skipIf(!canMount())(
+test.skipIf(!canMountTmpfs())(
   "a server with a full disk keeps serving, reports the problem, keeps its state intact, and recovers",
   async () => {
     const disk = join(scratchFolder(), "disk");

@@ -7,7 +7,7 @@ import type { LeaseCell } from "../../../src/shared/nats/leadership.ts";
 import { natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** The minimal NATS permissions that a replica needs, including those for the leader bucket. */
@@ -33,7 +33,7 @@ beforeEach(() => {
 
 /** Starts NATS with restricted permissions. @returns a URL that includes the user's credentials */
 async function restrictedNatsUrl(): Promise<string> {
-  const { port } = await natsServer({ hasJetStream: true, config: PERMISSIONS });
+  const { port } = await startNatsServer({ hasJetStream: true, config: PERMISSIONS });
   return `nats://weir:secret@127.0.0.1:${port}`;
 }
 
@@ -98,7 +98,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
   });
 
   test("replicas keep running without a leader while JetStream is disabled [full]", async () => {
-    const { url }: NatsServerProcess = await natsServer();
+    const { url }: NatsServerProcess = await startNatsServer();
     const one = await aReplica("one", url);
     const two = await aReplica("two", url);
     await waitUntil("they see each other", async () => {

@@ -4,9 +4,9 @@ import { type NatsLeaseCell, natsLeaseCell } from "../../../src/shared/nats/leas
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { smallJetStream } from "../../support/replication/full-jetstream.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/replication/nats-bus.ts";
-import { natsCluster } from "../../support/replication/nats-cluster.ts";
+import { startSmallJetStream } from "../../support/replication/full-jetstream.ts";
+import { INBOX_PREFIX, startNatsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsCluster } from "../../support/replication/nats-cluster.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** A generous timeout that only ends a hung wait. */
@@ -29,7 +29,7 @@ function cellAt(server: NatsServerProcess, replicas: 1 | 3 = 1): NatsLeaseCell {
 
 describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
   test("exactly one of several writers acquires a lease, and a write with a wrong revision fails", async () => {
-    const server = await natsServer({ hasJetStream: true });
+    const server = await startNatsServer({ hasJetStream: true });
     const cells = [cellAt(server), cellAt(server), cellAt(server)];
     const [first] = cells;
     if (first === undefined) throw new Error("no cell");
@@ -48,9 +48,9 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
   });
 
   test("the leader lease reports a lost NATS quorum, but not if JetStream is merely disabled [full]", async () => {
-    const [first, ...others] = await natsCluster();
+    const [first, ...others] = await startNatsCluster();
     if (first === undefined) throw new Error("no server");
-    const [cell, plain] = [cellAt(first, 3), cellAt(await natsServer())];
+    const [cell, plain] = [cellAt(first, 3), cellAt(await startNatsServer())];
     const lacksQuorum = async (one: NatsLeaseCell) => {
       await one.read().catch(() => undefined);
       return one.lacksQuorum?.();
@@ -66,7 +66,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
   });
 
   test("lease writes fail while storage is full, and each replica reports it until a write succeeds", async () => {
-    const { server, fill, free } = await smallJetStream();
+    const { server, fill, free } = await startSmallJetStream();
     const [one, two] = [cellAt(server), cellAt(server)];
     const revision = await waitUntil("the cell answers", () => one.write("one", 0));
     await fill();
@@ -81,7 +81,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
   });
 
   test("another replica acquires the lease when NATS returns after the leader has stopped", async () => {
-    const server = await natsServer({ hasJetStream: true });
+    const server = await startNatsServer({ hasJetStream: true });
     const leases = ["a", "b"].map((replicaId) => {
       const options = { replicaId, clock: systemClock, log: quietLog, ttlMs: 600 };
       return new LeaderLease({ ...options, cell: cellAt(server) });

@@ -11,7 +11,7 @@ import { FakeLog } from "../../support/client/fake-streams.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { natsBus, natsServer } from "../../support/replication/nats-bus.ts";
+import { openNatsBus, startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 /** A generous timeout that only ends a hung wait. */
@@ -37,9 +37,9 @@ const NOTHING_FORBIDDEN = `publish: { allow: [">"] }`;
 
 describe.skipIf(findNatsServer() === undefined)("NATS bus authentication and permissions", () => {
   test("a wrong password is reported without revealing it, and a corrected file is used without a restart", async () => {
-    const server = await natsServer({ config: users(NOTHING_FORBIDDEN) });
+    const server = await startNatsServer({ config: users(NOTHING_FORBIDDEN) });
     const passwordFile = fileOf("w0rd-of-secrecy\n");
-    const { bus, log, changes, problem, connected } = natsBus({
+    const { bus, log, changes, problem, connected } = openNatsBus({
       servers: [server.url],
       user: "us",
       passwordFile,
@@ -52,11 +52,11 @@ describe.skipIf(findNatsServer() === undefined)("NATS bus authentication and per
   });
 
   test("credentials in the NATS URL are accepted, and never appear in logs or state", async () => {
-    const server = await natsServer({
+    const server = await startNatsServer({
       config: `authorization { user: "us", password: "s3cret/&" }`,
     });
     const url = `nats://us:s3cret%2F%26@127.0.0.1:${server.port}`;
-    const { bus, log, changes, connected } = natsBus({ servers: [url] });
+    const { bus, log, changes, connected } = openNatsBus({ servers: [url] });
     await connected();
     await server.kill();
     await waitUntil("it is noticed", () => changes.length >= 2);
@@ -65,35 +65,37 @@ describe.skipIf(findNatsServer() === undefined)("NATS bus authentication and per
   });
 
   test("the bus authenticates with a token from a file or from the URL", async () => {
-    const server = await natsServer({ config: `authorization { token: "t0ken" }` });
-    const byFile = natsBus({ servers: [server.url], tokenFile: fileOf("t0ken\n") });
-    const byUrl = natsBus({ servers: [`nats://t0ken@127.0.0.1:${server.port}`] });
+    const server = await startNatsServer({ config: `authorization { token: "t0ken" }` });
+    const byFile = openNatsBus({ servers: [server.url], tokenFile: fileOf("t0ken\n") });
+    const byUrl = openNatsBus({ servers: [`nats://t0ken@127.0.0.1:${server.port}`] });
     await Promise.all([byFile.connected(), byUrl.connected()]);
     expect(byUrl.bus.state.server).toBe(server.url);
   });
 
   test("the bus authenticates with an nkey file, and reports an invalid seed", async () => {
     const key = nkeys.createUser();
-    const server = await natsServer({
+    const server = await startNatsServer({
       config: `authorization { users: [ { nkey: "${key.getPublicKey()}" } ] }`,
     });
     const nkeyFile = fileOf("SUABROKEN");
-    const { problem, connected } = natsBus({ servers: [server.url], nkeyFile });
+    const { problem, connected } = openNatsBus({ servers: [server.url], nkeyFile });
     await problem(/contains no valid nkey seed: check the file/);
     writeFileSync(nkeyFile, `${Buffer.from(key.getSeed()).toString()}\n`);
     await connected();
   });
 
   test("the bus reports a missing credentials file", async () => {
-    const { problem } = natsBus({ servers: ["127.0.0.1:1"], credsFile: "/nowhere/weir.creds" });
+    const { problem } = openNatsBus({ servers: ["127.0.0.1:1"], credsFile: "/nowhere/weir.creds" });
     const change = await problem(/cannot read \/nowhere\/weir.creds \(ENOENT\): check the path/);
     expect(change).toMatchObject({ problem: { kind: "auth" } });
   });
 
   test("a denied publish is reported with its fix, and works again once it is permitted", async () => {
-    const server = await natsServer({ config: users(`publish: { deny: ["weir.test.secret.>"] }`) });
+    const server = await startNatsServer({
+      config: users(`publish: { deny: ["weir.test.secret.>"] }`),
+    });
     const auth = { user: "us", passwordFile: fileOf("pw") };
-    const { bus, problem, connected } = natsBus({ servers: [server.url], ...auth });
+    const { bus, problem, connected } = openNatsBus({ servers: [server.url], ...auth });
     await connected();
     // The publish succeeds locally, because the server has not reported the denial yet.
     expect(bus.publish("weir.test.secret.x", bytes("1"))).toBe(true);
@@ -118,10 +120,12 @@ describe.skipIf(findNatsServer() === undefined)("NATS bus authentication and per
   });
 
   test("a denied subscription is reported, and restored once it is permitted", async () => {
-    const server = await natsServer({ config: users(`subscribe: { deny: ["weir.test.v1.>"] }`) });
+    const server = await startNatsServer({
+      config: users(`subscribe: { deny: ["weir.test.v1.>"] }`),
+    });
     const passwordFile = fileOf("pw");
-    const us = natsBus({ servers: [server.url], user: "us", passwordFile });
-    const root = natsBus({ servers: [server.url], user: "root", passwordFile });
+    const us = openNatsBus({ servers: [server.url], user: "us", passwordFile });
+    const root = openNatsBus({ servers: [server.url], user: "root", passwordFile });
     await Promise.all([us.connected(), root.connected()]);
     const got: string[] = [];
     us.bus.subscribe("weir.test.v1.*", ({ subject }) => got.push(subject));
@@ -139,10 +143,10 @@ describe.skipIf(findNatsServer() === undefined)("NATS bus authentication and per
   });
 
   test("bus requests fail immediately if the subscription for replies is denied", async () => {
-    const server = await natsServer({
+    const server = await startNatsServer({
       config: users(`subscribe: { deny: ["weir.test.inbox.>"] }`),
     });
-    const { bus, problem, connected } = natsBus({
+    const { bus, problem, connected } = openNatsBus({
       servers: [server.url],
       user: "us",
       passwordFile: fileOf("pw"),
@@ -169,8 +173,10 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
 
   test("the certificate of a NATS server given by IP address is verified against that address", async () => {
     const authority = ca();
-    const server = await natsServer({ config: tls(authority.issue({ names: "IP:127.0.0.1" })) });
-    const { connected } = natsBus({
+    const server = await startNatsServer({
+      config: tls(authority.issue({ names: "IP:127.0.0.1" })),
+    });
+    const { connected } = openNatsBus({
       servers: [server.url],
       ...certificates({ ca: authority.path }),
     });
@@ -180,21 +186,23 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
   test("the bus reports a wrong host name, an unknown CA and an expired certificate as distinct problems", async () => {
     const authority = ca();
     const options = certificates({ ca: authority.path });
-    const named = await natsServer({ config: tls(authority.issue({ names: "DNS:localhost" })) });
-    const wrongName = natsBus({ servers: [named.url], ...options });
+    const named = await startNatsServer({
+      config: tls(authority.issue({ names: "DNS:localhost" })),
+    });
+    const wrongName = openNatsBus({ servers: [named.url], ...options });
     const problem = await wrongName.problem(/certificate is not for this host name/);
     expect(problem).toMatchObject({ kind: "problem", problem: { kind: "tls" } });
 
-    const rightName = natsBus({ servers: [`nats://localhost:${named.port}`], ...options });
+    const rightName = openNatsBus({ servers: [`nats://localhost:${named.port}`], ...options });
     await rightName.connected();
 
     for (const scheme of ["tls", "nats"]) {
-      const unknown = natsBus({ servers: [`${scheme}://127.0.0.1:${named.port}`] });
+      const unknown = openNatsBus({ servers: [`${scheme}://127.0.0.1:${named.port}`] });
       await unknown.problem(/the CA of the server's certificate is unknown: configure it/);
     }
 
-    const expired = await natsServer({ config: tls(authority.issue({ days: -1 })) });
-    const late = natsBus({ servers: [expired.url], ...options });
+    const expired = await startNatsServer({ config: tls(authority.issue({ days: -1 })) });
+    const late = openNatsBus({ servers: [expired.url], ...options });
     await late.problem(/certificate has expired: renew it/);
     expect(late.bus.state).toMatchObject({ isConnected: false, reconnectCount: 0 });
   });
@@ -202,13 +210,13 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
   test("the bus presents a client certificate when the server requires one, and reports a missing certificate", async () => {
     const authority = ca();
     const config = tls(authority.issue(), `ca_file: "${authority.path}", verify: true`);
-    const server = await natsServer({ config });
-    const bare = natsBus({ servers: [server.url], ...certificates({ ca: authority.path }) });
+    const server = await startNatsServer({ config });
+    const bare = openNatsBus({ servers: [server.url], ...certificates({ ca: authority.path }) });
     const problem = await bare.problem(
       /requires a client certificate that it trusts \(.*\): configure a cert/,
     );
     expect(problem).toMatchObject({ problem: { kind: "tls" } });
-    const shown = natsBus({
+    const shown = openNatsBus({
       servers: [server.url],
       ...certificates({ ca: authority.path, ...authority.issue({ commonName: "replica" }) }),
     });
@@ -217,7 +225,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
 
   /** Emulates `handshake_first` with a TLS proxy in front of a NATS server of any version. @returns the proxy's port */
   async function tlsFirst(files: { cert: string; key: string }): Promise<number> {
-    const server = await natsServer();
+    const server = await startNatsServer();
     const keys = { cert: readFileSync(files.cert), key: readFileSync(files.key) };
     const front = createServer(keys, (client) => {
       const back = connect(server.port, "127.0.0.1");
@@ -237,17 +245,17 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
     const authority = ca();
     const port = await tlsFirst(authority.issue({ names: "IP:127.0.0.1" }));
     const options = certificates({ ca: authority.path });
-    const trusting = natsBus({ servers: [`tls://127.0.0.1:${port}`], ...options });
-    const unknown = natsBus({ servers: [`tls://127.0.0.1:${port}`] });
-    const wrongName = natsBus({ servers: [`tls://localhost:${port}`], ...options });
+    const trusting = openNatsBus({ servers: [`tls://127.0.0.1:${port}`], ...options });
+    const unknown = openNatsBus({ servers: [`tls://127.0.0.1:${port}`] });
+    const wrongName = openNatsBus({ servers: [`tls://localhost:${port}`], ...options });
     await trusting.connected();
     await unknown.problem(/the CA of the server's certificate is unknown/);
     await wrongName.problem(/certificate is not for this host name/);
   });
 
   test("the bus rejects a server without TLS when TLS is configured", async () => {
-    const server = await natsServer();
-    const { problem } = natsBus({ servers: [`tls://127.0.0.1:${server.port}`] });
+    const server = await startNatsServer();
+    const { problem } = openNatsBus({ servers: [`tls://127.0.0.1:${server.port}`] });
     await problem(/TLS is configured here, but the server offers none/);
   });
 });

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { Bus } from "../../../src/shared/nats/bus.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsBus, natsServer } from "../../support/replication/nats-bus.ts";
+import { openNatsBus, startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 /** A generous timeout that only ends a hung wait. */
@@ -29,9 +29,9 @@ function openSockets(): number {
 
 describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that fails", () => {
   test("a NATS restart under load drops messages but duplicates none, and is reported", async () => {
-    const server = await natsServer();
-    const a = natsBus({ servers: [server.url], name: "a" });
-    const b = natsBus({ servers: [server.url], name: "b" });
+    const server = await startNatsServer();
+    const a = openNatsBus({ servers: [server.url], name: "a" });
+    const b = openNatsBus({ servers: [server.url], name: "b" });
     await Promise.all([a.connected(), b.connected()]);
     const got = numbersAt(b.bus, "weir.test.numbers");
     await flushSubscriptions(b.bus);
@@ -59,14 +59,14 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
 
   test("the bus waits for a server that is down at startup, and reports the reason", async () => {
     const port = await freePort();
-    const { bus, problem, connected, log } = natsBus({ servers: [`nats://127.0.0.1:${port}`] });
+    const { bus, problem, connected, log } = openNatsBus({ servers: [`nats://127.0.0.1:${port}`] });
     const change = await problem(/nothing listens there: is the server up/);
     expect(change).toMatchObject({ kind: "problem", problem: { kind: "unreachable" } });
     const got = numbersAt(bus, "weir.test.numbers");
-    await natsServer({ port });
+    await startNatsServer({ port });
     await connected();
     expect(bus.state.serverName).not.toBe("");
-    const other = natsBus({ servers: [`127.0.0.1:${port}`] });
+    const other = openNatsBus({ servers: [`127.0.0.1:${port}`] });
     await other.connected();
     other.bus.publish("weir.test.numbers", bytes("1"));
     await waitUntil("the early subscription hears", () => got.length === 1);
@@ -75,8 +75,8 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
   });
 
   test("the bus detects a frozen server under load, with bounded memory and no leaked sockets", async () => {
-    const server = await natsServer();
-    const { bus, changes, problem, connected } = natsBus({
+    const server = await startNatsServer();
+    const { bus, changes, problem, connected } = openNatsBus({
       servers: [server.url],
       pingIntervalMs: 250,
       dialTimeoutMs: 100,
@@ -106,8 +106,8 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
   });
 
   test("a bus whose server is frozen can be closed", async () => {
-    const server = await natsServer();
-    const { bus, connected } = natsBus({ servers: [server.url] });
+    const server = await startNatsServer();
+    const { bus, connected } = openNatsBus({ servers: [server.url] });
     await connected();
     server.signal("SIGSTOP");
     onTestFinished(() => server.signal("SIGCONT"));
@@ -117,8 +117,8 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
   });
 
   test("the bus enforces the server's max_payload, including a new limit after a restart", async () => {
-    const server = await natsServer({ config: "max_payload: 64KB" });
-    const { bus, connected } = natsBus({ servers: [server.url] });
+    const server = await startNatsServer({ config: "max_payload: 64KB" });
+    const { bus, connected } = openNatsBus({ servers: [server.url] });
     await connected();
     expect(bus.state.maxPayloadBytes).toBe(65_536);
     expect(bus.publish("weir.test.bulk", new Uint8Array(65_536))).toBe(true);
@@ -126,7 +126,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     await flushSubscriptions(bus);
     expect(bus.state).toMatchObject({ isConnected: true, reconnectCount: 0 });
     await server.stop();
-    await natsServer({ port: server.port, config: "max_payload: 8KB" });
+    await startNatsServer({ port: server.port, config: "max_payload: 8KB" });
     await waitUntil("it is back", () => bus.state.reconnectCount === 1);
     expect(bus.state.maxPayloadBytes).toBe(8_192);
     expect(bus.publish("weir.test.bulk", new Uint8Array(65_536))).toBe(false);
@@ -137,13 +137,13 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     const routes = [await freePort(), await freePort()];
     const cluster = (own: number): string =>
       `cluster { name: "c", listen: "127.0.0.1:${routes[own]}", routes: [${routes.map((port) => `"nats://127.0.0.1:${port}"`).join(", ")}] }`;
-    const one = await natsServer({ port: port1, config: cluster(0) });
-    const other = await natsServer({ port: port2, config: cluster(1) });
-    const mover = natsBus({ servers: [one.url, other.url] });
+    const one = await startNatsServer({ port: port1, config: cluster(0) });
+    const other = await startNatsServer({ port: port2, config: cluster(1) });
+    const mover = openNatsBus({ servers: [one.url, other.url] });
     await mover.connected();
     const first = mover.bus.state.server;
     const [leaving, staying] = first === one.url ? [one, other] : [other, one];
-    const witness = natsBus({ servers: [staying.url], name: "witness" });
+    const witness = openNatsBus({ servers: [staying.url], name: "witness" });
     await witness.connected();
     const got = numbersAt(mover.bus, "weir.test.numbers");
     await flushSubscriptions(mover.bus);
@@ -164,9 +164,9 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
   });
 
   test("a request to a subscriber that has just left fails immediately with no-responders", async () => {
-    const server = await natsServer();
-    const a = natsBus({ servers: [server.url] });
-    const b = natsBus({ servers: [server.url] });
+    const server = await startNatsServer();
+    const a = openNatsBus({ servers: [server.url] });
+    const b = openNatsBus({ servers: [server.url] });
     await Promise.all([a.connected(), b.connected()]);
     b.bus.subscribe("weir.test.pull", (message) => message.reply(bytes("here")));
     await flushSubscriptions(b.bus);
@@ -182,10 +182,10 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
   });
 
   test("the bus does not reply to a message whose reply subject is outside the inbox", async () => {
-    const server = await natsServer();
-    const us = natsBus({ servers: [server.url] });
-    const foreign = natsBus({ servers: [server.url], inboxPrefix: "weir.test.v1.0.delta" });
-    const witness = natsBus({ servers: [server.url] });
+    const server = await startNatsServer();
+    const us = openNatsBus({ servers: [server.url] });
+    const foreign = openNatsBus({ servers: [server.url], inboxPrefix: "weir.test.v1.0.delta" });
+    const witness = openNatsBus({ servers: [server.url] });
     await Promise.all([us.connected(), foreign.connected(), witness.connected()]);
     const replies: boolean[] = [];
     us.bus.subscribe("weir.test.pull", (message) => replies.push(message.reply(bytes("ours"))));
@@ -202,16 +202,16 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
   });
 
   test("the bus rejects invalid subscription patterns and patterns that overlap its reply inbox", () => {
-    const { bus } = natsBus({ servers: ["127.0.0.1:1"] });
+    const { bus } = openNatsBus({ servers: ["127.0.0.1:1"] });
     expect(() => bus.subscribe("weir.test.>", () => undefined)).toThrow(/replies arrive/);
     expect(() => bus.subscribe("weir.*.inbox.>", () => undefined)).toThrow(/replies arrive/);
     expect(() => bus.subscribe("weir..x", () => undefined)).toThrow(/not a valid subject pattern/);
   });
 
   test("the bus delivers arbitrary bytes, and stays connected when a listener throws", async () => {
-    const server = await natsServer();
-    const us = natsBus({ servers: [server.url] });
-    const foreign = natsBus({ servers: [server.url] });
+    const server = await startNatsServer();
+    const us = openNatsBus({ servers: [server.url] });
+    const foreign = openNatsBus({ servers: [server.url] });
     await Promise.all([us.connected(), foreign.connected()]);
     const got: string[] = [];
     us.bus.subscribe("weir.test.x.>", ({ payload }) => {
@@ -250,7 +250,7 @@ describe("a server that is not NATS", () => {
     ["a silent one", "", /accepts connections but sends nothing/],
     ["broken words", "INFO {broken\r\n", /its greeting cannot be parsed: is the port right/],
   ])("the bus reports a peer that is not NATS, and retries: %s", async (_, text, pattern) => {
-    const { bus, changes, problem } = natsBus({
+    const { bus, changes, problem } = openNatsBus({
       servers: [await answering(text)],
       dialTimeoutMs: 100,
     });
@@ -261,13 +261,13 @@ describe("a server that is not NATS", () => {
 
   test("an outage of several NATS servers is logged once per server", async () => {
     const servers = [await answering("HTTP/1.1"), await answering("HTTP/1.1")];
-    const { changes, log } = natsBus({ servers });
+    const { changes, log } = openNatsBus({ servers });
     await waitUntil("each was tried twice", () => changes.length >= 4);
     expect(log.linesWith("does not speak NATS")).toHaveLength(2);
   });
 
   test("the bus reports a host name that does not resolve", async () => {
-    const { problem } = natsBus({ servers: ["nats://weir-test.invalid:4222"] });
+    const { problem } = openNatsBus({ servers: ["nats://weir-test.invalid:4222"] });
     await problem(/no such host: check the name|name server/);
   });
 });

@@ -6,11 +6,11 @@ import { fastClock } from "../../support/determinism/fast-clock.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsBus, natsServer } from "../../support/replication/nats-bus.ts";
+import { openNatsBus, startNatsServer } from "../../support/replication/nats-bus.ts";
 import {
   type NatsReplica,
-  natsReplica,
-  SUBJECTS,
+  startNatsReplica,
+  TEST_SUBJECTS,
   waitForAgreement,
 } from "../../support/replication/nats-replicas.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
@@ -27,12 +27,12 @@ const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
 /** Starts two replicas with one instance each, and waits until they agree. */
 async function twoAgreeingReplicas(
   server: NatsServerProcess,
-  more: Partial<Parameters<typeof natsReplica>[1]> = {},
+  more: Partial<Parameters<typeof startNatsReplica>[1]> = {},
 ): Promise<[NatsReplica, NatsReplica]> {
   const options = { servers: [server.url], ...more };
   const pair: [NatsReplica, NatsReplica] = [
-    natsReplica("one", options),
-    natsReplica("two", options),
+    startNatsReplica("one", options),
+    startNatsReplica("two", options),
   ];
   pair[0].register("a");
   pair[1].register("b");
@@ -42,7 +42,7 @@ async function twoAgreeingReplicas(
 
 /** Connects an unrelated NATS client that records the replicas' messages. */
 async function anUnrelatedNatsClient(server: NatsServerProcess) {
-  const { bus, connected } = natsBus({ servers: [server.url], name: "stranger" });
+  const { bus, connected } = openNatsBus({ servers: [server.url], name: "stranger" });
   const heard: { subject: string; payload: Uint8Array }[] = [];
   bus.subscribe("weir.test.v1.>", ({ subject, payload }) => {
     // Copy the payload, which is valid only until the callback returns.
@@ -56,14 +56,14 @@ describe.skipIf(findNatsServer() === undefined)(
   "foreign messages on the replication subjects",
   () => {
     test("replicas classify and ignore garbage, messages of other clusters and messages of newer versions", async () => {
-      const server = await natsServer();
+      const server = await startNatsServer();
       const replicas = await twoAgreeingReplicas(server);
       const { bus, heard } = await anUnrelatedNatsClient(server);
       await waitUntil("heartbeats are heard", () => heard.length > 2);
       const good = heard.at(-1)?.payload ?? new Uint8Array();
       const random = seededRandom(7);
       const subjects = (["delta", "hb", "ctl", "pull"] as const).map((kind) =>
-        SUBJECTS.of(kind, "one"),
+        TEST_SUBJECTS.of(kind, "one"),
       );
       const origin = { replicaId: "x", epoch: 1 };
       const foreign = new ReplicationWire("prod").encode({
@@ -84,7 +84,7 @@ describe.skipIf(findNatsServer() === undefined)(
           bus.publish(subjects[i % subjects.length] ?? "", bytes);
         }
       }
-      bus.publish(SUBJECTS.of("delta", "one"), new Uint8Array(900_000).fill(0x0a));
+      bus.publish(TEST_SUBJECTS.of("delta", "one"), new Uint8Array(900_000).fill(0x0a));
       for (const { refused } of replicas) {
         const isDone = () => refused.length > 700 && new Set(refused).size >= 4;
         await waitUntil("it was refused", isDone);
@@ -100,7 +100,7 @@ describe.skipIf(findNatsServer() === undefined)(
     });
 
     test("replaying all captured replication messages twice does not resurrect an instance [full]", async () => {
-      const server = await natsServer();
+      const server = await startNatsServer();
       const replicas = await twoAgreeingReplicas(server);
       const { bus, heard } = await anUnrelatedNatsClient(server);
       const [one, other] = replicas;
@@ -126,14 +126,14 @@ describe.skipIf(findNatsServer() === undefined)(
     });
 
     test("replayed messages from a replica's previous run are ignored [full]", async () => {
-      const server = await natsServer();
+      const server = await startNatsServer();
       const [one, other] = await twoAgreeingReplicas(server);
       const { bus, heard } = await anUnrelatedNatsClient(server);
       one.register("c");
       await waitForAgreement([one, other]);
       const formerLife = [...heard];
       await one.crash();
-      const again = natsReplica("one", { servers: [server.url] });
+      const again = startNatsReplica("one", { servers: [server.url] });
       again.register("a", "r-a", 2);
       again.register("c", "r-c", 2);
       const now = ["a=r-a.2 healthy", "b=r-b.1 healthy", "c=r-c.2 healthy"];
@@ -151,8 +151,8 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
   test("a replica that starts without NATS serves alone, removes no endpoints, and settles after it meets its peer [full]", async () => {
     const port = await freePort();
     const options = { servers: [`nats://127.0.0.1:${port}`], clock: fastClock(FAST) };
-    const one = natsReplica("one", options);
-    const other = natsReplica("two", options);
+    const one = startNatsReplica("one", options);
+    const other = startNatsReplica("two", options);
     const agent = new TestAgent(one.plane, "agent-1").watch();
     one.register("a");
     other.register("b");
@@ -163,14 +163,14 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(one.plane.admin.cluster()?.isSynced).toBe(false);
     expect(one.plane.discovery.isSettled).toBe(false);
     expect(one.view()).toEqual(["a=r-a.1 healthy"]);
-    await natsServer({ port });
+    await startNatsServer({ port });
     await waitForAgreement([one, other], ["a=r-a.1 healthy", "b=r-b.1 healthy"]);
     await waitUntil("it has settled", () => one.plane.discovery.isSettled);
     expect(removalsIn(agent)).toBe(0);
   });
 
   test("during a one-minute NATS outage, both replicas keep their instances and accept new ones, then converge [full]", async () => {
-    const server = await natsServer();
+    const server = await startNatsServer();
     const clock = fastClock(FAST);
     const replicas = await twoAgreeingReplicas(server, { clock });
     const [one, other] = replicas;
@@ -194,7 +194,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
   });
 
   test("no instance is lost while NATS is frozen for a minute, and changes made meanwhile arrive afterwards [full]", async () => {
-    const server = await natsServer();
+    const server = await startNatsServer();
     const more = { clock: fastClock(FAST), pingIntervalMs: 150, dialTimeoutMs: 2_000 };
     const replicas = await twoAgreeingReplicas(server, more);
     const [one, other] = replicas;
@@ -220,11 +220,11 @@ describe.skipIf(findNatsServer() === undefined)("a skewed wall clock", () => {
 
   /** Starts three replicas, the first with a clock that is off by `aheadMs`. */
   async function withClockOff(aheadMs: number) {
-    const server = await natsServer();
+    const server = await startNatsServer();
     const servers = [server.url];
-    const off = natsReplica("one", { servers, clock: fastClock(FAST, aheadMs) });
+    const off = startNatsReplica("one", { servers, clock: fastClock(FAST, aheadMs) });
     const right = ["two", "three"].map((id) =>
-      natsReplica(id, { servers, clock: fastClock(FAST) }),
+      startNatsReplica(id, { servers, clock: fastClock(FAST) }),
     );
     right[0]?.register("b");
     right[1]?.register("c");

@@ -7,7 +7,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** A generous timeout that only ends a hung wait. */
-export const LIMIT_MS = 90_000;
+export const HANG_TIMEOUT_MS = 90_000;
 
 /** Returns helpers that start replicas on loopback, each in its own state directory, and run operator commands. */
 export async function anOwnNatsClusterHarness() {
@@ -28,7 +28,9 @@ export async function anOwnNatsClusterHarness() {
     return command.stdout;
   };
   const ask = (id: Id, ...args: string[]) =>
-    waitUntil(args.join(" "), () => weir(...args, "--server", at(id)), { timeoutMs: LIMIT_MS });
+    waitUntil(args.join(" "), () => weir(...args, "--server", at(id)), {
+      timeoutMs: HANG_TIMEOUT_MS,
+    });
   const start = (id: Id, ...more: string[]): WeirProcess => {
     const places = ["--listen", at(id), "--admin", at(id, 1), "--state-dir", id];
     const args = ["server", "--replica-id", id, "--settle-after=0s", ...places, ...more];

@@ -15,7 +15,7 @@ import { findProgram, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.t
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
-import { anOwnNatsClusterHarness, LIMIT_MS } from "./own-nats-site.ts";
+import { anOwnNatsClusterHarness, HANG_TIMEOUT_MS } from "./own-nats-site.ts";
 
 const natsFlag = `--nats-program=${findNatsServer()}`;
 
@@ -93,12 +93,12 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       );
       const first = start("a");
       const [b, formerC] = [start("b", "--join", token), start("c", "--join", token)];
-      await first.line(/changes wait while the data moves/, { timeoutMs: LIMIT_MS });
+      await first.line(/changes wait while the data moves/, { timeoutMs: HANG_TIMEOUT_MS });
       await first.end("SIGKILL");
       const again = start("a");
       await waitUntil(
         async () => expect(await ask("b", "members")).toContain("no: its replicas share a machine"),
-        { timeoutMs: LIMIT_MS, intervalMs: 1_000 },
+        { timeoutMs: HANG_TIMEOUT_MS, intervalMs: 1_000 },
       );
       expect(JSON.stringify(before)).toContain("billing");
       expect(await resources("c")).toEqual(before);
@@ -110,12 +110,12 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
         truncateSync(join(blocks, name), Math.floor(statSync(join(blocks, name)).size / 2));
       const damaged = start("c");
       await waitUntil("a damaged copy is replaced", () => !existsSync(damagedNatsMember), {
-        timeoutMs: LIMIT_MS,
+        timeoutMs: HANG_TIMEOUT_MS,
       });
       await waitUntil(
         "all three have the data again",
         async () => (await ask("b", "members")).includes("no: its replicas share a machine"),
-        { timeoutMs: LIMIT_MS },
+        { timeoutMs: HANG_TIMEOUT_MS },
       );
       const { folder: formerNatsMember } = natsMemberOf(cwd, "c");
       await damaged.end();
@@ -123,7 +123,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       await waitUntil(
         "a disk under another id has a new seat",
         () => !existsSync(formerNatsMember),
-        { timeoutMs: LIMIT_MS },
+        { timeoutMs: HANG_TIMEOUT_MS },
       );
       await apply("b", "orders", "3s");
       await ask("a", "token", "revoke", "replica/renamed");
@@ -131,7 +131,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       await waitUntil(
         "c is shut out",
         async () => !(await admits(at("a", 2), natsMemberOf(cwd, "c"))),
-        { timeoutMs: LIMIT_MS },
+        { timeoutMs: HANG_TIMEOUT_MS },
       );
       expect(await admits(at("a", 2), natsMemberOf(cwd, "b"))).toBe(true);
       await expect(weir("token", "revoke", "replica/b", "--server", at("a"))).rejects.toThrow(
@@ -153,7 +153,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
         "this replica was revoked; to join again",
       );
     },
-    6 * LIMIT_MS,
+    6 * HANG_TIMEOUT_MS,
   );
 
   test(
@@ -164,7 +164,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       const a = start("a");
       const token = (await ask("a", "token", "create", "--role=replica", "--uses=4")).trim();
       const [b, c] = [start("b", "--join", token), start("c", "--join", token)];
-      await a.line(/data is at three NATS servers/, { timeoutMs: LIMIT_MS });
+      await a.line(/data is at three NATS servers/, { timeoutMs: HANG_TIMEOUT_MS });
       const d = start("d", "--join", token);
       const e = start("e", "--join", token);
       const hasCopies = (count: number) =>
@@ -182,11 +182,11 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
               cluster?.replicas?.filter(({ current }) => current).length === count - 1;
             return streams.filter(isComplete).length === 2;
           },
-          { timeoutMs: LIMIT_MS },
+          { timeoutMs: HANG_TIMEOUT_MS },
         );
       const shows = (text: RegExp) =>
         waitUntil(async () => expect(await ask("a", "members")).toMatch(text), {
-          timeoutMs: LIMIT_MS,
+          timeoutMs: HANG_TIMEOUT_MS,
           intervalMs: 1_000,
         });
       await hasCopies(5);
@@ -215,14 +215,14 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
         writeFileSync(join(snapshots, name), "damaged", { flag: "a" });
       start("d");
       await waitUntil("an unreadable store is replaced", () => !existsSync(folder), {
-        timeoutMs: LIMIT_MS,
+        timeoutMs: HANG_TIMEOUT_MS,
       });
       await shows(/share a machine/);
       await e.end();
       new WeirProcess([...elsewhere, "--state-dir=e"], { cwd });
       await shows(new RegExp(`\\ne +ALIVE.* ${at("b")} [^]*share a machine`));
     },
-    6 * LIMIT_MS,
+    6 * HANG_TIMEOUT_MS,
   );
 
   test(
@@ -232,7 +232,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       const token = await found();
       start("a");
       const second = start("b", "--join", token);
-      await second.line(/connected to NATS/, { timeoutMs: LIMIT_MS });
+      await second.line(/connected to NATS/, { timeoutMs: HANG_TIMEOUT_MS });
       const forService = await ask("a", "token", "create", "--service=orders");
       await weir("join", forService.trim(), "--identity=orders");
       const { folder, password } = natsMemberOf(cwd, "b");
@@ -244,9 +244,9 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       onTestFinished(() => stranger.stop());
       await second.line(
         /TLS route handshake error: tls: .*(unknown authority|provide a certificate)/,
-        { timeoutMs: LIMIT_MS },
+        { timeoutMs: HANG_TIMEOUT_MS },
       );
     },
-    2 * LIMIT_MS,
+    2 * HANG_TIMEOUT_MS,
   );
 });

@@ -6,7 +6,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 async function aReplica(id: string, nats: string) {
@@ -22,7 +22,7 @@ async function aReplica(id: string, nats: string) {
 test.skipIf(findNatsServer() === undefined)(
   "an agent balances over instances that registered at other replicas, and follows changes after its replica is killed",
   async () => {
-    const { url } = await natsServer();
+    const { url } = await startNatsServer();
     const replicas = await Promise.all([
       aReplica("one", url),
       aReplica("two", url),

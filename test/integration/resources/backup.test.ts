@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const policy = (balancing: string) =>
@@ -34,7 +34,7 @@ test("a single server is restored from its backup, and restore rejects existing 
 
 describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
   test("apply waits for the agents of every replica, and a backup restores the cluster after a total loss [full]", async () => {
-    const nats = await natsServer({ hasJetStream: true });
+    const nats = await startNatsServer({ hasJetStream: true });
     const terminal = aTerminal();
     const { run, write, folder } = terminal;
     const [a, b, consul] = [await freePort(), await freePort(), await freePort()].map(

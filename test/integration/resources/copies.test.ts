@@ -4,17 +4,17 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { lastGoodFile } from "../../../src/apps/control-plane/resources/io/file-store.ts";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
-import { balancingIn, policyChange } from "../../support/control-plane/policy-changes.ts";
-import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { balancingPolicyIn, policyChange } from "../../support/control-plane/policy-changes.ts";
+import { createNatsStore } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsCluster } from "../../support/replication/nats-cluster.ts";
+import { startNatsCluster } from "../../support/replication/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Tests a damaged local copy of the policies, and a JetStream stream restored from an old backup. */
 
 const orders = serviceKey("default", "orders");
-const balancing = (store: NatsStore): string | undefined => balancingIn(store, orders);
+const balancing = (store: NatsStore): string | undefined => balancingPolicyIn(store, orders);
 
 async function write(store: NatsStore, wanted: string): Promise<void> {
   await waitUntil("policies can be written", () => store.state.isWritable);
@@ -39,14 +39,14 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     async ({ damage }) => {
       const server = await natsWithStreamsIn(join(scratchFolder(), "streams"));
       const path = join(scratchFolder(), "policies-last-good");
-      const first = policyKv({ server, path });
+      const first = createNatsStore({ server, path });
       await write(first, "random");
       await first.close();
       damage(path);
       await server.kill();
       const problems: string[] = [];
       const lastGood = lastGoodFile(path, (reason) => problems.push(reason));
-      const second = policyKv({ server, path }, { lastGood });
+      const second = createNatsStore({ server, path }, { lastGood });
       expect(problems).toEqual([
         expect.stringMatching(/cannot be used: .*set aside as .*last-good/),
       ]);
@@ -60,10 +60,10 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
   );
 
   test("a stream that three replicas created concurrently keeps its identity across elections and restarts [full]", async () => {
-    const servers = await natsCluster();
+    const servers = await startNatsCluster();
     const urls = servers.map(({ url }) => url);
     const stores = servers.map((server) =>
-      policyKv(
+      createNatsStore(
         { server, path: join(scratchFolder(), "policies-last-good") },
         { replicas: 3, servers: urls, verifyIntervalMs: 200 },
       ),
@@ -90,7 +90,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     const streams = join(folder, "streams");
     const path = join(folder, "policies-last-good");
     const server = await natsWithStreamsIn(streams);
-    const store = policyKv({ server, path }, { verifyIntervalMs: 50 });
+    const store = createNatsStore({ server, path }, { verifyIntervalMs: 50 });
     await write(store, "random");
     await server.kill();
     cpSync(streams, join(folder, "backup"), { recursive: true });
@@ -106,7 +106,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     expect(balancing(store)).toBe("peak_ewma");
     expect(store.state.isWritable).toBe(false);
     await store.close();
-    const restarted = policyKv({ server, path });
+    const restarted = createNatsStore({ server, path });
     await waitUntil("the alarm again", () => /has seen 2/.test(restarted.state.problem));
     expect(balancing(restarted)).toBe("peak_ewma");
   });

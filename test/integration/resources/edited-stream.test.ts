@@ -8,14 +8,14 @@ import { natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { dumpBucket, loadBucket } from "../../compat/jetstream.ts";
 import {
-  balancingIn,
-  policiesIn,
+  balancingPolicyIn,
   policyChange,
+  policyRevisionsIn,
 } from "../../support/control-plane/policy-changes.ts";
-import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { createNatsStore } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/replication/nats-bus.ts";
+import { INBOX_PREFIX, startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const BUCKET = "weir-policies-test";
@@ -26,11 +26,11 @@ const until = (what: string, check: () => unknown) => waitUntil(what, check);
 const isWell = ({ state }: NatsStore) => state.isWritable && state.problem === "";
 
 async function stage() {
-  const server = await natsServer({ hasJetStream: true });
+  const server = await startNatsServer({ hasJetStream: true });
   const connection = await connect({ servers: server.url });
   onTestFinished(() => connection.close());
   const replica = (path = join(scratchFolder(), "copy")) =>
-    policyKv({ server, path }, { verifyIntervalMs: 50 });
+    createNatsStore({ server, path }, { verifyIntervalMs: 50 });
   const path = join(scratchFolder(), "copy");
   const first = replica(path);
   await until("it is writable", () => isWell(first));
@@ -70,7 +70,7 @@ describe.skipIf(findNatsServer() === undefined)(
         await kv[verb]("default.orders");
         const later = replica();
         await until("both agree", () =>
-          [first, later].every((one) => isWell(one) && !balancingIn(one, orders)),
+          [first, later].every((one) => isWell(one) && !balancingPolicyIn(one, orders)),
         );
         await first.write(policyChange(orders, "peak_ewma", { expected: "none" }));
       },
@@ -80,7 +80,7 @@ describe.skipIf(findNatsServer() === undefined)(
       const { first, kv } = await stage();
       await kv.put("default.orders", "balancing: peak_ewma");
       await until("it is named", () => first.state.problem.includes("key default.orders"));
-      expect(balancingIn(first, orders)).toBe("random");
+      expect(balancingPolicyIn(first, orders)).toBe("random");
       await first.write(policyChange(orders, "round_robin"));
       await until("the problem ends", () => isWell(first));
     });
@@ -95,7 +95,7 @@ describe.skipIf(findNatsServer() === undefined)(
       expect(await first.repair()).toBe(1);
       const later = replica();
       await until("both have it", () =>
-        [first, later].every((one) => isWell(one) && balancingIn(one, orders)),
+        [first, later].every((one) => isWell(one) && balancingPolicyIn(one, orders)),
       );
     });
 
@@ -118,20 +118,20 @@ describe.skipIf(findNatsServer() === undefined)(
           "they agree",
           () => isWell(store) && store.history.digest() === back.history.digest(),
         );
-        expect(policiesIn(store, orders).map(({ policy }) => policy?.balancing)).toEqual([
+        expect(policyRevisionsIn(store, orders).map(({ policy }) => policy?.balancing)).toEqual([
           "source_hash",
           "random",
         ]);
-        expect(balancingIn(store, carts)).toBe("peak_ewma");
+        expect(balancingPolicyIn(store, carts)).toBe("peak_ewma");
       }
     });
 
     test("the store and the leader lease work in a NATS account that requires max_bytes, even after a bucket is deleted", async () => {
       const config =
         "accounts { A { jetstream { max_bytes_required: true }, users: [{ user: a, password: b }] } }";
-      const server = await natsServer({ hasJetStream: true, config });
+      const server = await startNatsServer({ hasJetStream: true, config });
       const servers = [server.url.replace("//", "//a:b@")];
-      const store = policyKv({ server, path: join(scratchFolder(), "copy") }, { servers });
+      const store = createNatsStore({ server, path: join(scratchFolder(), "copy") }, { servers });
       await until("it is writable", () => isWell(store));
       await store.write(policyChange(orders, "random"));
       const dial = {

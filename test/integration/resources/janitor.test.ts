@@ -15,15 +15,15 @@ import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import {
-  balancingIn,
-  policiesIn,
+  balancingPolicyIn,
   policyChange,
-  policyOf,
+  policyKeyOf,
+  policyRevisionsIn,
 } from "../../support/control-plane/policy-changes.ts";
-import { writableKv } from "../../support/control-plane/resource-stores.ts";
+import { openWritableNatsStore } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/replication/nats-bus.ts";
+import { INBOX_PREFIX, startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const TTL_MS = 600;
@@ -116,7 +116,7 @@ class Replica {
   }
 
   static async start(replicaId: string, server: NatsServerProcess): Promise<Replica> {
-    return new Replica(replicaId, server, await writableKv({ server, path: copy() }));
+    return new Replica(replicaId, server, await openWritableNatsStore({ server, path: copy() }));
   }
 }
 
@@ -129,10 +129,10 @@ async function removed(store: NatsStore, key: ServiceKey): Promise<void> {
 }
 
 const historyOf = async (store: NatsStore, key: ServiceKey): Promise<(string | undefined)[]> =>
-  policiesIn(store, key).map(({ policy }) => policy?.balancing);
+  policyRevisionsIn(store, key).map(({ policy }) => policy?.balancing);
 
 const isCleared = async (store: NatsStore, key: ServiceKey): Promise<boolean> =>
-  policiesIn(store, key).length === 0;
+  policyRevisionsIn(store, key).length === 0;
 
 /** Opens the policy bucket directly, bypassing the replicas. */
 async function bucketAt(server: NatsServerProcess): Promise<NatsBucket> {
@@ -167,8 +167,8 @@ async function storedIn(bucket: NatsBucket): Promise<Revision[]> {
 
 describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
   test("the leader clears a deleted policy's history on all replicas, and keeps active policies", async () => {
-    const server = await natsServer({ hasJetStream: true });
-    const store = await writableKv({ server, path: copy() });
+    const server = await startNatsServer({ hasJetStream: true });
+    const store = await openWritableNatsStore({ server, path: copy() });
     await removed(store, orders);
     await write(store, carts, "peak_ewma");
     const replicas = [await Replica.start("a", server), await Replica.start("b", server)];
@@ -177,7 +177,7 @@ describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
       expect(await historyOf(one, carts)).toEqual(["peak_ewma"]);
       expect(one.state.problem).toBe("");
     }
-    const newcomer = await writableKv({ server, path: copy() });
+    const newcomer = await openWritableNatsStore({ server, path: copy() });
     expect(await historyOf(newcomer, orders)).toEqual([]);
     expect(await historyOf(newcomer, carts)).toEqual(["peak_ewma"]);
     const stored = await storedIn(await bucketAt(server));
@@ -189,24 +189,24 @@ describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
   });
 
   test("a cleared policy is also gone on a replica that was offline, and can be created again", async () => {
-    const server = await natsServer({ hasJetStream: true });
+    const server = await startNatsServer({ hasJetStream: true });
     const path = copy();
-    const away = await writableKv({ server, path });
+    const away = await openWritableNatsStore({ server, path });
     await write(away, orders, "random");
     await away.close();
     const replica = await Replica.start("a", server);
     await write(replica.store, orders);
     await waitUntil("it is cleared", () => isCleared(replica.store, orders));
-    const back = await writableKv({ server, path });
-    expect(balancingIn(back, orders)).toBeUndefined();
+    const back = await openWritableNatsStore({ server, path });
+    expect(balancingPolicyIn(back, orders)).toBeUndefined();
     expect(await historyOf(back, orders)).toEqual([]);
     await write(back, orders, "peak_ewma");
-    await waitUntil("it is told", () => balancingIn(replica.store, orders) !== undefined);
+    await waitUntil("it is told", () => balancingPolicyIn(replica.store, orders) !== undefined);
     expect(await historyOf(replica.store, orders)).toEqual(["peak_ewma"]);
   });
 
   test("a leader that froze before clearing a policy does not delete newer data when it resumes", async () => {
-    const server = await natsServer({ hasJetStream: true });
+    const server = await startNatsServer({ hasJetStream: true });
     const a = await Replica.start("a", server);
     await waitUntil("a leads", () => a.lease.term());
     a.isHeld = true;
@@ -232,30 +232,30 @@ describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
   });
 
   test("all replicas ignore a former leader's clear operation, and accept the current leader's", async () => {
-    const server = await natsServer({ hasJetStream: true });
-    const a = await writableKv({ server, path: copy() });
-    const b = await writableKv({ server, path: copy() });
+    const server = await startNatsServer({ hasJetStream: true });
+    const a = await openWritableNatsStore({ server, path: copy() });
+    const b = await openWritableNatsStore({ server, path: copy() });
     await removed(a, orders);
     await removed(a, carts);
     const bucket = await bucketAt(server);
     const [overOrders, overCarts] = [
-      (await bucket.head(policyOf(orders))).newest,
-      (await bucket.head(policyOf(carts))).newest,
+      (await bucket.head(policyKeyOf(orders))).newest,
+      (await bucket.head(policyKeyOf(carts))).newest,
     ];
     if (overOrders === undefined || overCarts === undefined) throw new Error("nothing was removed");
     expect(await b.clear(overCarts, 9)).toBe(true);
     await waitUntil("a heard of term 9", () => isCleared(a, carts));
     expect(await a.clear(overOrders, 5)).toBe(false);
-    expect((await bucket.head(policyOf(orders))).newest?.revision).toBe(overOrders.revision);
+    expect((await bucket.head(policyKeyOf(orders))).newest?.revision).toBe(overOrders.revision);
     const late = { ...overOrders, changeId: "", clearedInTerm: 5 };
     const stored = await bucket.put(late, overOrders.revision, true);
     await write(a, carts, "random");
-    await waitUntil("b heard of all", () => balancingIn(b, carts) !== undefined);
+    await waitUntil("b heard of all", () => balancingPolicyIn(b, carts) !== undefined);
     for (const store of [a, b]) {
       expect(await historyOf(store, orders)).toEqual([undefined, undefined, "random"]);
       expect(store.state.problem).toBe("");
     }
-    const found = a.history.newest(policyOf(orders));
+    const found = a.history.newest(policyKeyOf(orders));
     expect(found).toMatchObject({ revision: stored?.revision });
     if (found !== undefined) expect(await b.clear(found, 9)).toBe(true);
     await waitUntil("a cleared it too", () => isCleared(a, orders));

@@ -4,10 +4,10 @@ import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { policyChange } from "../../support/control-plane/policy-changes.ts";
-import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { createNatsStore } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsCluster } from "../../support/replication/nats-cluster.ts";
+import { startNatsCluster } from "../../support/replication/nats-cluster.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Allows for elections, and for NATS to retry the removal of a consumer after up to 60 s and then 120 s. */
@@ -23,12 +23,12 @@ async function clientOf(servers: readonly NatsServerProcess[]) {
 
 async function storeAt(server: NatsServerProcess) {
   const path = join(scratchFolder(), "copy");
-  const store = policyKv({ server, path }, { bucket: BUCKET, replicas: 3 });
+  const store = createNatsStore({ server, path }, { bucket: BUCKET, replicas: 3 });
   await waitUntil("the store is writable", () => store.state.isWritable, { timeoutMs: LIMIT_MS });
   return store;
 }
 
-/** Separates the server called `name` from the others. `natsCluster` names its servers n0, n1 and n2. */
+/** Separates the server called `name` from the others. `startNatsCluster` names its servers n0, n1 and n2. */
 function split(servers: readonly NatsServerProcess[], name: string | undefined) {
   const survivor = servers.find((_, index) => name === `n${index}`);
   if (survivor === undefined) throw new Error(`no server is named ${name}`);
@@ -37,7 +37,7 @@ function split(servers: readonly NatsServerProcess[], name: string | undefined) 
 
 describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its quorum", () => {
   test("repeated writes to the surviving stream leader fail with a quorum error, not a conflict", async () => {
-    const servers = await natsCluster();
+    const servers = await startNatsCluster();
     await storeAt(split(servers, "n0").survivor);
     const { cluster } = await (await clientOf(servers)).manager.streams.info(STREAM);
     const { survivor, others } = split(servers, cluster?.leader);
@@ -52,7 +52,7 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
   // After such an outage, NATS 2.10 deletes only its local consumer. The consumer's assignment remains, so /healthz
   // fails with "consumer not found".
   test("an abandoned watch consumer is removed even if its create request is repeated after the outage", async () => {
-    const servers = await natsCluster();
+    const servers = await startNatsCluster();
     const store = await storeAt(split(servers, "n0").survivor);
     const consumers = await (await clientOf(servers)).manager.consumers.list(STREAM).next();
     const watch = consumers.find(({ push_bound }) => push_bound);

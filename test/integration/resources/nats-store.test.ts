@@ -3,13 +3,16 @@ import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
-import { balancingIn, policyChange } from "../../support/control-plane/policy-changes.ts";
-import { policyKv, writableKv } from "../../support/control-plane/resource-stores.ts";
+import { balancingPolicyIn, policyChange } from "../../support/control-plane/policy-changes.ts";
+import {
+  createNatsStore,
+  openWritableNatsStore,
+} from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { smallJetStream } from "../../support/replication/full-jetstream.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
-import { natsCluster } from "../../support/replication/nats-cluster.ts";
+import { startSmallJetStream } from "../../support/replication/full-jetstream.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsCluster } from "../../support/replication/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 /** Allows for a slow leader election after the NATS servers have lost contact with each other. */
@@ -17,15 +20,15 @@ const ELECTION_LIMIT_MS = 120_000;
 
 const orders = serviceKey("default", "orders");
 const copy = (): string => join(scratchFolder(), "policies-last-good");
-const balancing = (store: NatsStore) => balancingIn(store, orders);
+const balancing = (store: NatsStore) => balancingPolicyIn(store, orders);
 const write = (store: NatsStore, wanted: string, expected = "") =>
   store.write(policyChange(orders, wanted, { expected }));
 
 describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
   test("a policy written on one replica reaches the others, and its etag is valid on any replica", async () => {
-    const server = await natsServer({ hasJetStream: true });
-    const a = await writableKv({ server, path: copy() });
-    const b = await writableKv({ server, path: copy() });
+    const server = await startNatsServer({ hasJetStream: true });
+    const a = await openWritableNatsStore({ server, path: copy() });
+    const b = await openWritableNatsStore({ server, path: copy() });
     const told: (string | undefined)[] = [];
     b.watch(() => told.push(balancing(b)));
     const { etag } = await write(a, "random");
@@ -36,13 +39,13 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
   });
 
   test("a store that starts without NATS serves the last good copy and rejects writes", async () => {
-    const server = await natsServer({ hasJetStream: true });
+    const server = await startNatsServer({ hasJetStream: true });
     const path = copy();
-    const first = await writableKv({ server, path });
+    const first = await openWritableNatsStore({ server, path });
     await write(first, "random");
     await first.close();
     await server.kill();
-    const second = policyKv({ server, path });
+    const second = createNatsStore({ server, path });
     expect(balancing(second)).toBe("random");
     await expect(write(second, "peak_ewma")).rejects.toMatchObject({ code: "STORAGE_FAILED" });
     expect(second.state.problem).toMatch(/cannot be changed now: /);
@@ -53,9 +56,9 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
   });
 
   test("a recreated stream is distrusted: the store keeps its policies and rejects writes", async () => {
-    const server = await natsServer({ hasJetStream: true });
+    const server = await startNatsServer({ hasJetStream: true });
     const path = copy();
-    const store = policyKv({ server, path }, { verifyIntervalMs: 50 });
+    const store = createNatsStore({ server, path }, { verifyIntervalMs: 50 });
     await waitUntil("policies can be written", () => store.state.isWritable);
     await write(store, "random");
     const told: unknown[] = [];
@@ -63,7 +66,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     await server.stop();
     const wiped = await NatsServerProcess.start({ port: server.port, hasJetStream: true });
     onTestFinished(() => wiped.stop());
-    const other = await writableKv({ server: wiped, path: copy() });
+    const other = await openWritableNatsStore({ server: wiped, path: copy() });
     await write(other, "peak_ewma");
     await waitUntil("the alarm", () => /was recreated/.test(store.state.problem));
     expect(balancing(store)).toBe("random");
@@ -72,14 +75,14 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
       /not trusted.*weir restore --to-nats/s,
     );
     await store.close();
-    const restarted = policyKv({ server: wiped, path });
+    const restarted = createNatsStore({ server: wiped, path });
     await waitUntil("the alarm again", () => /was recreated/.test(restarted.state.problem));
     expect(balancing(restarted)).toBe("random");
   });
 
   test("writes fail with a clear error while JetStream storage is full, and succeed once space is freed", async () => {
-    const { server, fill, free } = await smallJetStream();
-    const store = policyKv({ server, path: copy() }, { verifyIntervalMs: 50 });
+    const { server, fill, free } = await startSmallJetStream();
+    const store = createNatsStore({ server, path: copy() }, { verifyIntervalMs: 50 });
     await waitUntil("policies can be written", () => store.state.isWritable);
     await write(store, "random");
     await fill();
@@ -96,9 +99,9 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     const permissions = '{ publish: { deny: ["$JS.FC.>"] } }';
     const users = `[{ user: a, password: b, permissions: ${permissions} }]`;
     const config = `authorization { users: ${users} }`;
-    const server = await natsServer({ hasJetStream: true, config });
+    const server = await startNatsServer({ hasJetStream: true, config });
     const servers = [server.url.replace("//", "//a:b@")];
-    const first = policyKv({ server, path: copy() }, { servers });
+    const first = createNatsStore({ server, path: copy() }, { servers });
     await waitUntil("policies can be written", () => first.state.isWritable);
     const connection = await connect({ servers: server.url, user: "a", pass: "b" });
     // NATS pauses delivery after a few megabytes, until the reader replies to its flow control message.
@@ -106,20 +109,20 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
       connection.publish(`$KV.weir-policies-test.other-${n}`, Buffer.alloc(8_000));
     }
     await connection.drain();
-    const second = policyKv({ server, path: copy() }, { servers });
+    const second = createNatsStore({ server, path: copy() }, { servers });
     await waitUntil("it is named", () => second.state.problemKind === "forbidden");
     expect(second.state.problem).toMatch(/forbids publishing to \$JS\.FC\.KV_weir-policies-test/);
   });
 
   test("the store's state reports NATS configuration problems and the number of copies", async () => {
-    const off = await natsServer();
-    const on = await natsServer({ hasJetStream: true });
-    const without = policyKv({ server: off, path: copy() });
+    const off = await startNatsServer();
+    const on = await startNatsServer({ hasJetStream: true });
+    const without = createNatsStore({ server: off, path: copy() });
     await waitUntil("it is off", () => without.state.problemKind === "no-jetstream");
     expect(without.state.problem).toMatch(/JetStream is off: add `jetstream/);
-    const many = policyKv({ server: on, path: copy() }, { replicas: 3, bucket: "many" });
+    const many = createNatsStore({ server: on, path: copy() }, { replicas: 3, bucket: "many" });
     await waitUntil("one is no three", () => /--policy-copies 1/.test(many.state.problem));
-    const well = await writableKv({ server: on, path: copy() });
+    const well = await openWritableNatsStore({ server: on, path: copy() });
     expect(well.state).toMatchObject({
       problem: "",
       copies: { wanted: 1, current: 1, serverCount: 1 },
@@ -127,12 +130,12 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
   });
 
   test("writes survive the loss of one of three NATS servers, and only reads survive the loss of two [full]", async () => {
-    const servers = await natsCluster();
+    const servers = await startNatsCluster();
     const [one, two, three] = servers;
     if (one === undefined || two === undefined || three === undefined)
       throw new Error("no cluster");
     const urls = servers.map(({ url }) => url);
-    const store = policyKv(
+    const store = createNatsStore(
       { server: one, path: copy() },
       { replicas: 3, servers: urls, verifyIntervalMs: 500 },
     );

@@ -7,7 +7,7 @@ import { updateEncoder } from "../../../src/discovery/wire/update.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { aControlPlane, aRegisterInput } from "../../support/control-plane/control-plane.ts";
-import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { startTestGrpcServer } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -38,7 +38,7 @@ test("a resource of a new kind is applied, reaches the subscribed agents, and su
     plane.replica.register(aRegisterInput({ service, leaseMs: 300_000 }));
   const terminal = aTerminal();
   const others = [resourceService(plane.access.resources)];
-  terminal.address = await serveForTest(
+  terminal.address = await startTestGrpcServer(
     weirServices({ ...plane.access, health: new HealthRegistry(), others }),
   );
   const stateDir = scratchFolder();

@@ -5,7 +5,7 @@ import {
   DiscoveryServiceClient,
   type ResolveResponse,
 } from "../../../src/gen/weir/v1/discovery.ts";
-import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 
 /** Sets up a terminal that runs real `weir` processes, including a server that can be restarted. */
@@ -63,7 +63,7 @@ test("a policy imported into another server is served to the service's clients [
   expect(imported.weir.stdout).toContain("imported 1 policy");
   expect(imported.weir.stderr).toContain("--state-dir");
   expect((await run("register", "orders", "127.0.0.1:8081", "--once")).exit).toBe(0);
-  const client = connectForTest(DiscoveryServiceClient, server());
+  const client = connectTestClient(DiscoveryServiceClient, server());
   const resolved = await new Promise<ResolveResponse>((resolve, reject) => {
     const request = { namespace: "", service: "orders", metadata: new Map() };
     client.resolve(request, (error, response) => (error ? reject(error) : resolve(response)));

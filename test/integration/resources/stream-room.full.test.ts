@@ -11,10 +11,10 @@ import { resourceKey } from "../../../src/shared/core/resource.ts";
 import { ensureBucket } from "../../../src/shared/nats/kv-bucket.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { policyChange } from "../../support/control-plane/policy-changes.ts";
-import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { createNatsStore } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { natsServer } from "../../support/replication/nats-bus.ts";
+import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const BUCKET = "weir-policies-test";
@@ -37,7 +37,7 @@ const LIMITS = {
 };
 
 async function stage(config?: string) {
-  const server = await natsServer(config === undefined ? { hasJetStream: true } : { config });
+  const server = await startNatsServer(config === undefined ? { hasJetStream: true } : { config });
   const connection = await connect({ servers: server.url });
   onTestFinished(() => connection.close());
   const manager = await connection.jetstreamManager();
@@ -45,7 +45,7 @@ async function stage(config?: string) {
     more: Partial<NatsStoreOptions> = {},
     path = join(scratchFolder(), "copy"),
   ): Promise<NatsStore> => {
-    const store = policyKv({ server, path }, more);
+    const store = createNatsStore({ server, path }, more);
     await waitUntil("it has read", () => store.state.copies);
     await waitUntil("it is connected", () => store.state.problemKind !== "disconnected");
     return store;

@@ -6,7 +6,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { HAS_IPV6 } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aKeyServer, aSigningKey, bearer } from "../../support/identity/token-issuer.ts";
+import { aKeyServer, aSigningKey, bearerHeader } from "../../support/identity/token-issuer.ts";
 import { aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
 import {
@@ -47,7 +47,7 @@ test("a JWT authenticates a request, supplies claim headers and rate limit keys,
   );
   const forged = { "x-user": "root", x_user: "root", "x-role": "admin" };
   const as = async (sub: string) => ({
-    headers: { ...bearer(await key.sign({ sub })), ...forged },
+    headers: { ...bearerHeader(await key.sign({ sub })), ...forged },
   });
   const users = () => Object.entries(last()).filter(([name]) => name in forged);
   for (const client of [askHttp1, askHttp2]) {
@@ -266,7 +266,7 @@ test("a request must pass every guard that matches its path, and its rule's filt
       }),
     ],
   });
-  const headers = bearer(await key.sign());
+  const headers = bearerHeader(await key.sign());
   expect([
     await ask("/"),
     await ask("/admin", { headers }),

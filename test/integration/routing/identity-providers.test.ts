@@ -2,7 +2,7 @@ import type { JWTPayload } from "jose";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
-import { aKeyServer, aSigningKey, bearer } from "../../support/identity/token-issuer.ts";
+import { aKeyServer, aSigningKey, bearerHeader } from "../../support/identity/token-issuer.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
 import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
 
@@ -36,7 +36,7 @@ async function aGatewayFor(example: string, signers: readonly SigningKey[]) {
   return async (token: string): Promise<object> => {
     const { status, headers } = await askHttp1(address, "/", {
       host: "api.example.com",
-      headers: bearer(token),
+      headers: bearerHeader(token),
     });
     return { status, ...(status === 200 ? mesh.seen.at(-1)?.headers : headers) };
   };

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aMesh } from "../../support/mesh/mesh.ts";
-import { aRoutedMesh, tally } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, countResults } from "../../support/mesh/routed-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
 const v = (version: string, weight = 1) => ({ subset: { version }, weight });
 const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }], ...rule });
@@ -31,8 +31,8 @@ describe.each(["http1", "http2"] as const)("fetch to %s instances", (protocol) =
       ],
     });
     const ask = (path: string, init = {}) => library.fetch(`http://orders.weir${path}`, init);
-    expect(await tally(5, async () => (await ask("/")).text())).toEqual({ v1: 5 });
-    expect(await tally(5, async () => (await ask("/", beta)).text())).toEqual({ v2: 5 });
+    expect(await countResults(5, async () => (await ask("/")).text())).toEqual({ v1: 5 });
+    expect(await countResults(5, async () => (await ask("/", beta)).text())).toEqual({ v2: 5 });
 
     const changed = await ask("/moved/1", { headers: { "X-Set": "a", "x-gone": "a" } });
     expect([changed.headers.get("x-route"), changed.headers.get("server")]).toEqual(["old", null]);
@@ -74,14 +74,14 @@ test("pick routes by the request option, and by the key option in a sticky split
     return picked.id;
   };
   expect(await pick({ request: { path: "/carts/1" } })).toBe("carts");
-  expect(await tally(9, () => pick({ request: beta }))).toEqual({ v2: 9 });
-  expect(Object.values(await tally(20, () => pick({ key: "ann" })))).toEqual([20]);
-  expect(Object.keys(await tally(20, (i) => pick({ key: `user-${i}` })))).toHaveLength(2);
+  expect(await countResults(9, () => pick({ request: beta }))).toEqual({ v2: 9 });
+  expect(Object.values(await countResults(20, () => pick({ key: "ann" })))).toEqual([20]);
+  expect(Object.keys(await countResults(20, (i) => pick({ key: `user-${i}` })))).toHaveLength(2);
 });
 
 test("gRPC calls follow a Route's subsets, backend services, retries, timeouts and faults", async () => {
   const mesh = await aRoutedMesh();
-  const servers = await echoServers("v1", "v2", "carts");
+  const servers = await startGrpcEchoServers("v1", "v2", "carts");
   for (const { name, port } of servers)
     await mesh.register(name, port, { version: name }, name === "carts" ? name : "orders", "grpc");
   await aMesh(mesh.address, { subscribe: ["orders"] });
@@ -108,7 +108,7 @@ test("gRPC calls follow a Route's subsets, backend services, retries, timeouts a
   const client = new EchoClient("weir:orders");
   const say = (action: string, request = "hello") =>
     client.say(request, { headers: { "x-do": action } });
-  expect(await tally(5, () => client.say("hello", beta))).toEqual({ v2: 5 });
+  expect(await countResults(5, () => client.say("hello", beta))).toEqual({ v2: 5 });
   expect(await client.tally(5)).toEqual({ v1: 5 });
   expect([await say("carts"), servers[2].authority]).toEqual(["carts", "carts.example"]);
   expect(await say("status")).toMatch(/^14: .* status 403/);
@@ -117,7 +117,7 @@ test("gRPC calls follow a Route's subsets, backend services, retries, timeouts a
   expect(servers[0].callCount).toBe(5);
   expect(await say("retry", "fail 8")).toBe("8: told to fail 8");
   expect(servers[0].callCount).toBe(8);
-  expect(await tally(150, () => say("flaky"))).toEqual({ v1: 150 });
+  expect(await countResults(150, () => say("flaky"))).toEqual({ v1: 150 });
   expect(await say("hang", "hold")).toBe("4: the attempt timed out");
   servers[1].kill();
   await waitUntil(async () => expect(await client.say("hello", beta)).toBe("v1"));

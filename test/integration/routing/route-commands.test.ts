@@ -8,9 +8,9 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aMesh } from "../../support/mesh/mesh.ts";
-import { aRoutedMesh, askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, askHttp1, countResults } from "../../support/mesh/routed-mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
-import { MAIN } from "../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 
 async function anOperator() {
   const mesh = await aRoutedMesh();
@@ -102,7 +102,7 @@ test("the Jenkins and GitHub Actions examples promote a good version and remove 
 
   const { mesh, terminal } = await anOperator();
   const scripts = {
-    weir: `exec "${process.execPath}" "${MAIN}" "$@"`,
+    weir: `exec "${process.execPath}" "${WEIR_BUNDLE_PATH}" "$@"`,
     "deploy.sh": 'echo "deployed $1" >> log',
     "undeploy.sh": 'echo "undeployed $1" >> log',
   };
@@ -136,14 +136,14 @@ test("the Jenkins and GitHub Actions examples promote a good version and remove 
     picked.end(picked.id === "v3" ? "failure" : "success");
     return picked.id;
   };
-  const timer = setInterval(() => void tally(50, pick).catch(() => undefined), 50);
+  const timer = setInterval(() => void countResults(50, pick).catch(() => undefined), 50);
   onTestFinished(() => clearInterval(timer));
 
   expect(await pipeline("v2")).toBe(0);
-  expect(await tally(20, pick)).toEqual({ v2: 20 });
+  expect(await countResults(20, pick)).toEqual({ v2: 20 });
   await mesh.instance("v3");
   expect(await pipeline("v3")).toBe(1);
-  expect(await tally(20, pick)).toEqual({ v2: 20 });
+  expect(await countResults(20, pick)).toEqual({ v2: 20 });
   expect(readFileSync(join(terminal.folder, "log"), "utf8")).toBe(
     "deployed v2\ndeployed v3\nundeployed v3\n",
   );

@@ -8,8 +8,8 @@ import {
   aRoutedMesh,
   askHttp1,
   askHttp2,
+  countResults,
   type RoutedRequestOptions,
-  tally,
 } from "../../support/mesh/routed-mesh.ts";
 
 const v = (version: string, weight = 1) => ({ subset: { version }, weight });
@@ -30,7 +30,7 @@ async function aMeshFor(client: string, protocol: "http1" | "http2") {
   await ask("/");
   mesh.seen.length = 0;
   const bodies = async (count: number, asked?: RoutedRequestOptions) =>
-    tally(count, async () => (await ask("/", asked)).body);
+    countResults(count, async () => (await ask("/", asked)).body);
   return { mesh, instances, ask, bodies };
 }
 
@@ -113,7 +113,9 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
     expect(await ask("/abort")).toMatchObject({ status: 418, headers: { "x-weir-reason": "FI" } });
     expect(await ask("/late")).toMatchObject({ status: 504, headers: { "x-weir-reason": "UT" } });
     expect(mesh.seen).toEqual([]);
-    expect(await tally(60, async () => `${(await ask("/retried")).status}`)).toEqual({ 200: 60 });
+    expect(await countResults(60, async () => `${(await ask("/retried")).status}`)).toEqual({
+      200: 60,
+    });
     await ask("/slow", { method: "POST", body: "kept" });
     expect(mesh.seen.at(-1)?.body).toBe("kept");
     mesh.statuses = [0];
@@ -192,7 +194,7 @@ test("a session stays on its instance in a traffic split, until its version's we
   );
   const headers = { "x-session": `${(await askHttp1(listenAddress, "/")).headers["x-session"]}` };
   const bodies = () =>
-    tally(10, async () => (await askHttp1(listenAddress, "/", { headers })).body);
+    countResults(10, async () => (await askHttp1(listenAddress, "/", { headers })).body);
   await mesh.route({ backends: [v("v1", 99), v("v2")] });
   expect(await bodies()).toEqual({ v2: 10 });
   await mesh.route({ backends: [v("v1"), v("v2", 0)] });
@@ -209,7 +211,7 @@ test.each(WAYS)(
     const ask = client === "an HTTP/2 client" ? askHttp2 : askHttp1;
     const page = await ask(listenAddress, "/");
     const [visitor] = `${page.headers["set-cookie"]}`.split(";");
-    const bodies = await tally(10, async (user) => {
+    const bodies = await countResults(10, async (user) => {
       const headers = { cookie: `user=${user}; ${visitor}` };
       return (await ask(listenAddress, "/", { headers })).body;
     });
@@ -231,8 +233,8 @@ test("a session stays on a retired version for the sessionDrain period, unless a
   const versions = { to: { version: "v2" }, retired: [{ version: "v1" }] };
   const progress = { state: "promoted", step: 3, startedAtMs: 0, changedAtMs: Date.now() };
   await mesh.route({ ...DEFAULT_PLAN, ...versions, ...progress }, "orders", "Rollout");
-  expect(await tally(5, () => bodyOf("/", { headers }))).toEqual({ v1: 5 });
-  expect(await tally(5, () => bodyOf("/"))).toEqual({ v2: 5 });
+  expect(await countResults(5, () => bodyOf("/", { headers }))).toEqual({ v1: 5 });
+  expect(await countResults(5, () => bodyOf("/"))).toEqual({ v2: 5 });
   expect(await bodyOf("/beta", { headers })).toBe("v2");
 });
 

@@ -10,7 +10,7 @@ import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
-import { tcpService } from "../../support/proxy/tcp-service.ts";
+import { startTcpService } from "../../support/proxy/tcp-service.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 /** Starts a control plane with the service `orders`, and an agent that calls the service. */
@@ -43,7 +43,7 @@ async function countsAt(address: string | undefined): Promise<Record<string, num
 }
 
 test("TCP byte counts and close reasons appear in the metrics and in weir stat", async () => {
-  const { port } = await tcpService((socket) => {
+  const { port } = await startTcpService((socket) => {
     socket.on("end", () => socket.end());
     socket.on("data", (data) => {
       if (String(data) === "ping") socket.write("answer");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 test("an agent logs requests in ECS format with their trace ids", async () => {
   const flags = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-format", "ecs"];
@@ -11,7 +11,7 @@ test("an agent logs requests in ECS format with their trace ids", async () => {
   const [, port] = await agent.line(/"weir\.listen":"127\.0\.0\.1:(\d+)"/);
   const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
   const headers = { host: "orders.weir", traceparent };
-  const { status } = await ask({ port: Number(port) }, { path: "/a?b=c", headers });
+  const { status } = await sendRequestTo({ port: Number(port) }, { path: "/a?b=c", headers });
   const [line] = await agent.line(/^.*"message":"request".*$/m);
   expect(JSON.parse(line)).toMatchObject({
     "url.domain": "orders.weir",

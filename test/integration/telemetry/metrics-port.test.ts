@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Svid } from "../../../src/identity/mesh-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, idOf } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
 
 const READER = "spiffe://weir/reader/prometheus";
 
@@ -40,7 +40,9 @@ test("a joined agent serves its metrics, and nothing else, to readers and operat
   expect(await as(reader, "/config")).toBe("404 there is no such page; try /metrics\n");
 
   expect(await as({})).toMatch(/^403 only readers and operators/);
-  expect(await as(await authority.svid(idOf("orders")))).toMatch(/^403 only readers and operators/);
+  expect(await as(await authority.svid(spiffeIdOf("orders")))).toMatch(
+    /^403 only readers and operators/,
+  );
   expect(await as(await authority.svid(READER, { lifeMs: -60_000 }))).toMatch(/^403 .*EXPIRED/);
   expect(await as(await (await testAuthority()).svid(READER))).toMatch(
     /^403 .*not valid in this mesh/,

@@ -17,9 +17,9 @@ import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { FinishedCalls } from "../../../src/shared/grpc/server/finished-calls.ts";
 import { unary } from "../../../src/shared/grpc/server/handler.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import { instanceToWire } from "../../../src/shared/wire/instance.ts";
-import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
@@ -41,7 +41,7 @@ async function run(more: Record<string, string> = {}): Promise<RunningServer> {
 
 beforeEach(async () => {
   server = await run();
-  client = connectForTest(RegistryServiceClient, server.grpcAddress);
+  client = connectTestClient(RegistryServiceClient, server.grpcAddress);
 });
 
 async function page(): Promise<string> {
@@ -83,7 +83,7 @@ function register(request: RegisterRequest): Promise<ServiceError | null> {
 }
 
 function callPath(path: string): Promise<ServiceError | null> {
-  const raw = connectForTest(Client, server.grpcAddress);
+  const raw = connectTestClient(Client, server.grpcAddress);
   const bytes = (buffer: Buffer) => buffer;
   return new Promise((resolve) => {
     raw.makeUnaryRequest(path, bytes, bytes, Buffer.alloc(0), (error) => resolve(error));
@@ -130,10 +130,13 @@ test("a call that its client cancels is counted as CANCELLED", async () => {
   const slow = await startGrpcServer(
     "127.0.0.1:0",
     [{ definition: { check: HealthService.check }, handlers }],
-    { admission: new Admission(), finished: finished },
+    { admission: new ProgramAdmission(), finished: finished },
   );
   onTestFinished(() => slow.stop());
-  const call = connectForTest(HealthClient, slow.address).check({ service: "" }, () => undefined);
+  const call = connectTestClient(HealthClient, slow.address).check(
+    { service: "" },
+    () => undefined,
+  );
   await entered.promise;
   expect(finished.list()).toEqual([]);
   call.cancel();

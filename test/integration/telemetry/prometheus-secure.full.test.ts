@@ -7,7 +7,7 @@ import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { secureCluster } from "../../support/identity/secure-cluster.ts";
+import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
@@ -28,7 +28,7 @@ test.skipIf(findPrometheus("prometheus") === undefined)(
   async () => {
     vi.stubEnv("WEIR_LOG_LEVEL", "silent");
     onTestFinished(() => void vi.unstubAllEnvs());
-    const cluster = await secureCluster();
+    const cluster = await startSecureCluster();
     const { port } = await aServer((request, response) => {
       response.end(`app_scrapes{by="${request.headers["x-weir-caller"]}"} 7\n`);
     });

@@ -12,14 +12,14 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { ask } from "../../support/proxy/http-client.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 import {
   dashboardsIn,
-  emptyPanels,
+  findEmptyPanels,
+  type GrafanaVariable,
   substituteGrafanaVariables,
-  type Variable,
 } from "../../support/telemetry/grafana-dashboards.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
@@ -66,7 +66,7 @@ function keepBusy(agent: { port: number }, api: ControlPlaneApi): void {
   let isOver = false;
   const work = (async () => {
     for (let round = 0; !isOver; round++) {
-      await ask(agent);
+      await sendRequestTo(agent);
       if (round % 10 === 0) await api.registry.register(aRegistration(`c-${round}`));
       await delay(20);
     }
@@ -92,7 +92,7 @@ function configFor(replicas: readonly RunningServer[]): string {
 }
 
 /** Returns the values that a Grafana dashboard variable offers. */
-async function choices(prometheus: Prometheus, { query }: Variable): Promise<string[]> {
+async function choices(prometheus: Prometheus, { query }: GrafanaVariable): Promise<string[]> {
   const text = typeof query === "string" ? query : query.query;
   const [, series = "", label = ""] = /^label_values\((.+), (\w+)\)$/.exec(text) ?? [];
   return await prometheus.get(`label/${label}/values`, {
@@ -117,7 +117,7 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
     const controlPlane = replicas[0]?.grpcAddress ?? "";
     const agent = await anAgent(controlPlane);
     await waitUntil("its instance answers", async () => {
-      return (await ask(agent)).status === 200;
+      return (await sendRequestTo(agent)).status === 200;
     });
     const api = connectApi(controlPlane);
     onTestFinished(() => api.close());
@@ -140,7 +140,7 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
 
     const dashboards = dashboardsIn();
     await waitUntil(async () =>
-      expect(await emptyPanels(prometheus)).toEqual([
+      expect(await findEmptyPanels(prometheus)).toEqual([
         ...["CA ends in", "Certificate ends in", "Attempts by rule", "Requests of xDS clients"],
         ...["Attempts by rule and version", "Failed attempts by version"],
       ]),

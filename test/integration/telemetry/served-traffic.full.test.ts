@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { reportLoad, reportLoadInterceptor } from "../../../src/apps/library/main.ts";
-import { textServer } from "../../support/control-plane/text-server.ts";
+import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -37,7 +37,7 @@ test("instances report requests from all callers, and no request is counted twic
   reportLoad(own.server);
   await mesh.register({ service: "own", port: own.port, probe: { http: "/", interval: "1s" } });
   const unary = (_: unknown, reply: (error: null, answer: string) => void) => reply(null, "a");
-  const { port: grpcPort } = await textServer(
+  const { port: grpcPort } = await startTextServer(
     { unary },
     { interceptors: [reportLoadInterceptor()] },
   );

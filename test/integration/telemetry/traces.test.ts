@@ -3,8 +3,8 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-import { echoServers } from "../../support/proxy/echo-server.ts";
-import { ask, echo } from "../../support/proxy/http-client.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
+import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client } from "../../support/proxy/http2-programs.ts";
 import {
   aCollector,
@@ -26,7 +26,10 @@ async function anAgentWith(instances: readonly string[], more: Record<string, un
   const portOf = (at: string) => Number(at.slice(at.lastIndexOf(":") + 1));
   const admin = { port: portOf(adminAddress) };
   await waitUntil("all instances are known", async () => {
-    const { body } = await ask(admin, { path: "/endpoints", headers: { host: "localhost" } });
+    const { body } = await sendRequestTo(admin, {
+      path: "/endpoints",
+      headers: { host: "localhost" },
+    });
     return JSON.parse(body).services[0]?.endpoints?.length === instances.length;
   });
   return { listenAddress, port: portOf(listenAddress), url: `http://${listenAddress}`, stop };
@@ -40,11 +43,11 @@ function only(spans: readonly ReceivedSpan[], kind: number): ReceivedSpan {
 
 test("the spans of the caller, both agents and the instance belong to one trace", async () => {
   const collector = await aCollector();
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   const agent = await anAgentWith([`id: o-1, port: ${port}, inbound: "127.0.0.1:0"`], {
     traces: collector.url,
   });
-  const answer = await ask(agent, { path: "/a?token=secret", headers: SAMPLED });
+  const answer = await sendRequestTo(agent, { path: "/a?token=secret", headers: SAMPLED });
   await agent.stop();
   const client = only(collector.spans, OTLP_SPAN_KIND.client);
   const server = only(collector.spans, OTLP_SPAN_KIND.server);
@@ -69,21 +72,21 @@ test("the spans of the caller, both agents and the instance belong to one trace"
 
 test("an unsampled or invalid traceparent is forwarded unchanged and creates no span [full]", async () => {
   const collector = await aCollector();
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   const agent = await anAgentWith([`id: o-1, port: ${port}, inbound: "127.0.0.1:0"`], {
     traces: collector.url,
   });
   const values = [`00-${TRACE}-${CALLER}-00`, `00-${TRACE}-${CALLER}-01-more`, "nonsense"];
   for (const traceparent of values) {
-    const { body } = await ask(agent, { headers: { traceparent } });
+    const { body } = await sendRequestTo(agent, { headers: { traceparent } });
     expect(JSON.parse(body).headers.traceparent).toBe(traceparent);
     const later = await new Http2Client(agent).ask({ headers: { traceparent } });
     expect(JSON.parse(later.body).headers.traceparent).toBe(traceparent);
   }
-  const { body } = await ask(agent);
+  const { body } = await sendRequestTo(agent);
   expect(JSON.parse(body).headers).not.toHaveProperty("traceparent");
   // A final sampled request shows that spans do reach the collector.
-  await ask(agent, { headers: SAMPLED });
+  await sendRequestTo(agent, { headers: SAMPLED });
   await agent.stop();
   expect(collector.spans).toHaveLength(2);
 });
@@ -91,12 +94,15 @@ test("an unsampled or invalid traceparent is forwarded unchanged and creates no 
 test("each attempt of a retried request is a child span of the request's span [full]", async () => {
   const collector = await aCollector();
   const { port: broken } = await aServer((request) => request.socket.destroy());
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   const agent = await anAgentWith([`id: bad, port: ${broken}`, `id: good, port: ${port}`], {
     traces: collector.url,
   });
   // With round robin, at least one of two requests starts at the broken instance.
-  const answers = [await ask(agent, { headers: SAMPLED }), await ask(agent, { headers: SAMPLED })];
+  const answers = [
+    await sendRequestTo(agent, { headers: SAMPLED }),
+    await sendRequestTo(agent, { headers: SAMPLED }),
+  ];
   await agent.stop();
   const { spans } = collector;
   const failed = spans.find(({ attributes }) => attributes["weir.endpoint"] === "bad");
@@ -114,7 +120,7 @@ test("each attempt of a retried request is a child span of the request's span [f
 
 test("gRPC spans are named after their method, and carry the status that the client sees [full]", async () => {
   const collector = await aCollector();
-  const [server] = await echoServers("a");
+  const [server] = await startGrpcEchoServers("a");
   const ports = `ports: [{ name: grpc, port: ${server.port}, protocol: grpc }]`;
   const agent = await anAgentWith([`id: o-1, ${ports}, inbound: "127.0.0.1:0"`], {
     traces: collector.url,
@@ -136,12 +142,12 @@ test("gRPC spans are named after their method, and carry the status that the cli
 
 test("an agent with traceRate set starts new traces [full]", async () => {
   const collector = await aCollector();
-  const { port } = await aServer(echo);
+  const { port } = await aServer(echoRequestAsJson);
   const agent = await anAgentWith([`id: o-1, port: ${port}`], {
     traces: collector.url,
     traceRate: 1,
   });
-  const first = JSON.parse((await ask(agent)).body).headers.traceparent;
+  const first = JSON.parse((await sendRequestTo(agent)).body).headers.traceparent;
   const second = JSON.parse((await new Http2Client(agent).ask()).body).headers.traceparent;
   await agent.stop();
   const sent = collector.spans.map(({ traceId, spanId }) => `00-${traceId}-${spanId}-03`);

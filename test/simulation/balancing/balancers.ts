@@ -72,7 +72,7 @@ export class AgentBalancer implements Balancer {
 }
 
 /** An ideal balancer that knows every host's current state, including requests in transit, as no real client can. */
-export class Oracle implements Balancer {
+export class OracleBalancer implements Balancer {
   readonly #hosts: readonly SimHost[];
   readonly #costOf: (host: SimHost) => number;
   readonly #random: Random;

@@ -4,11 +4,11 @@ import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts
 import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { Random } from "../../../src/shared/core/random.ts";
-import { exponential, lognormal } from "../../support/determinism/random-times.ts";
+import { drawExponential, drawLogNormal } from "../../support/determinism/random-times.ts";
 import { endpointNamed } from "../../support/proxy/loads.ts";
 import { Timeline } from "../timeline.ts";
-import { AgentBalancer, type Balancer, Oracle } from "./balancers.ts";
-import { type BalancingResults, Latencies } from "./latencies.ts";
+import { AgentBalancer, type Balancer, OracleBalancer } from "./balancers.ts";
+import { type BalancingResults, LatencyCollector } from "./latencies.ts";
 import { SerialCore } from "./one-at-a-time.ts";
 import { Prequal } from "./prequal.ts";
 import type { Scenario } from "./scenarios.ts";
@@ -27,9 +27,9 @@ const WARM_AFTER_MS = 10_000;
 const WARMING_STEP_MS = 50;
 
 /** Ideal policies with perfect knowledge: they pick the shortest response time, or the least load relative to speed. */
-export const ORACLES = ["oracle_shortest", "oracle_least"] as const;
+export const ORACLE_POLICIES = ["oracle_shortest", "oracle_least"] as const;
 
-export type SimPolicy = PolicyName | (typeof ORACLES)[number] | "prequal";
+export type SimPolicy = PolicyName | (typeof ORACLE_POLICIES)[number] | "prequal";
 
 export interface BalancingExperiment {
   readonly scenario: Scenario;
@@ -49,7 +49,7 @@ class Fleet {
   readonly #cell: BalancingExperiment;
   readonly #warmUpMs: number;
   readonly #timeline = new Timeline();
-  readonly #latencies = new Latencies(DEADLINE_MS);
+  readonly #latencies = new LatencyCollector(DEADLINE_MS);
   readonly #hosts: SimHost[];
   readonly #clients: readonly Balancer[];
   readonly #arrivals: Random;
@@ -98,12 +98,16 @@ class Fleet {
     const { cores } = this.#cell.scenario;
     if (policy === "prequal") return new Prequal(this.#hosts, this.#timeline, random);
     if (policy === "oracle_least") {
-      return new Oracle(this.#hosts, (host) => (host.assigned + 1) / host.cores.speed, random);
+      return new OracleBalancer(
+        this.#hosts,
+        (host) => (host.assigned + 1) / host.cores.speed,
+        random,
+      );
     }
     if (policy === "oracle_shortest") {
       const timeAt = (host: SimHost): number =>
         Math.max(1, (host.assigned + 1) / cores) / host.cores.speed;
-      return new Oracle(this.#hosts, timeAt, random);
+      return new OracleBalancer(this.#hosts, timeAt, random);
     }
     const { subset: size } = this.#cell.scenario;
     const subset = size === undefined ? {} : { subset: { size, seed: random() * 2 ** 32 } };
@@ -115,9 +119,9 @@ class Fleet {
     const { scenario, utilisation } = this.#cell;
     const { servers, cores, meanSpeed, demandMs } = scenario;
     const perMs = (utilisation * servers * cores * meanSpeed) / demandMs;
-    this.#timeline.after(exponential(this.#arrivals, 1 / perMs), () => {
+    this.#timeline.after(drawExponential(this.#arrivals, 1 / perMs), () => {
       const index = Math.floor(this.#arrivals() * this.#clients.length);
-      this.#request(index, lognormal(this.#arrivals, demandMs));
+      this.#request(index, drawLogNormal(this.#arrivals, demandMs));
       this.#arrive();
     });
   }
@@ -198,7 +202,7 @@ class Fleet {
 
   #change(host: SimHost, speedNow: (random: Random) => number): void {
     host.cores.speed = speedNow(this.#speeds);
-    const delayMs = exponential(this.#speeds, MEAN_CHANGE_MS);
+    const delayMs = drawExponential(this.#speeds, MEAN_CHANGE_MS);
     this.#timeline.after(delayMs, () => this.#change(host, speedNow));
   }
 

@@ -1,14 +1,14 @@
 import type { PolicyName } from "../../../src/balancing/core/policy.ts";
-import { ServedLoad } from "../../../src/balancing/core/served-load.ts";
+import { ServerLoadMeter } from "../../../src/balancing/core/served-load.ts";
 import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
 import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
 import type { Random } from "../../../src/shared/core/random.ts";
-import { exponential, lognormal } from "../../support/determinism/random-times.ts";
+import { drawExponential, drawLogNormal } from "../../support/determinism/random-times.ts";
 import { endpointNamed } from "../../support/proxy/loads.ts";
 import { Timeline } from "../timeline.ts";
 import { AgentBalancer } from "./balancers.ts";
 import type { GeneratedFleet } from "./generated-fleet.ts";
-import type { Cores } from "./shared-cores.ts";
+import type { SimCpu } from "./shared-cores.ts";
 
 const ROUND_TRIP_MS = 0.3;
 
@@ -27,7 +27,7 @@ export interface RunOptions {
    */
   readonly incident?: (instance: number, request: number, inFlight: number) => Incident | undefined;
   /** Models an instance's CPU. By default capacity is unlimited, so load does not affect a request's duration. */
-  readonly coresOf?: (instance: number, timeline: Timeline) => Cores;
+  readonly coresOf?: (instance: number, timeline: Timeline) => SimCpu;
 }
 
 /** The results of a run. Each array is indexed by request number. */
@@ -52,7 +52,11 @@ class Run {
   readonly #timeline = new Timeline();
   readonly #random: Random;
   readonly #clients: readonly AgentBalancer[];
-  readonly #hosts: readonly { served: ServedLoad; cores: Cores | undefined; inFlight: number }[];
+  readonly #hosts: readonly {
+    served: ServerLoadMeter;
+    cores: SimCpu | undefined;
+    inFlight: number;
+  }[];
   readonly #record: RunRecord;
   #sent = 0;
 
@@ -70,7 +74,7 @@ class Run {
     );
     for (const client of this.#clients) client.update(endpoints);
     this.#hosts = weights.map((_, i) => ({
-      served: new ServedLoad(0),
+      served: new ServerLoadMeter(0),
       cores: coresOf?.(i, this.#timeline),
       inFlight: 0,
     }));
@@ -95,7 +99,7 @@ class Run {
   #arrive(): void {
     if (this.#sent === this.#options.requests) return;
     this.#request(Math.floor(this.#random() * this.#clients.length), () => {});
-    const gapMs = exponential(this.#random, 1_000 / this.#fleet.perSecond);
+    const gapMs = drawExponential(this.#random, 1_000 / this.#fleet.perSecond);
     this.#timeline.after(gapMs, () => this.#arrive());
   }
 
@@ -137,7 +141,7 @@ class Run {
 
   #demandMs(): number {
     const { sizes, responseMs } = this.#fleet;
-    if (sizes === "lognormal") return lognormal(this.#random, responseMs);
+    if (sizes === "lognormal") return drawLogNormal(this.#random, responseMs);
     const similarMs = responseMs * (0.8 + 0.4 * this.#random());
     if (sizes === "similar") return similarMs;
     return (similarMs * (this.#random() < 0.05 ? 100 : 1)) / (0.95 + 0.05 * 100);

@@ -13,7 +13,7 @@ export interface BalancingResults {
  * Collects client-side latencies. A timed-out request counts with its full duration; a fast failure only counts as an
  * error.
  */
-export class Latencies {
+export class LatencyCollector {
   readonly #deadlineMs: number;
   readonly #latencies: number[] = [];
   #requests = 0;

@@ -4,7 +4,7 @@ import {
   type BalancingLaw,
   errorsAreNotRewarded,
   noWorseThanRoundRobin,
-  oneSampleStarvesNothing,
+  oneSampleNeverStarves,
   recoveredInstanceReturns,
   sharesFollowWeights,
 } from "./laws.ts";
@@ -41,7 +41,7 @@ test.each(FLEETS)(
 test.each(FLEETS)(
   "%s does not starve an instance after one bad response [full]",
   (policy, fleets) => {
-    expect(breaches(oneSampleStarvesNothing, policy, fleets)).toEqual([]);
+    expect(breaches(oneSampleNeverStarves, policy, fleets)).toEqual([]);
   },
 );
 

@@ -5,7 +5,7 @@ import type { Timeline } from "../timeline.ts";
 import { type GeneratedFleet, generateFleet, oneOf, randomLogUniform } from "./generated-fleet.ts";
 import { type Incident, type RunOptions, type RunRecord, runFleet } from "./generated-run.ts";
 import { SerialCore } from "./one-at-a-time.ts";
-import { type Cores, SharedCores } from "./shared-cores.ts";
+import { SharedCores, type SimCpu } from "./shared-cores.ts";
 
 export type BalancingLaw = (seed: number, policy: PolicyName) => string[];
 
@@ -74,7 +74,7 @@ export const errorsAreNotRewarded: BalancingLaw = (seed, policy) => {
 };
 
 /** One error, or one response that is a hundred times slower than usual, must not starve an instance. */
-export const oneSampleStarvesNothing: BalancingLaw = (seed, policy) => {
+export const oneSampleNeverStarves: BalancingLaw = (seed, policy) => {
   const fleet = generateFleet(seed);
   const random = newFastRandom(-seed);
   const unlucky = Math.floor(random() * fleet.weights.length);
@@ -147,7 +147,7 @@ export const noWorseThanRoundRobin: BalancingLaw = (seed, policy) => {
   const usable = capacity - (cores[1] ?? 0) * { none: 0, limit: 0, slow: 0.3, fails: 1 }[trouble];
   const responseMs = (randomLogUniform(random, 0.3, 0.9) * usable * 1_000) / generated.perSecond;
   const fleet = { ...generated, responseMs };
-  const coresOf = (instance: number, timeline: Timeline): Cores => {
+  const coresOf = (instance: number, timeline: Timeline): SimCpu => {
     const count = cores[instance] ?? 1;
     const speed = trouble === "slow" && instance === 1 ? 0.7 : 1;
     if (kind === "queues") return new SerialCore(timeline, speed * count);

@@ -1,5 +1,5 @@
 import type { Timeline } from "../timeline.ts";
-import type { Cores } from "./shared-cores.ts";
+import type { SimCpu } from "./shared-cores.ts";
 
 interface Work {
   readonly demandMs: number;
@@ -7,7 +7,7 @@ interface Work {
 }
 
 /** A server that works on one request at a time, in order of arrival, as Node and Python do. */
-export class SerialCore implements Cores {
+export class SerialCore implements SimCpu {
   /** The relative speed. A change applies from the next request on. */
   speed: number;
   readonly #timeline: Timeline;

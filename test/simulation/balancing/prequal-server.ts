@@ -1,4 +1,4 @@
-export interface Probe {
+export interface PrequalProbe {
   readonly inFlight: number;
   readonly latencyMs: number;
 }

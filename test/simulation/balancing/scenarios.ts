@@ -2,7 +2,7 @@ import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
 import type { Random } from "../../../src/shared/core/random.ts";
 
 /** The most attractive load report that an endpoint can send. */
-export const ALWAYS_IDLE: LoadReport = { inFlight: 0, idleMs: 1, errorRate: 0 };
+export const ALWAYS_IDLE_REPORT: LoadReport = { inFlight: 0, idleMs: 1, errorRate: 0 };
 
 export interface Scenario {
   readonly clients: number;
@@ -133,14 +133,14 @@ function halfSilent(measured: LoadReport, server: number): LoadReport | undefine
 const learned = { clients: 10, warmUpMs: 24_000 };
 
 /** Scenarios whose load reports steer requests to the wrong servers. */
-export const HARMFUL_REPORTS = {
+export const MISLEADING_SCENARIOS = {
   /** The slow servers claim to be idle. */
   slow_claim_idle: {
     ...slowTenth,
     ...learned,
-    says: (measured, server) => (server % 10 === 0 ? ALWAYS_IDLE : measured),
+    says: (measured, server) => (server % 10 === 0 ? ALWAYS_IDLE_REPORT : measured),
   },
-  all_claim_idle: { ...slowTenth, ...learned, says: () => ALWAYS_IDLE },
+  all_claim_idle: { ...slowTenth, ...learned, says: () => ALWAYS_IDLE_REPORT },
   /** Half of the servers report their latency in the wrong unit. */
   wrong_unit: {
     ...equal,
@@ -191,5 +191,5 @@ export const OTHER_SCENARIOS = {
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...MAIN_SCENARIOS,
   ...OTHER_SCENARIOS,
-  ...HARMFUL_REPORTS,
+  ...MISLEADING_SCENARIOS,
 };

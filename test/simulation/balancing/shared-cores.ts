@@ -8,7 +8,7 @@ interface Work {
   isCancelled: boolean;
 }
 
-export interface Cores {
+export interface SimCpu {
   /** The relative speed, where 1 is normal. */
   speed: number;
   /**
@@ -18,7 +18,7 @@ export interface Cores {
   run(demandMs: number, done: () => void): () => void;
 }
 
-export class SharedCores implements Cores {
+export class SharedCores implements SimCpu {
   readonly #timeline: Timeline;
   readonly #count: number;
   #speed: number;

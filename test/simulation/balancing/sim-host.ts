@@ -1,10 +1,10 @@
 import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
-import { ServedLoad } from "../../../src/balancing/core/served-load.ts";
+import { ServerLoadMeter } from "../../../src/balancing/core/served-load.ts";
 import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
 import type { Timeline } from "../timeline.ts";
-import { LatenciesByLoad, type Probe } from "./prequal-server.ts";
-import { ALWAYS_IDLE, type Scenario } from "./scenarios.ts";
-import type { Cores } from "./shared-cores.ts";
+import { LatenciesByLoad, type PrequalProbe } from "./prequal-server.ts";
+import { ALWAYS_IDLE_REPORT, type Scenario } from "./scenarios.ts";
+import type { SimCpu } from "./shared-cores.ts";
 
 const FAILS_AFTER_MS = 1;
 
@@ -16,12 +16,12 @@ export type HostResponseCallback = (
 
 /** A simulated instance, together with the sidecar agent that measures and reports its load. */
 export class SimHost {
-  readonly cores: Cores;
+  readonly cores: SimCpu;
   fault: Scenario["fault"];
   /** The number of requests at this host or in transit to it. Only the oracle balancers can know this. */
   assigned = 0;
   readonly #timeline: Timeline;
-  readonly #served: ServedLoad;
+  readonly #served: ServerLoadMeter;
   readonly #scenario: Scenario;
   readonly #index: number;
   /** The queue that delays load reports: the newest report that is old enough, followed by the younger reports. */
@@ -32,10 +32,10 @@ export class SimHost {
   /** A counter modulo 10 that selects the failing requests of the `fails_often` fault. */
   #turn = 0;
 
-  constructor(timeline: Timeline, cores: Cores, scenario: Scenario, index: number) {
+  constructor(timeline: Timeline, cores: SimCpu, scenario: Scenario, index: number) {
     this.#timeline = timeline;
     this.cores = cores;
-    this.#served = new ServedLoad(timeline.nowMs);
+    this.#served = new ServerLoadMeter(timeline.nowMs);
     this.#scenario = scenario;
     this.#index = index;
   }
@@ -66,13 +66,13 @@ export class SimHost {
   }
 
   /** Responds to a Prequal probe. */
-  probe(): Probe {
+  probe(): PrequalProbe {
     this.#latencies ??= new LatenciesByLoad();
     return { inFlight: this.#inFlight, latencyMs: this.#latencies.medianAt(this.#inFlight) };
   }
 
   #report(): LoadReport | undefined {
-    if (this.fault === "lies") return ALWAYS_IDLE;
+    if (this.fault === "lies") return ALWAYS_IDLE_REPORT;
     const { says, reportAgeMs = 0 } = this.#scenario;
     const measured = this.#aged(this.#served.report(this.#timeline.nowMs), reportAgeMs);
     return says === undefined ? measured : says(measured, this.#index);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aRegisterInput, TestAgent } from "../../support/control-plane/control-plane.ts";
-import { aLease } from "../../support/registry/builders.ts";
+import { aLeaseKey } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 /** Long enough for a silent replica to be declared dead and then forgotten by its peers. */
@@ -46,8 +46,8 @@ test("a replica adopts a forgotten replica's instance when all other replicas ar
   await cluster.pass(5_000);
   cluster.network.kill("one");
   cluster.network.kill("three");
-  expect(two.replica.registry.find(aLease("a"))?.isSuspect).toBe(false);
+  expect(two.replica.registry.find(aLeaseKey("a"))?.isSuspect).toBe(false);
   // An isolated replica waits five minutes before it declares any peer dead.
   await cluster.pass(400_000, 100);
-  expect(two.replica.registry.find(aLease("a"))).toMatchObject({ isSuspect: true, isOwn: true });
+  expect(two.replica.registry.find(aLeaseKey("a"))).toMatchObject({ isSuspect: true, isOwn: true });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LOG_ENTRIES } from "../../../src/replication/core/change-log.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
-import { aLease } from "../../support/registry/builders.ts";
+import { aLeaseKey } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 const HOUR_MS = 3_600_000;
@@ -20,7 +20,7 @@ async function four() {
 }
 
 function idsAt({ replica }: Plane): string[] {
-  const records = replica.registry.services.get(aLease("a").service)?.records.values() ?? [];
+  const records = replica.registry.services.get(aLeaseKey("a").service)?.records.values() ?? [];
   return [...records].map(({ id }) => id).sort();
 }
 
@@ -33,7 +33,7 @@ test(
     await cluster.pass(100);
     cluster.network.disconnect("two");
     cluster.network.kill("one");
-    await three.replica.evict(aLease("a"));
+    await three.replica.evict(aLeaseKey("a"));
     await cluster.pass(1.2 * HOUR_MS, 1_000);
     expect([idsAt(two), idsAt(three)]).toEqual([["a"], []]);
     cluster.network.connect("two");
@@ -50,7 +50,7 @@ test(
     one.replica.register(aRegisterInput({ id: "a" }));
     await cluster.pass(100);
     cluster.network.disconnect("two");
-    await three.replica.evict(aLease("a"));
+    await three.replica.evict(aLeaseKey("a"));
     cluster.network.kill("one");
     await cluster.pass(1_000);
     // Later changes push the eviction out of the log of the replica that recorded it.

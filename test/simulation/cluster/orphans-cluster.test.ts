@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import type { OpenSession } from "../../../src/registry/attach-sessions.ts";
+import type { OpenAttachSession } from "../../../src/registry/attach-sessions.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
-import { aLease } from "../../support/registry/builders.ts";
+import { aLeaseKey } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 /** Long enough for a replica to be declared dead, for two leases to pass, and for the adopter to probe the instances. */
@@ -22,7 +22,7 @@ class Client {
   readonly notices: string[] = [];
   readonly #count: number;
   #generation = 0;
-  #session: OpenSession | undefined;
+  #session: OpenAttachSession | undefined;
 
   constructor(count: number) {
     this.#count = count;
@@ -65,7 +65,7 @@ async function pass(ms: number, client?: Client): Promise<void> {
 
 /** Formats a replica's instances as `id generation+adoption state@owner`. */
 function viewOf({ replica: { registry, replicaId } }: ControlPlane): string {
-  const records = [...(registry.services.get(aLease("").service)?.records.values() ?? [])];
+  const records = [...(registry.services.get(aLeaseKey("").service)?.records.values() ?? [])];
   return records
     .map(({ id, instance, adoption, endpoint, group }) => {
       return `${id} ${instance.generation}+${adoption} ${endpoint.state}@${group.ownerId || replicaId}`;

@@ -9,7 +9,7 @@ import { ClusterSubjects } from "../../../src/shared/nats/core/subjects.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import { aLease, anInstance } from "../../support/registry/builders.ts";
+import { aLeaseKey, anInstance } from "../../support/registry/builders.ts";
 import { aRegistry } from "../../support/registry/registry.ts";
 import { FakeBusNetwork } from "../../support/replication/fake-bus-network.ts";
 
@@ -86,7 +86,9 @@ class Replica {
   /** Performs one random operation of a client, an operator, a lease timer or an adopting replica. */
   act(processes: Map<string, number>): void {
     const { clock } = this.#world;
-    const records = [...(this.registry.services.get(aLease("a").service)?.records.values() ?? [])];
+    const records = [
+      ...(this.registry.services.get(aLeaseKey("a").service)?.records.values() ?? []),
+    ];
     const record = records.length === 0 ? undefined : this.#world.pick(records);
     const deed = this.#world.random();
     if (record === undefined || deed < 0.35) this.#register(processes);
@@ -101,7 +103,7 @@ class Replica {
 
   /** The sorted instances, each as `id process.generation+adoption revision state@owner`. */
   get view(): string[] {
-    const records = this.registry.services.get(aLease("a").service)?.records.values() ?? [];
+    const records = this.registry.services.get(aLeaseKey("a").service)?.records.values() ?? [];
     return [...records]
       .map((record) => {
         const { registrationId, generation } = record.instance;

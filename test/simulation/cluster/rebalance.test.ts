@@ -5,7 +5,7 @@ import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { registerOrders, XdsTestClient } from "../../support/control-plane/xds-client.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import { aLease } from "../../support/registry/builders.ts";
+import { aLeaseKey } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 type Choice = (moveTo: string, from: string) => string;
@@ -174,9 +174,9 @@ test("the shortest lease survives a slow move between replicas, and expires if t
   session.flush();
   expect(plane.turnover.move("attach", ["b"]).asked).toBe(1);
   await cluster.pass(MOVE_GRACE_MS + 2_000, 100);
-  expect(plane.replica.registry.find(aLease("moved"))).toBeDefined();
+  expect(plane.replica.registry.find(aLeaseKey("moved"))).toBeDefined();
   await cluster.pass(5_000, 100);
-  expect(plane.replica.registry.find(aLease("moved"))).toBeUndefined();
+  expect(plane.replica.registry.find(aLeaseKey("moved"))).toBeUndefined();
 });
 
 test("a drain treats an xDS client that was moved away as disconnected, and waits for it", async () => {
@@ -191,7 +191,7 @@ test("a drain treats an xDS client that was moved away as disconnected, and wait
   plane.turnover.move("xds", ["b"]);
   await cluster.pass(2_000, 100);
   expect(client.endedWith).toBe("ok");
-  const drain = plane.replica.drain(aLease("i1"), 20_000, new AbortController().signal);
+  const drain = plane.replica.drain(aLeaseKey("i1"), 20_000, new AbortController().signal);
   await cluster.pass(21_000, 100);
   expect((await drain).pending).toMatchObject([{ agentId: "client", kind: "disconnected" }]);
 });

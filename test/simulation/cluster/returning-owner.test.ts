@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { LeaseKey } from "../../../src/registry/core/registry.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
-import { aLease } from "../../support/registry/builders.ts";
+import { aLeaseKey } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 /** Builds a cluster with a client attached to `one`, and then partitions `one` from the other replicas. */
@@ -34,7 +34,7 @@ async function cutOff() {
 function views(...planes: readonly ControlPlane[]): Set<string> {
   return new Set(
     planes.map(({ replica }) => {
-      const record = replica.registry.find(aLease("a"));
+      const record = replica.registry.find(aLeaseKey("a"));
       if (record === undefined) return "gone";
       const owner = record.isOwn ? replica.replicaId : record.group.ownerId;
       return `${record.instance.generation}+${record.adoption}@${owner}`;
@@ -43,7 +43,7 @@ function views(...planes: readonly ControlPlane[]): Set<string> {
 }
 
 function recordAt({ replica }: ControlPlane) {
-  const record = replica.registry.find(aLease("a"));
+  const record = replica.registry.find(aLeaseKey("a"));
   if (record === undefined) throw new Error("there is no instance a");
   return record;
 }
@@ -112,7 +112,7 @@ test("a client that has already moved to another replica is not asked to reattac
 
 test("a dead replica's last changes are propagated by the replicas that received them", async () => {
   const { cluster, one, two, three, notices, heal } = await cutOff();
-  await three.replica.deregister(aLease("a"));
+  await three.replica.deregister(aLeaseKey("a"));
   await cluster.pass(100);
   cluster.network.disconnect("three");
   expect([views(one), views(two)]).toEqual([new Set(["1+0@one"]), new Set(["gone"])]);
@@ -126,7 +126,7 @@ test("a deregistration just before a replica loses its state still reaches the p
   cluster.network.calm();
   await cluster.pass(2_000);
   cluster.network.cut(["one"], ["three"]);
-  await one.replica.deregister(aLease("a"));
+  await one.replica.deregister(aLeaseKey("a"));
   await cluster.pass(100);
   expect([views(two), views(three)]).toEqual([new Set(["gone"]), new Set(["1+0@one"])]);
   cluster.network.calm();
@@ -182,13 +182,13 @@ test.each(GOODBYES)(
     cluster.network.partition(["one"], ["two"]);
     one.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
     one.replica.register(aRegisterInput({ id: "b", registrationId: "rb2" as never }));
-    await goodbye(two, { ...aLease("a"), registrationId: "ra" as never });
-    await goodbye(two, { ...aLease("b"), registrationId: "rb2" as never });
+    await goodbye(two, { ...aLeaseKey("a"), registrationId: "ra" as never });
+    await goodbye(two, { ...aLeaseKey("b"), registrationId: "rb2" as never });
     cluster.network.calm();
     await cluster.pass(5_000);
     expect(views(one, two)).toEqual(new Set(["gone"]));
     for (const { replica } of [one, two]) {
-      expect(replica.registry.find(aLease("b"))?.instance.registrationId).not.toBe("rb2");
+      expect(replica.registry.find(aLeaseKey("b"))?.instance.registrationId).not.toBe("rb2");
     }
   },
 );

@@ -1,40 +1,46 @@
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import { BREAKS, type PlantedFault } from "../breaks.ts";
-import { FAULTS, isLongSilenceSeed, type Plan, planOf, randomStep } from "../plan.ts";
+import { BASE_PLANTED_FAULTS, type PlantedFault } from "../breaks.ts";
+import {
+  generatePlan,
+  isLongSilenceSeed,
+  type Plan,
+  randomStep,
+  SIM_FAULT_KINDS,
+} from "../plan.ts";
 import type { Feature } from "./feature.ts";
-import { LIMITS } from "./limits.ts";
-import { PROCESS_ORDER } from "./process-order.ts";
-import { READINESS } from "./readiness.ts";
-import { REGISTRIES } from "./registries.ts";
-import { RESTORES } from "./restores.ts";
-import { ROLLOUTS } from "./rollouts.ts";
-import { SECURITY } from "./security.ts";
-import { STORE } from "./store.ts";
-import { WEIGHTS } from "./weights.ts";
-import { WRONG_CLOCKS } from "./wrong-clocks.ts";
+import { LIMITS_FEATURE } from "./limits.ts";
+import { PROCESS_ORDER_FEATURE } from "./process-order.ts";
+import { READINESS_FEATURE } from "./readiness.ts";
+import { REGISTRIES_FEATURE } from "./registries.ts";
+import { RESTORES_FEATURE } from "./restores.ts";
+import { ROLLOUTS_FEATURE } from "./rollouts.ts";
+import { SECURITY_FEATURE } from "./security.ts";
+import { STORE_FEATURE } from "./store.ts";
+import { WEIGHTS_FEATURE } from "./weights.ts";
+import { WRONG_CLOCKS_FEATURE } from "./wrong-clocks.ts";
 
 /** All simulated features. Register a new feature here. */
 export const FEATURES: readonly Feature[] = [
   // Hooks run in this order: each feature receives the options that the previous features produced.
-  WEIGHTS,
-  PROCESS_ORDER,
-  READINESS,
-  REGISTRIES,
-  SECURITY,
-  STORE,
-  RESTORES,
-  ROLLOUTS,
-  LIMITS,
-  WRONG_CLOCKS,
+  WEIGHTS_FEATURE,
+  PROCESS_ORDER_FEATURE,
+  READINESS_FEATURE,
+  REGISTRIES_FEATURE,
+  SECURITY_FEATURE,
+  STORE_FEATURE,
+  RESTORES_FEATURE,
+  ROLLOUTS_FEATURE,
+  LIMITS_FEATURE,
+  WRONG_CLOCKS_FEATURE,
 ];
 
 export const ALL_FAULTS: readonly string[] = [
-  ...FAULTS,
+  ...SIM_FAULT_KINDS,
   ...FEATURES.flatMap(({ faults = [] }) => faults),
 ];
 
-export const ALL_BREAKS: Readonly<Record<string, PlantedFault>> = Object.assign(
-  { ...BREAKS },
+export const ALL_PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = Object.assign(
+  { ...BASE_PLANTED_FAULTS },
   ...FEATURES.map(({ breaks }) => breaks),
 );
 
@@ -42,8 +48,8 @@ export const ALL_BREAKS: Readonly<Record<string, PlantedFault>> = Object.assign(
  * Returns a seed's plan with its features' steps interleaved. The base steps keep their times.
  * @param replicaCount overrides the seed's replica count, unless it is 0
  */
-export function wholePlanOf(seed: number, replicaCount = 0): Plan {
-  const plan = planOf(seed, replicaCount);
+export function planWithFeatures(seed: number, replicaCount = 0): Plan {
+  const plan = generatePlan(seed, replicaCount);
   const features = FEATURES.filter(({ isIn }) => isIn(seed));
   const kinds = features.flatMap(({ steps }) => Object.entries(steps));
   const excluded: readonly string[] = features.flatMap(({ excludes = [] }) => excludes);

@@ -1,5 +1,5 @@
 import type { PlantedFault } from "../breaks.ts";
-import type { Fault, Step } from "../plan.ts";
+import type { SimFaultKind, Step } from "../plan.ts";
 import type { ReplicaHooks } from "../sim-world.ts";
 import type { World } from "../world.ts";
 
@@ -13,7 +13,7 @@ export interface Feature<Kind extends string = string> {
   /** The step kinds that count as faults. */
   readonly faults?: readonly NoInfer<Kind>[];
   /** Faults that would violate this feature's invariants. Seeds with the feature omit them. */
-  readonly excludes?: readonly Fault[];
+  readonly excludes?: readonly SimFaultKind[];
   /** Injectable bugs that the invariants must detect, keyed by their `--break` name. */
   readonly breaks?: Readonly<Record<string, PlantedFault>>;
   /** Called before any process starts. */

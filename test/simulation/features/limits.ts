@@ -29,7 +29,7 @@ interface Caller {
 }
 
 /** Simulates agents that share one rate limit while their demand changes. */
-export const LIMITS: Feature<"shift_demand"> = {
+export const LIMITS_FEATURE: Feature<"shift_demand"> = {
   name: "limits",
   isIn: (seed) => seed % 12 === 2 || seed % 12 === 5,
   steps: { shift_demand: 5 },

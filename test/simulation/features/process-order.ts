@@ -1,5 +1,5 @@
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { RegistrationDates } from "../../../src/registry/core/registration-dates.ts";
+import { RegistrationTimes } from "../../../src/registry/core/registration-dates.ts";
 import { ClusterMembers } from "../../../src/replication/cluster-members.ts";
 import { Member } from "../../../src/replication/core/member.ts";
 import { NO_LINK_FAULTS } from "../../support/replication/fake-bus-network.ts";
@@ -15,7 +15,7 @@ import type { Feature } from "./feature.ts";
 const RESOLUTION_MS = 10;
 
 /** Three machines deploy the same instance id in turn. An older process must never supersede a newer process. */
-export const PROCESS_ORDER: Feature<"redeploy" | "slow_bus" | "moved_client"> = {
+export const PROCESS_ORDER_FEATURE: Feature<"redeploy" | "slow_bus" | "moved_client"> = {
   name: "process-order",
   isIn: (seed) => seed % 5 === 1,
   // After these faults, a replica cannot know when a process first registered.
@@ -151,11 +151,11 @@ function plantDelayAsOffset(): () => void {
 type Dates = [given: number | undefined, claimed: number | undefined];
 
 function plantDates(changed: (...dates: Dates) => Dates): () => void {
-  const { firstOf } = RegistrationDates.prototype;
+  const { firstOf } = RegistrationTimes.prototype;
   return patchMember(
-    RegistrationDates.prototype,
+    RegistrationTimes.prototype,
     "firstOf",
-    function (this: RegistrationDates, given, claimed, ...rest) {
+    function (this: RegistrationTimes, given, claimed, ...rest) {
       return firstOf.call(this, ...changed(given, claimed), ...rest);
     },
   );

@@ -38,7 +38,7 @@ interface Run {
  * Checks that a replica without the bus gives no authoritative responses and sheds its clients, and that an instance is
  * reported ready only when callers can discover it.
  */
-export const READINESS: Feature<"lone_start"> = {
+export const READINESS_FEATURE: Feature<"lone_start"> = {
   name: "readiness",
   isIn: (seed) => seed % 5 !== 0,
   steps: { lone_start: 1 },

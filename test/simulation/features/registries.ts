@@ -10,8 +10,8 @@ import { replicaKnowsPeer } from "./known-replicas.ts";
 import { mayHaveLostDisk, type ProgramProcess, RegistryProgram } from "./registry-program.ts";
 import {
   openRegistrationApis,
-  PROTOCOLS,
-  REPORT_MS,
+  REGISTRATION_PROTOCOLS,
+  REPORT_INTERVAL_MS,
   type RegistrationApis,
 } from "./registry-protocols.ts";
 
@@ -24,7 +24,7 @@ type Kind = "restart_program" | "crash_program" | "program_partition";
  * Simulates registration by Consul, Eureka, Nacos and unary calls. A healthy program whose reports are confirmed must
  * stay passing.
  */
-export const REGISTRIES: Feature<Kind> = {
+export const REGISTRIES_FEATURE: Feature<Kind> = {
   name: "registries",
   isIn: (seed) => seed % 7 < 3,
   steps: { restart_program: 12, crash_program: 3, program_partition: 3 },
@@ -33,7 +33,7 @@ export const REGISTRIES: Feature<Kind> = {
   open(world) {
     const ports = new Map<string, RegistrationApis>();
     // Two programs use Consul's TTL check, because a service's last instance is never expired.
-    const programs = [...PROTOCOLS, ...PROTOCOLS.slice(0, 1)].map(
+    const programs = [...REGISTRATION_PROTOCOLS, ...REGISTRATION_PROTOCOLS.slice(0, 1)].map(
       (protocol, i) => new RegistryProgram(world, ports, i, protocol),
     );
     const chosen = (action: (program: RegistryProgram, step: Step) => unknown) => (step: Step) => {
@@ -117,7 +117,7 @@ function checkHealthyStayPassing(
     if (life?.state !== "running") return;
     life.isSteady &&= world.replicas.every((other) => replicaKnowsPeer(world, name, other.name));
     if (!life.isSteady) return;
-    const isReporting = world.timeline.nowMs - life.confirmedAtMs <= 2 * REPORT_MS;
+    const isReporting = world.timeline.nowMs - life.confirmedAtMs <= 2 * REPORT_INTERVAL_MS;
     const isFirst = program.lives.find(({ id }) => id === life.id) === life;
     if (isFirst && (isReporting || program.protocol.report === undefined))
       world.violate(`${life.service} of ${program.name} is well, and ${what} at ${name}`);

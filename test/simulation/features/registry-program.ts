@@ -1,11 +1,11 @@
 import type { World } from "../world.ts";
 import {
-  type Outcome,
   type ProgramInstance,
-  type Protocol,
-  REPORT_MS,
+  type ProtocolOutcome,
+  type ProtocolRequest,
+  REPORT_INTERVAL_MS,
   type RegistrationApis,
-  type Request,
+  type RegistrationProtocol,
 } from "./registry-protocols.ts";
 
 const REQUEST_TIMEOUT_MS = 2_500;
@@ -25,7 +25,7 @@ export interface ProgramProcess extends ProgramInstance {
 /** A program that registers by another registry's protocol, on a machine of its own. */
 export class RegistryProgram {
   readonly name: string;
-  readonly protocol: Protocol;
+  readonly protocol: RegistrationProtocol;
   readonly host: string;
   readonly lives: ProgramProcess[] = [];
   isCutOff = false;
@@ -38,7 +38,7 @@ export class RegistryProgram {
     world: World,
     ports: ReadonlyMap<string, RegistrationApis>,
     index: number,
-    protocol: Protocol,
+    protocol: RegistrationProtocol,
   ) {
     this.#world = world;
     this.#ports = ports;
@@ -93,24 +93,25 @@ export class RegistryProgram {
     const { register, report } = this.protocol;
     let isKnown = false;
     while (life.state === "starting" || life.state === "running") {
-      const request: Request | undefined = isKnown ? report : register;
+      const request: ProtocolRequest | undefined = isKnown ? report : register;
       if (request === undefined) return;
-      const outcome: Outcome = await this.#ask(request, life);
+      const outcome: ProtocolOutcome = await this.#ask(request, life);
       if (outcome !== "refused") isKnown = outcome === "confirmed";
       if (outcome !== "confirmed") this.#world.say(`${this.name} for ${life.id}: ${outcome}`);
       if (outcome === "confirmed") this.#confirmed(life);
-      if (outcome !== "unknown") await new Promise<void>((done) => timeline.after(REPORT_MS, done));
+      if (outcome !== "unknown")
+        await new Promise<void>((done) => timeline.after(REPORT_INTERVAL_MS, done));
     }
   }
 
   #confirmed(life: ProgramProcess): void {
     const { nowMs } = this.#world.timeline;
     if (life.state === "starting") life.state = "running";
-    else if (nowMs - life.confirmedAtMs > 2 * REPORT_MS) life.isSteady = false;
+    else if (nowMs - life.confirmedAtMs > 2 * REPORT_INTERVAL_MS) life.isSteady = false;
     life.confirmedAtMs = nowMs;
   }
 
-  async #ask(request: Request, life: ProgramProcess): Promise<Outcome> {
+  async #ask(request: ProtocolRequest, life: ProgramProcess): Promise<ProtocolOutcome> {
     const { replicas, random } = this.#world;
     const first = this.#choice === "any" ? Math.floor(random() * replicas.length) : this.#home;
     for (let i = 0; i < (this.#choice === "fixed" ? 1 : replicas.length); i++) {
@@ -121,7 +122,7 @@ export class RegistryProgram {
   }
 
   /** Sends a request to one replica. A frozen replica never processes the request. */
-  #send(index: number, request: Request, life: ProgramProcess): Promise<Outcome> {
+  #send(index: number, request: ProtocolRequest, life: ProgramProcess): Promise<ProtocolOutcome> {
     const { replicas, network, timeline } = this.#world;
     const { name = "", process } = replicas[index] ?? {};
     const ports = this.#ports.get(name);

@@ -4,7 +4,7 @@ import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-
 import type { RegistryApi } from "../../../src/apps/control-plane/compat/http/registry-http.ts";
 import { nacosHttpApi } from "../../../src/apps/control-plane/compat/nacos/nacos-http.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import type { Contact } from "../../../src/registry/contact.ts";
+import type { PeerContact } from "../../../src/registry/contact.ts";
 import { linearRegExp } from "../../../src/routing/schema/linear-regexp.ts";
 import type { InstanceId, RegistrationId } from "../../../src/shared/core/names.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
@@ -32,28 +32,31 @@ export interface ProgramInstance {
 }
 
 /** `unknown`: the program has to register again. */
-export type Outcome = "confirmed" | "unknown" | "refused";
+export type ProtocolOutcome = "confirmed" | "unknown" | "refused";
 
-export type Request = (ports: RegistrationApis, place: ProgramInstance) => Promise<Outcome>;
+export type ProtocolRequest = (
+  ports: RegistrationApis,
+  place: ProgramInstance,
+) => Promise<ProtocolOutcome>;
 
 /** A registration protocol that has no session. */
-export interface Protocol {
+export interface RegistrationProtocol {
   readonly service: string;
-  readonly register: Request;
+  readonly register: ProtocolRequest;
   /** Omitted for programs that register once and are then probed. */
-  readonly report?: Request;
-  readonly deregister: Request;
+  readonly report?: ProtocolRequest;
+  readonly deregister: ProtocolRequest;
 }
 
 /** The report interval. The TTL and the leases last five intervals. */
-export const REPORT_MS = 3_000;
+export const REPORT_INTERVAL_MS = 3_000;
 
 export function openRegistrationApis(
   world: World,
   plane: ControlPlane,
   process: SimProcess,
   { cluster }: ControlPlaneOptions,
-  contact: Contact,
+  contact: PeerContact,
 ): RegistrationApis {
   const { clock } = process;
   const { registry } = plane.access;
@@ -83,7 +86,7 @@ async function send(
   place: ProgramInstance,
   line: string,
   body?: object,
-): Promise<Outcome> {
+): Promise<ProtocolOutcome> {
   const [method = "", target = ""] = line.split(" ");
   const [path = "", query = ""] = target.split("?");
   const request = {
@@ -104,7 +107,7 @@ async function send(
 
 const NEVER = new AbortController().signal;
 
-function consul(service: string, check: (place: ProgramInstance) => object): Protocol {
+function consul(service: string, check: (place: ProgramInstance) => object): RegistrationProtocol {
   return {
     service,
     register: (ports, place) =>
@@ -120,7 +123,7 @@ function consul(service: string, check: (place: ProgramInstance) => object): Pro
   };
 }
 
-const EUREKA: Protocol = {
+const EUREKA: RegistrationProtocol = {
   service: "by-eureka",
   register: ({ eureka }, place) =>
     send(eureka, place, "POST eureka/apps/by-eureka", {
@@ -138,13 +141,15 @@ const EUREKA: Protocol = {
     send(eureka, place, `DELETE eureka/apps/by-eureka/${place.id}`),
 };
 
-function nacos(line: string): Request {
+function nacos(line: string): ProtocolRequest {
   return (ports, place) =>
     send(ports.nacos, place, `${line}?serviceName=by-nacos&ip=${place.host}&port=${place.port}`);
 }
 
 /** Wraps a unary call without a registration id, as the mirror and the Kubernetes controller send them. */
-function unary(call: (plane: ControlPlane, place: ProgramInstance) => Promise<boolean>): Request {
+function unary(
+  call: (plane: ControlPlane, place: ProgramInstance) => Promise<boolean>,
+): ProtocolRequest {
   return ({ plane }, place) =>
     call(plane, place).then(
       (isKnown) => (isKnown ? "confirmed" : "unknown"),
@@ -157,7 +162,7 @@ function leaseAt({ service, id }: ProgramInstance) {
   return { service: serviceKey("default", service), instanceId, registrationId: "" } as const;
 }
 
-const COPIED: Protocol = {
+const COPIED: RegistrationProtocol = {
   service: "by-copy",
   register: unary(async ({ access }, place) => {
     const { service, id, host, port } = place;
@@ -180,7 +185,7 @@ const COPIED: Protocol = {
   }),
 };
 
-export const PROTOCOLS: readonly Protocol[] = [
+export const REGISTRATION_PROTOCOLS: readonly RegistrationProtocol[] = [
   {
     ...consul("by-ttl", () => ({ TTL: "15s" })),
     report: (ports, place) =>

@@ -1,6 +1,6 @@
 import { ResourceHistory } from "../../../src/apps/control-plane/resources/core/resource-history.ts";
 import { NatsFollower } from "../../../src/apps/control-plane/resources/io/nats-follower.ts";
-import { HOLD_MS } from "../../../src/proxy/upstream/older-resources.ts";
+import { ROLLBACK_DELAY_MS } from "../../../src/proxy/upstream/older-resources.ts";
 import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
 import type { StreamContent } from "../jetstream/sim-stream.ts";
@@ -14,7 +14,7 @@ import type { Feature } from "./feature.ts";
 const REPAIR_EVERY_MS = 20_000;
 
 /** Simulates JetStream being wiped or restored from a backup, and then repaired. Requires the `store` feature. */
-export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"> = {
+export const RESTORES_FEATURE: Feature<"store_backup" | "store_restore" | "store_repair"> = {
   name: "restores",
   isIn: (seed) => seed % 12 === 7 || seed % 12 === 10,
   steps: { store_backup: 3, store_restore: 2, store_repair: 8 },
@@ -50,7 +50,7 @@ export const RESTORES: Feature<"store_backup" | "store_restore" | "store_repair"
         store_repair: repair,
       },
       // After a restore, agents keep the lost resources for this long.
-      moreTimeMs: HOLD_MS,
+      moreTimeMs: ROLLBACK_DELAY_MS,
       heal() {
         world.timeline.after(REPAIR_EVERY_MS, function again() {
           repair();

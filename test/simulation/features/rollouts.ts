@@ -17,7 +17,7 @@ import type { SimAgent } from "../sim-agent.ts";
 import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
 import { RolloutInvariants } from "./rollout-laws.ts";
-import { OPERATOR } from "./store.ts";
+import { OPERATOR_PRINCIPAL } from "./store.ts";
 
 const SERVICE = serviceKey(NAMESPACE, SERVICES[0]);
 const PLAN = { ...DEFAULT_PLAN, steps: [20, 100], stepTimeMs: 4_000, stepTimeoutMs: 15_000 };
@@ -30,7 +30,7 @@ const ACTIONS = ["pause", "resume", "resume", "abort", "promote", "undo", "apply
 const REQUESTS_A_SECOND = 15;
 
 /** Simulates rollouts of a good and a slow version, with traffic reports. Requires the `store` feature. */
-export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
+export const ROLLOUTS_FEATURE: Feature<"start_rollout" | "change_rollout"> = {
   name: "rollouts",
   isIn: (seed) => seed % 12 === 1 || seed % 12 === 4,
   steps: { start_rollout: 20, change_rollout: 12 },
@@ -67,9 +67,13 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
         };
         const wanted = saved === undefined ? [] : [{ ...file, spec: JSON.stringify(saved) }];
         if (action === "apply")
-          await resources?.apply(OPERATOR, wanted, { isValidateOnly: false, requestId: id });
-        else if (typeof action === "string") await rollouts?.change(OPERATOR, SERVICE, action, id);
-        else await rollouts?.start(OPERATOR, SERVICE, { ...PLAN, to: action }, id);
+          await resources?.apply(OPERATOR_PRINCIPAL, wanted, {
+            isValidateOnly: false,
+            requestId: id,
+          });
+        else if (typeof action === "string")
+          await rollouts?.change(OPERATOR_PRINCIPAL, SERVICE, action, id);
+        else await rollouts?.start(OPERATOR_PRINCIPAL, SERVICE, { ...PLAN, to: action }, id);
       });
     };
     return {
@@ -121,7 +125,9 @@ function checkTransition(
   if (!isSame) return { spec, stepSinceMs: nowMs };
   // With no old version left, the new version gets all requests and the rollout skips to the last step.
   const isAlone = spec.step > former.spec.step && laws.lackedOld(spec);
-  const why = isAlone ? undefined : whyWrong(former, spec, changedBy === OPERATOR.name, nowMs);
+  const why = isAlone
+    ? undefined
+    : whyWrong(former, spec, changedBy === OPERATOR_PRINCIPAL.name, nowMs);
   if (why !== undefined) world.violate(`a rollout ${why}`);
   return { spec, stepSinceMs: spec.step === former.spec.step ? former.stepSinceMs : nowMs };
 }

@@ -7,7 +7,7 @@ import { setProcessSigner } from "../jetstream/sim-store.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";
 import type { Feature, FeatureRun } from "./feature.ts";
-import { PROCESS_ORDER } from "./process-order.ts";
+import { PROCESS_ORDER_FEATURE } from "./process-order.ts";
 import { whyNotSecure } from "./security/access-laws.ts";
 import { MachineFaults } from "./security/machine-faults.ts";
 import { SecureMesh } from "./security/secure-mesh.ts";
@@ -34,9 +34,9 @@ const STEPS = {
 type Kind = keyof typeof STEPS;
 
 /** Simulates the replicas' CA and its members. Runs only in seeds that have the `restores` feature and allow disk loss. */
-export const SECURITY: Feature<Kind> = {
+export const SECURITY_FEATURE: Feature<Kind> = {
   name: "security",
-  isIn: (seed) => (seed % 24 === 19 || seed % 24 === 22) && !PROCESS_ORDER.isIn(seed),
+  isIn: (seed) => (seed % 24 === 19 || seed % 24 === 22) && !PROCESS_ORDER_FEATURE.isIn(seed),
   steps: STEPS,
   faults: ["replica_restore", "replica_emptied", "replica_cloned", "clock_months_off"],
   // Only one clock may be wrong at a time.

@@ -5,7 +5,7 @@ import type { Leadership } from "../../../src/shared/nats/leadership.ts";
 import { patchMember } from "../breaks.ts";
 import { jetStreamOf, type SimJetStream } from "../jetstream/sim-jetstream.ts";
 import { withJetStream } from "../jetstream/sim-store.ts";
-import { bytesOf, lastOf } from "../jetstream/sim-stream.ts";
+import { lastMessageOf, storedBytesOf } from "../jetstream/sim-stream.ts";
 import { storeInvariantsOf } from "../jetstream/store-laws.ts";
 import { runOperatorCall } from "../operator.ts";
 import type { Step } from "../plan.ts";
@@ -24,12 +24,14 @@ const FLOOD = Array.from({ length: 1.2 / LARGE_SHARE }, (_, n) => `flood-${n}`);
 /** The time that a replica needs to recover from a JetStream fault, as it retries freeing storage at its next check. */
 const CALM_AFTER_MS = 20_000;
 
-export const OPERATOR = { name: "operator", peer: "" };
+export const OPERATOR_PRINCIPAL = { name: "operator", peer: "" };
 
 const FAULTS = ["store_election", "store_loses_answers", "store_fills"] as const;
 
 /** Simulates a small, unreliable JetStream that stores the resources and the leader lease. */
-export const STORE: Feature<(typeof FAULTS)[number] | "change_route" | "release" | "flood"> = {
+export const STORE_FEATURE: Feature<
+  (typeof FAULTS)[number] | "change_route" | "release" | "flood"
+> = {
   name: "store",
   isIn: (seed) => seed % 3 === 1,
   steps: {
@@ -129,9 +131,9 @@ function change(
     try {
       const [changed] =
         bytes === undefined
-          ? [await resources.delete(OPERATOR, route, request)]
+          ? [await resources.delete(OPERATOR_PRINCIPAL, route, request)]
           : await resources.apply(
-              OPERATOR,
+              OPERATOR_PRINCIPAL,
               [{ ...route, spec: routeOf(request.requestId, bytes) }],
               request,
             );
@@ -155,8 +157,8 @@ function change(
 function judgeRefusal(world: World, isDeletion: boolean): void {
   const { stream, capacityBytes } = jetStreamOf(world);
   if (isDeletion) world.violate("a deletion is refused for lack of storage");
-  const replaced = stream?.messages.filter((one) => one !== lastOf(stream, one.key)) ?? [];
-  if (bytesOf(replaced) > capacityBytes / 4) world.violate("old revisions fill the store");
+  const replaced = stream?.messages.filter((one) => one !== lastMessageOf(stream, one.key)) ?? [];
+  if (storedBytesOf(replaced) > capacityBytes / 4) world.violate("old revisions fill the store");
 }
 
 function routeOf(id: string, bytes: number): string {

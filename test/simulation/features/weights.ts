@@ -9,7 +9,7 @@ import type { World } from "../world.ts";
 import type { Feature } from "./feature.ts";
 
 /** Operators set weights, and all replicas crash at the end: every confirmed weight must be served. */
-export const WEIGHTS: Feature<"set_weight"> = {
+export const WEIGHTS_FEATURE: Feature<"set_weight"> = {
   name: "weights",
   isIn: (seed) => seed % 3 === 0,
   steps: { set_weight: 30 },

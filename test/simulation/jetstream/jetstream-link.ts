@@ -20,9 +20,9 @@ import {
   appendToStream,
   applyStreamLimits,
   emptyStream,
-  factsOf,
-  lastOf,
+  lastMessageOf,
   type StreamContent,
+  streamFactsOf,
   withoutMessages,
 } from "./sim-stream.ts";
 
@@ -161,9 +161,9 @@ export class JetStreamLink {
       facts: (description) =>
         this.#ask(() => {
           jetStream.stream ??= emptyStream(description);
-          return factsOf(jetStream.stream, jetStream.allowsRemoval);
+          return streamFactsOf(jetStream.stream, jetStream.allowsRemoval);
         }, session),
-      peek: () => use((stream) => factsOf(stream, jetStream.allowsRemoval)),
+      peek: () => use((stream) => streamFactsOf(stream, jetStream.allowsRemoval)),
       after: (revision) => use(({ messages }) => messages.find((one) => one.revision > revision)),
       // NATS can only replace the whole stream configuration, so the client reads it first.
       update: async (wanted) => {
@@ -179,7 +179,7 @@ export class JetStreamLink {
           return applyStreamLimits({ ...stream, ...config });
         });
       },
-      last: (key) => use((stream) => lastOf(stream, key)),
+      last: (key) => use((stream) => lastMessageOf(stream, key)),
       publish: (key, value, options) =>
         use((stream) => {
           if (jetStream.isFull) throw natsStorageFullError("insufficient resources");

@@ -1,6 +1,6 @@
 import type { StreamMessage } from "../../../src/apps/control-plane/resources/bucket-stream.ts";
 import type { World } from "../world.ts";
-import { bytesOf, type StreamContent } from "./sim-stream.ts";
+import { type StreamContent, storedBytesOf } from "./sim-stream.ts";
 
 const OF_WORLD = new WeakMap<World, SimJetStream>();
 
@@ -40,7 +40,8 @@ export class SimJetStream {
 
   /** Like NATS, accepts the message that exceeds the capacity, and rejects all later messages. */
   get isFull(): boolean {
-    if (!this.has("storage")) return bytesOf(this.stream?.messages ?? []) > this.capacityBytes;
+    if (!this.has("storage"))
+      return storedBytesOf(this.stream?.messages ?? []) > this.capacityBytes;
     this.disturbedAtMs = this.#world.timeline.nowMs;
     return true;
   }

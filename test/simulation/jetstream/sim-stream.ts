@@ -19,17 +19,17 @@ export function emptyStream(description: string): StreamContent {
   return { description, ...limits, lastRevision: 0, messages: [] };
 }
 
-export function bytesOf(messages: readonly StreamMessage[]): number {
+export function storedBytesOf(messages: readonly StreamMessage[]): number {
   return messages.reduce((sum, { key, value = "" }) => sum + 100 + key.length + value.length, 0);
 }
 
-export function factsOf(stream: StreamContent, allowsRemoval: boolean): StreamFacts {
+export function streamFactsOf(stream: StreamContent, allowsRemoval: boolean): StreamFacts {
   const { messages, ...rest } = stream;
   const copies = { wanted: 1, current: 1 };
   return { ...rest, createdMs: 0, messageCount: messages.length, allowsRemoval, copies };
 }
 
-export function lastOf({ messages }: StreamContent, key: string): StreamMessage | undefined {
+export function lastMessageOf({ messages }: StreamContent, key: string): StreamMessage | undefined {
   return messages.findLast((one) => one.key === key);
 }
 
@@ -39,7 +39,8 @@ export function appendToStream(
   { key, value }: Pick<StreamMessage, "key" | "value">,
   { previous, isAlone }: PublishOptions,
 ): StreamContent | undefined {
-  if (previous !== undefined && previous !== (lastOf(stream, key)?.revision ?? 0)) return undefined;
+  if (previous !== undefined && previous !== (lastMessageOf(stream, key)?.revision ?? 0))
+    return undefined;
   const revision = stream.lastRevision + 1;
   const { messages } = withoutMessages(stream, (one) => isAlone && one.key === key);
   const message = { key, value, revision, createdMs: 0 };
@@ -61,7 +62,7 @@ export function applyStreamLimits(stream: StreamContent): StreamContent {
     const count = (counts.get(one.key) ?? 0) + 1;
     counts.set(one.key, count);
     if (count > stream.depth) return false;
-    bytes += bytesOf([one]);
+    bytes += storedBytesOf([one]);
     return bytes <= stream.maxBytes;
   });
   return { ...stream, messages: kept.reverse() };

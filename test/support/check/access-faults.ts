@@ -1,5 +1,5 @@
 import type { ServiceCallers } from "../../../src/api/callers.ts";
-import { type FactsChange, type Fault, withOrders as instances } from "./changes.ts";
+import { type CheckFaultCase, type FactsChange, withOrders as instances } from "./changes.ts";
 
 function orders(of: Partial<ServiceCallers>): FactsChange {
   const none = { callers: [], openPorts: [], plaintextInstances: [], plaintextCount: 0 };
@@ -14,7 +14,7 @@ function orders(of: Partial<ServiceCallers>): FactsChange {
   return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
 }
 
-export const ACCESS_FAULTS: readonly Fault[] = [
+export const ACCESS_FAULTS: readonly CheckFaultCase[] = [
   {
     id: "program-port-open",
     change: orders({ openPorts: ["o-1 at 0.0.0.0:8080"] }),

@@ -3,14 +3,14 @@ import { STANDALONE_CLUSTER_SUMMARY } from "../../../src/replication/cluster-sta
 import type { Port, Protocol } from "../../../src/shared/core/instance.ts";
 import type { anInstance } from "../registry/builders.ts";
 import {
+  type CheckFaultCase,
   type FactsChange,
-  type Fault,
   withAgentPages,
   withAgents,
   withLocalInstance,
   withOrders,
 } from "./changes.ts";
-import { WALL_MS } from "./facts.ts";
+import { CHECK_WALL_MS } from "./facts.ts";
 
 const GRPC = { id: "py", softwareVersion: "gRPC Go 1" };
 
@@ -42,7 +42,7 @@ const balanced =
     services: well.services?.map((service) => ({ ...service, operatorPolicy })),
   });
 
-export const AGENTS_FAULTS: readonly Fault[] = [
+export const AGENT_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "agent-rejects",
     change: withAgents({ state: "nacked", lastRejection: "a: bad port" }),
@@ -254,7 +254,7 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   {
     id: "agent-certificate-expires",
     change: withAgentPages({
-      certificates: [{ file: "shop.crt", expiresAtMs: WALL_MS + 86_400_000 }],
+      certificates: [{ file: "shop.crt", expiresAtMs: CHECK_WALL_MS + 86_400_000 }],
     }),
     says: /The certificate expires at/,
     mends: /replace the certificate and key files/,

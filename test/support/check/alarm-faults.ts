@@ -1,5 +1,5 @@
 import type { AlarmReport, ReportedAlarm } from "../../../src/api/alarms.ts";
-import type { FactsChange, Fault } from "./changes.ts";
+import type { CheckFaultCase, FactsChange } from "./changes.ts";
 
 export function anAlarm(of: Partial<ReportedAlarm> = {}): ReportedAlarm {
   const text = { subject: "orders", what: "40 % failed.", why: "", fix: "weir endpoints orders" };
@@ -17,7 +17,7 @@ export function withAlarms(of: Partial<AlarmReport>): FactsChange {
   return (well) => ({ ...well, alarms: { alarms: [], channels: [], isSending: true, ...of } });
 }
 
-export const ALARM_FAULTS: readonly Fault[] = [
+export const ALARM_FAULTS: readonly CheckFaultCase[] = [
   {
     id: "service-errors",
     change: withAlarms({ alarms: [anAlarm()] }),

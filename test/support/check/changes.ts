@@ -1,5 +1,9 @@
 import type { ProcessState, StateDirectoryState } from "../../../src/api/server.ts";
-import type { AgentPages, CheckFacts, TargetFacts } from "../../../src/apps/cli/check/facts.ts";
+import type {
+  AgentAdminFacts,
+  CheckFacts,
+  TargetFacts,
+} from "../../../src/apps/cli/check/facts.ts";
 import type { PortAnswer } from "../../../src/diagnosis/check-probe.ts";
 import type { NatsServerFacts } from "../../../src/diagnosis/facts.ts";
 import type {
@@ -9,16 +13,16 @@ import type {
 } from "../../../src/replication/cluster-status.ts";
 import type { MeshErrorCode } from "../../../src/shared/core/mesh-error.ts";
 import type { PolicyStoreState } from "../../../src/shared/nats/policy-store.ts";
-import { aBus, aCluster, aMember } from "./cluster.ts";
+import { aBusSummary, aClusterMember, aClusterSummary } from "./cluster.ts";
 import {
   aCertificate,
   agentPages,
-  aListing,
   aNatsServer,
+  aNatsStoreState,
   anAgent,
+  anInstanceListing,
   aServerState,
   aService,
-  policiesInNats,
 } from "./facts.ts";
 
 /** The change that a fault makes to the facts of a healthy mesh. */
@@ -47,7 +51,7 @@ export const withStateDirectory = (of: Partial<StateDirectoryState>): FactsChang
     stateDirectory: { path: "/state", freeBytes: 5e10, totalBytes: 1e11, problem: "", ...of },
   });
 
-export const withProcess = (of: Partial<ProcessState>): FactsChange =>
+export const withProcessState = (of: Partial<ProcessState>): FactsChange =>
   withServer({
     process: {
       eventLoopLagMs: 1,
@@ -61,7 +65,7 @@ export const withProcess = (of: Partial<ProcessState>): FactsChange =>
   });
 
 export const withPolicyStore = (of: Partial<PolicyStoreState>): FactsChange =>
-  withServer({ policyStore: policiesInNats(of) });
+  withServer({ policyStore: aNatsStoreState(of) });
 
 export const withNatsServer =
   (of: Partial<NatsServerFacts>): FactsChange =>
@@ -69,13 +73,14 @@ export const withNatsServer =
 
 export const withCluster =
   (of: Partial<ClusterSummary>): FactsChange =>
-  (well) => ({ ...well, cluster: aCluster(of) });
+  (well) => ({ ...well, cluster: aClusterSummary(of) });
 
-export const withBus = (of: Partial<BusSummary>): FactsChange => withCluster({ bus: aBus(of) });
+export const withBus = (of: Partial<BusSummary>): FactsChange =>
+  withCluster({ bus: aBusSummary(of) });
 
 /** Changes the second of two replicas. */
 export const withMember = (of: Partial<ClusterMember>): FactsChange =>
-  withCluster({ members: [...aCluster().members.slice(0, 1), aMember(of)] });
+  withCluster({ members: [...aClusterSummary().members.slice(0, 1), aClusterMember(of)] });
 
 export const withAgents =
   (...list: readonly Parameters<typeof anAgent>[0][]): FactsChange =>
@@ -85,11 +90,12 @@ export const withServices =
   (...list: NonNullable<CheckFacts["services"]>): FactsChange =>
   (well) => ({ ...well, services: list });
 
-export const withOrders = (...list: readonly Parameters<typeof aListing>[0][]): FactsChange =>
-  withServices(aService(list.map((of) => aListing(of))));
+export const withOrders = (
+  ...list: readonly Parameters<typeof anInstanceListing>[0][]
+): FactsChange => withServices(aService(list.map((of) => anInstanceListing(of))));
 
 export const withAgentPages =
-  (of: Partial<AgentPages>): FactsChange =>
+  (of: Partial<AgentAdminFacts>): FactsChange =>
   (well) => ({
     ...well,
     agent: well.agent && { ...well.agent, pages: agentPages(of) },
@@ -99,7 +105,7 @@ export const withLocalInstance = (status: string, health: string): FactsChange =
   withAgentPages({ instances: [{ key: "default/orders/a", status, health, detail: "why so" }] });
 
 /** A fault, and the finding that it must produce. */
-export interface Fault {
+export interface CheckFaultCase {
   readonly id: string;
   readonly change: FactsChange;
   readonly says: RegExp;

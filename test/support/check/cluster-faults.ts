@@ -1,11 +1,17 @@
-import { type FactsChange, type Fault, withAgents, withCluster, withMember } from "./changes.ts";
-import { aCluster, aMember } from "./cluster.ts";
+import {
+  type CheckFaultCase,
+  type FactsChange,
+  withAgents,
+  withCluster,
+  withMember,
+} from "./changes.ts";
+import { aClusterMember, aClusterSummary } from "./cluster.ts";
 
 /** Makes the only live replica advertise a loopback address, while an agent runs on another machine. */
 const onLoopback: FactsChange = (well) => ({
   ...withAgents({ id: "far", peer: "10.0.0.7:40000" })(well),
-  cluster: aCluster({
-    members: aCluster().members.map((one) => ({
+  cluster: aClusterSummary({
+    members: aClusterSummary().members.map((one) => ({
       ...one,
       address: one.isSelf ? "127.0.0.1:7400" : "",
       state: one.isSelf ? ("alive" as const) : ("left" as const),
@@ -14,7 +20,7 @@ const onLoopback: FactsChange = (well) => ({
   }),
 });
 
-export const CLUSTER_FAULTS: readonly Fault[] = [
+export const CLUSTER_FAULTS: readonly CheckFaultCase[] = [
   {
     id: "replica-id-twice",
     change: withCluster({ identity: "duplicate" }),
@@ -47,14 +53,14 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   },
   {
     id: "cluster-alone",
-    change: withCluster({ members: aCluster().members.slice(0, 1) }),
+    change: withCluster({ members: aClusterSummary().members.slice(0, 1) }),
     says: /No other replica/,
     mends: /weir server --cluster weir --nats nats:\/\/10\.0\.0\.9:4222/,
   },
   {
     id: "cluster-alone",
     change: withCluster({
-      members: aCluster().members.slice(0, 1),
+      members: aClusterSummary().members.slice(0, 1),
       redundancy: {
         survivesLoss: false,
         reason: "it has 1 of 3 replicas",
@@ -100,7 +106,10 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
   {
     id: "member-dead",
     change: withCluster({
-      members: [...aCluster().members, aMember({ id: "x", state: "dead", silentMs: 60_000 })],
+      members: [
+        ...aClusterSummary().members,
+        aClusterMember({ id: "x", state: "dead", silentMs: 60_000 }),
+      ],
     }),
     says: /1m ago/,
     mends: /systemctl restart/,

@@ -5,7 +5,7 @@ import type {
 } from "../../../src/replication/cluster-status.ts";
 
 /** A replica that is alive and up to date. */
-export function aMember(of: Partial<ClusterMember> = {}): ClusterMember {
+export function aClusterMember(of: Partial<ClusterMember> = {}): ClusterMember {
   return {
     id: "two",
     isSelf: false,
@@ -31,7 +31,7 @@ export function aMember(of: Partial<ClusterMember> = {}): ClusterMember {
   };
 }
 
-export function aBus(of: Partial<BusSummary> = {}): BusSummary {
+export function aBusSummary(of: Partial<BusSummary> = {}): BusSummary {
   return {
     isConnected: true,
     server: "nats://10.0.0.9:4222",
@@ -50,14 +50,20 @@ export function aBus(of: Partial<BusSummary> = {}): BusSummary {
 }
 
 /** Builds the summary of a cluster of two replicas that agree, as the first replica reports it. */
-export function aCluster(of: Partial<ClusterSummary> = {}): ClusterSummary {
+export function aClusterSummary(of: Partial<ClusterSummary> = {}): ClusterSummary {
   return {
     name: "weir",
     members: [
-      aMember({ id: "one", isSelf: true, address: "10.0.0.1:7400", clockOffsetMs: 0, silentMs: 0 }),
-      aMember(),
+      aClusterMember({
+        id: "one",
+        isSelf: true,
+        address: "10.0.0.1:7400",
+        clockOffsetMs: 0,
+        silentMs: 0,
+      }),
+      aClusterMember(),
     ],
-    bus: aBus(),
+    bus: aBusSummary(),
     isSynced: true,
     garbageCount: 0,
     identity: "sole",

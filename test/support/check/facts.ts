@@ -3,24 +3,24 @@ import type {
   InstanceListing,
   ServerState,
 } from "../../../src/api/control-plane-api.ts";
-import type { AgentPages, CheckFacts } from "../../../src/apps/cli/check/facts.ts";
+import type { AgentAdminFacts, CheckFacts } from "../../../src/apps/cli/check/facts.ts";
 import type { CertificateFacts } from "../../../src/diagnosis/check-probe.ts";
 import type { NatsServerFacts, ServiceFacts } from "../../../src/diagnosis/facts.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { PolicyStoreState } from "../../../src/shared/nats/policy-store.ts";
 import { FakeControlPlaneApi } from "../cli/fake-control-plane-api.ts";
 import { anInstance } from "../registry/builders.ts";
-import { aCluster } from "./cluster.ts";
+import { aClusterSummary } from "./cluster.ts";
 
 /** The time at which checks run in tests, milliseconds since 1970. */
-export const WALL_MS = 1_700_000_000_000;
+export const CHECK_WALL_MS = 1_700_000_000_000;
 const DAY_MS = 86_400_000;
 
 /** Returns the `weir check` facts of a healthy mesh. */
 export function healthyFacts(): CheckFacts {
   return {
     cliVersion: "1.0.0",
-    wallMs: WALL_MS,
+    wallMs: CHECK_WALL_MS,
     target: {
       address: "127.0.0.1:7400",
       flags: "",
@@ -33,7 +33,7 @@ export function healthyFacts(): CheckFacts {
     },
     clock: { offsetMs: 20, uncertaintyMs: 5 },
     server: aServerState(),
-    cluster: aCluster(),
+    cluster: aClusterSummary(),
     natsServers: [aNatsServer()],
     adminPort: {
       address: "127.0.0.1:7401",
@@ -41,7 +41,7 @@ export function healthyFacts(): CheckFacts {
       isWeir: true,
     },
     agents: [anAgent()],
-    services: [aService([aListing({ id: "a" }), aListing({ id: "b" })])],
+    services: [aService([anInstanceListing({ id: "a" }), anInstanceListing({ id: "b" })])],
     agent: {
       address: "127.0.0.1:15000",
       isAsked: false,
@@ -66,8 +66,8 @@ export function aCertificate(of: Partial<CertificateFacts> = {}): CertificateFac
     subject: "weir",
     issuer: "our CA",
     names: "IP Address:127.0.0.1",
-    validFromMs: WALL_MS - DAY_MS,
-    validUntilMs: WALL_MS + 90 * DAY_MS,
+    validFromMs: CHECK_WALL_MS - DAY_MS,
+    validUntilMs: CHECK_WALL_MS + 90 * DAY_MS,
     hostProblem: "",
     trustProblem: "",
     ...of,
@@ -75,10 +75,10 @@ export function aCertificate(of: Partial<CertificateFacts> = {}): CertificateFac
 }
 
 export function aServerState(of: Partial<ServerState> = {}): ServerState {
-  return { ...new FakeControlPlaneApi().state, policyStore: policiesInNats(), ...of };
+  return { ...new FakeControlPlaneApi().state, policyStore: aNatsStoreState(), ...of };
 }
 
-export function policiesInNats(of: Partial<PolicyStoreState> = {}): PolicyStoreState {
+export function aNatsStoreState(of: Partial<PolicyStoreState> = {}): PolicyStoreState {
   return {
     kind: "nats",
     where: "weir-policies",
@@ -122,7 +122,7 @@ export function anAgent(of: Partial<AgentSummary> = {}): AgentSummary {
 }
 
 /** An instance of `default/orders` as the control plane lists it. */
-export function aListing(
+export function anInstanceListing(
   of: Parameters<typeof anInstance>[0] & Partial<Omit<InstanceListing, "instance">> = {},
 ): InstanceListing {
   const { state, effectiveWeight, isDraining, leaseRemainingMs, defaults, ...rest } = of;
@@ -134,7 +134,7 @@ export function aListing(
     isDraining: isDraining ?? false,
     leaseRemainingMs: leaseRemainingMs ?? 12_000,
     sessionId: "s",
-    registeredAtMs: WALL_MS,
+    registeredAtMs: CHECK_WALL_MS,
     operatorRevision: 0,
     isUnannounced: false,
     defaults,
@@ -158,7 +158,7 @@ export function aService(
   };
 }
 
-export function agentPages(of: Partial<AgentPages> = {}): AgentPages {
+export function agentPages(of: Partial<AgentAdminFacts> = {}): AgentAdminFacts {
   return {
     id: "web-1",
     version: "1.0.0",
@@ -170,7 +170,7 @@ export function agentPages(of: Partial<AgentPages> = {}): AgentPages {
     ],
     instances: [{ key: "default/orders/a", status: "registered", health: "healthy", detail: "" }],
     listener: { address: "127.0.0.1:15001", port: { kind: "http1", detail: "it speaks HTTP/1.1" } },
-    certificates: [{ file: "shop.crt", expiresAtMs: WALL_MS + 15 * 86_400_000 }],
+    certificates: [{ file: "shop.crt", expiresAtMs: CHECK_WALL_MS + 15 * 86_400_000 }],
     isOverloaded: false,
     openFiles: { count: 0, limit: 0 },
     retries: [{ service: "default/orders", made: 100, refused: 1 }],

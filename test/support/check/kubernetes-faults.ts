@@ -1,5 +1,5 @@
 import type { KubernetesFacts } from "../../../src/apps/cli/check/facts.ts";
-import type { FactsChange, Fault } from "./changes.ts";
+import type { CheckFaultCase, FactsChange } from "./changes.ts";
 
 function kubernetes(of: Partial<KubernetesFacts>): FactsChange {
   return (well) => ({ ...well, kubernetes: well.kubernetes && { ...well.kubernetes, ...of } });
@@ -11,7 +11,7 @@ const missing = [
   { verb: "patch", group: "gateway.networking.k8s.io", resource: "gateways/status" },
 ];
 
-export const KUBERNETES_FAULTS: readonly Fault[] = [
+export const KUBERNETES_FAULTS: readonly CheckFaultCase[] = [
   {
     id: "kubernetes-unusable",
     change: kubernetes({ failure: "Kubernetes responded 403: forbidden" }),

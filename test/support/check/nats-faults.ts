@@ -1,17 +1,17 @@
 import {
-  type Fault,
+  type CheckFaultCase,
   withBus,
   withCluster,
   withNatsServer,
   withPolicyStore,
   withServer,
 } from "./changes.ts";
-import { policiesInNats } from "./facts.ts";
+import { aNatsStoreState } from "./facts.ts";
 
 const lost = { isConnected: false, rttMs: undefined, lastProblem: "the server said no" };
 
 /** Faults of NATS, and of the policy store in JetStream. */
-export const NATS_FAULTS: readonly Fault[] = [
+export const NATS_FAULTS: readonly CheckFaultCase[] = [
   {
     id: "nats-unreachable",
     change: withBus({ ...lost, lastProblemKind: "unreachable" }),
@@ -144,7 +144,7 @@ export const NATS_FAULTS: readonly Fault[] = [
     id: "server-degraded",
     change: withServer({
       degraded: ["unreadable"],
-      policyStore: policiesInNats({
+      policyStore: aNatsStoreState({
         isWritable: true,
         problem: "unreadable",
         problemKind: "other",

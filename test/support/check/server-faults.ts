@@ -1,7 +1,13 @@
-import { type Fault, withOrders, withProcess, withServer, withStateDirectory } from "./changes.ts";
+import {
+  type CheckFaultCase,
+  withOrders,
+  withProcessState,
+  withServer,
+  withStateDirectory,
+} from "./changes.ts";
 import { aServerState } from "./facts.ts";
 
-export const SERVER_FAULTS: readonly Fault[] = [
+export const SERVER_FAULTS: readonly CheckFaultCase[] = [
   {
     id: "clock-offset",
     change: (well) => ({ ...well, clock: { offsetMs: -3_000, uncertaintyMs: 10 } }),
@@ -73,46 +79,46 @@ export const SERVER_FAULTS: readonly Fault[] = [
   },
   {
     id: "open-files-low",
-    change: withProcess({ openFilesLimit: 1_024 }),
+    change: withProcessState({ openFilesLimit: 1_024 }),
     says: /1024/,
     mends: /ulimit -n/,
   },
   {
     id: "open-files-low",
     severity: "error",
-    change: withProcess({ openFiles: 60_000, openFilesLimit: 65_536 }),
+    change: withProcessState({ openFiles: 60_000, openFilesLimit: 65_536 }),
     says: /60000 of at most 65536/,
     mends: /LimitNOFILE/,
   },
   {
     id: "server-overloaded",
-    change: withProcess({ isOverloaded: true }),
+    change: withProcessState({ isOverloaded: true }),
     says: /arrived faster/,
     mends: /add a replica/,
   },
   {
     id: "event-loop-lag",
-    change: withProcess({ eventLoopLagMs: 300 }),
+    change: withProcessState({ eventLoopLagMs: 300 }),
     says: /300ms/,
     mends: /top/,
   },
   {
     id: "event-loop-lag",
     severity: "error",
-    change: withProcess({ eventLoopLagMs: 5_000 }),
+    change: withProcessState({ eventLoopLagMs: 5_000 }),
     says: /5s/,
     mends: /top/,
   },
   {
     id: "heap-near-limit",
-    change: withProcess({ heapUsedBytes: 9e8 }),
+    change: withProcessState({ heapUsedBytes: 9e8 }),
     says: /858 MiB of 954 MiB/,
     mends: /--max-old-space-size=1908/,
   },
   {
     id: "heap-near-limit",
     severity: "error",
-    change: withProcess({ heapUsedBytes: 9.8e8 }),
+    change: withProcessState({ heapUsedBytes: 9.8e8 }),
     says: /MiB/,
     mends: /NODE_OPTIONS/,
   },

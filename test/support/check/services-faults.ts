@@ -1,7 +1,7 @@
-import { type Fault, withAgents, withOrders, withServices } from "./changes.ts";
-import { aListing, aService } from "./facts.ts";
+import { type CheckFaultCase, withAgents, withOrders, withServices } from "./changes.ts";
+import { anInstanceListing, aService } from "./facts.ts";
 
-export const SERVICES_FAULTS: readonly Fault[] = [
+export const SERVICE_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "loopback-address",
     change: withAgents({ peer: "10.0.0.9:1234" }),
@@ -50,8 +50,8 @@ export const SERVICES_FAULTS: readonly Fault[] = [
     change: withServices(
       aService(
         [
-          aListing({ id: "a", defaults: { protocol: "http1", policy: "least_request" } }),
-          aListing({ id: "b", defaults: { protocol: "grpc", policy: "" } }),
+          anInstanceListing({ id: "a", defaults: { protocol: "http1", policy: "least_request" } }),
+          anInstanceListing({ id: "b", defaults: { protocol: "grpc", policy: "" } }),
         ],
         { hasConflictingDefaults: true },
       ),
@@ -61,7 +61,9 @@ export const SERVICES_FAULTS: readonly Fault[] = [
   },
   {
     id: "unknown-policy",
-    change: withServices(aService([aListing(), aListing({ id: "b" })], { policy: "round_robbin" })),
+    change: withServices(
+      aService([anInstanceListing(), anInstanceListing({ id: "b" })], { policy: "round_robbin" }),
+    ),
     says: /round_robbin/,
     mends: /policy: round_robin/,
   },

@@ -3,7 +3,7 @@ import { vi } from "vitest";
 import { FakeCli } from "./fake-cli.ts";
 
 /** The parser of `weir` with every command defined, as `weir completion --help` builds it. */
-export async function wholeProgram(): Promise<Command> {
+export async function fullCommandParser(): Promise<Command> {
   const parse = vi.spyOn(Command.prototype, "parseAsync").mockReturnThis();
   try {
     await new FakeCli().run("completion --help");

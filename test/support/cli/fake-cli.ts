@@ -1,4 +1,4 @@
-import type { CallEnd, MethodCall } from "../../../src/apps/cli/call/method-caller.ts";
+import type { CallStatus, MethodCall } from "../../../src/apps/cli/call/method-caller.ts";
 import type { CliContext } from "../../../src/apps/cli/context.ts";
 import type { LocalIdentity } from "../../../src/apps/cli/identity/local-identity.ts";
 import { runCli } from "../../../src/apps/cli/programs/program.ts";
@@ -78,7 +78,7 @@ export class FakeCli {
   readonly calls: (MethodCall & { readonly service: string })[] = [];
   /** The responses that every method call receives before `callEnd`. */
   answers: readonly unknown[] = [];
-  callEnd: CallEnd = { status: "OK", message: "" };
+  callEnd: CallStatus = { status: "OK", message: "" };
   press: (signal: StopSignal) => void = () => undefined;
   hangUp: () => void = () => undefined;
 

@@ -17,7 +17,7 @@ export class FakePolicyApi implements Api {
     this.calls.push(`apply ${namespace}/${service} ${balancing} ${said({ ...change, etag })}`);
     const isThere = this.present.some((one) => one.service === service);
     if (etag === "none" && isThere) throw new MeshError("ETAG_MISMATCH", "it is there");
-    return { policy: aListing({ namespace, service, balancing }), warning: this.warning };
+    return { policy: aStoredPolicy({ namespace, service, balancing }), warning: this.warning };
   };
 
   getPolicy: Api["getPolicy"] = async ({ service }) => {
@@ -42,11 +42,14 @@ export class FakePolicyApi implements Api {
 
   rollbackPolicy: Api["rollbackPolicy"] = async ({ namespace, service, revision, ...change }) => {
     this.calls.push(`rollback ${namespace}/${service} ${revision} ${said(change)}`);
-    return { policy: aListing({ namespace, service, balancing: "random" }), warning: this.warning };
+    return {
+      policy: aStoredPolicy({ namespace, service, balancing: "random" }),
+      warning: this.warning,
+    };
   };
 }
 
-export function aListing(policy: ServicePolicy, more: Partial<Policy> = {}): Policy {
+export function aStoredPolicy(policy: ServicePolicy, more: Partial<Policy> = {}): Policy {
   const changedAt = new Date(1_700_000_000_000);
   return { ...policy, etag: "e-7", revision: 7n, changedAt, changedBy: "ann", ...more };
 }

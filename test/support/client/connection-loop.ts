@@ -24,7 +24,7 @@ class Opened {
 }
 
 /** Starts a connection loop on a fake clock. The test acts as the servers. */
-export function startedLoop(
+export function startConnectionLoop(
   addresses: readonly string[] = ["one:1"],
   random: Random = maxJitter,
   resolver?: NameResolver,

@@ -25,7 +25,7 @@ export interface EndpointOverrides {
 }
 
 /** An endpoint with a hash of its content, as a server would send it. */
-export function endpoint(id: string, overrides: EndpointOverrides = {}): Endpoint {
+export function anEndpoint(id: string, overrides: EndpointOverrides = {}): Endpoint {
   const {
     process = `${id}-1`,
     state = "healthy",
@@ -49,7 +49,7 @@ export function endpoint(id: string, overrides: EndpointOverrides = {}): Endpoin
   };
 }
 
-export function removal(
+export function aRemoval(
   id: string,
   reason: RemovalReason = "deregistered",
   process = `${id}-1`,
@@ -57,7 +57,7 @@ export function removal(
   return { id: id as InstanceId, registrationId: process as RegistrationId, reason };
 }
 
-export function digestOf(endpoints: readonly Endpoint[]): Digest {
+export function endpointsDigestOf(endpoints: readonly Endpoint[]): Digest {
   return endpoints.reduce((digest, { hash }) => digestAdd(digest, hash), EMPTY_DIGEST);
 }
 
@@ -77,15 +77,15 @@ export const EMPTY_SNAPSHOT: EndpointsUpdate = {
   digest: EMPTY_DIGEST,
 };
 
-export function snapshot(
+export function aSnapshot(
   upserts: Endpoint[],
   more: Partial<EndpointsUpdate> = {},
 ): EndpointsUpdate {
-  return { ...EMPTY_SNAPSHOT, upserts, digest: digestOf(upserts), ...more };
+  return { ...EMPTY_SNAPSHOT, upserts, digest: endpointsDigestOf(upserts), ...more };
 }
 
-export function delta(fromVersion: number, after: Endpoint[], more: Partial<EndpointsUpdate>) {
-  const digest = digestOf(after);
+export function aDelta(fromVersion: number, after: Endpoint[], more: Partial<EndpointsUpdate>) {
+  const digest = endpointsDigestOf(after);
   return {
     ...EMPTY_SNAPSHOT,
     kind: "delta" as const,
@@ -106,11 +106,11 @@ export function endpointIds(set: EndpointSet): string[] {
 
 export function endpointSetOf(...endpoints: Endpoint[]): EndpointSet {
   const set = new EndpointSet();
-  set.apply(snapshot(endpoints), EPOCH);
+  set.apply(aSnapshot(endpoints), EPOCH);
   return set;
 }
 
-export const A = endpoint("a");
-export const B = endpoint("b");
-export const C = endpoint("c");
-export const A_DRAINING = endpoint("a", { state: "draining", revision: 1 });
+export const ENDPOINT_A = anEndpoint("a");
+export const ENDPOINT_B = anEndpoint("b");
+export const ENDPOINT_C = anEndpoint("c");
+export const A_DRAINING = anEndpoint("a", { state: "draining", revision: 1 });

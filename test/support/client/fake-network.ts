@@ -1,6 +1,9 @@
-import type { LocalNetwork, Route } from "../../../src/shared/network/local-network-types.ts";
+import type {
+  LocalNetwork,
+  NetworkRoute,
+} from "../../../src/shared/network/local-network-types.ts";
 
-const ROUTES: Readonly<Record<string, Route>> = {
+const ROUTES: Readonly<Record<string, NetworkRoute>> = {
   "127.0.0.1:7400": { source: "127.0.0.1", isLocal: true },
   "localhost:7400": { source: "::1", isLocal: true },
   "10.0.0.7:7400": { source: "10.0.0.7", isLocal: true },

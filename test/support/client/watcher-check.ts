@@ -1,4 +1,4 @@
-import { keyOf, type MeshTruth, type TrueRegistration } from "../registry/mesh-truth.ts";
+import { instanceKeyOf, type MeshTruth, type TrueRegistration } from "../registry/mesh-truth.ts";
 
 /** The maximum number of failures described per kind. Further failures are only counted. */
 const MAX_LINES = 10;
@@ -83,7 +83,7 @@ export class WatcherCheck {
 
   #removed(watcher: string, view: View, change: SeenChange): void {
     const { registrationId } = change;
-    view.seen.delete(keyOf(change));
+    view.seen.delete(instanceKeyOf(change));
     if (change.isExpired !== true) view.removed.add(registrationId);
     const phase = this.#truth.phaseOf(registrationId);
     if (phase !== "starting" && phase !== "live") return;
@@ -93,7 +93,7 @@ export class WatcherCheck {
 
   #listed(watcher: string, view: View, change: SeenChange): void {
     const { registrationId, isDraining } = change;
-    view.seen.set(keyOf(change), registrationId);
+    view.seen.set(instanceKeyOf(change), registrationId);
     const phase = this.#truth.phaseOf(registrationId);
     const isOnItsWayOut = phase === "leaving" || phase === "gone" || phase === undefined;
     if (isOnItsWayOut && change.kind === "added" && view.removed.has(registrationId)) {
@@ -117,14 +117,14 @@ export class WatcherCheck {
 
 function say(lines: string[], { history }: View, change: SeenChange, line: string): void {
   if (lines.length >= MAX_LINES) return;
-  const past = history.get(keyOf(change))?.join("\n    ");
-  lines.push(`${keyOf(change)}: ${line}\n    ${past}`);
+  const past = history.get(instanceKeyOf(change))?.join("\n    ");
+  lines.push(`${instanceKeyOf(change)}: ${line}\n    ${past}`);
 }
 
 function remember({ history }: View, change: SeenChange, by: string): void {
   const { kind, registrationId, isDraining } = change;
-  const past = history.get(keyOf(change)) ?? [];
-  history.set(keyOf(change), past);
+  const past = history.get(instanceKeyOf(change)) ?? [];
+  history.set(instanceKeyOf(change), past);
   const at = new Date().toISOString().slice(11, 23);
   past.push(`${at} ${kind} ${registrationId}${isDraining ? " draining" : ""} by ${by}`);
   if (past.length > MAX_HISTORY) past.shift();

@@ -17,7 +17,7 @@ import { anInstance } from "../registry/builders.ts";
 export const quietLog: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** A `ServerHost` stub that returns only empty values. */
-export const quietHost: ServerHost = {
+export const emptyServerHost: ServerHost = {
   listeners: () => [],
   finishedCalls: () => [],
   dnsAnswers: () => new Map(),
@@ -66,7 +66,7 @@ export function aControlPlane(
       },
       sizeOf: () => 100_000,
     },
-    host: quietHost,
+    host: emptyServerHost,
     resolver: testResolver,
     settleAfterMs: 0,
     ...more,

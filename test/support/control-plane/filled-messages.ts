@@ -18,9 +18,9 @@ const LARGE = 2n ** 53n + 1n;
 
 /**
  * Builds a message with a distinct value in every field, including nested messages. `choice` selects the member of each
- * oneof; `choicesOf` returns how many choices cover all members.
+ * oneof; `oneofChoiceCount` returns how many choices cover all members.
  */
-export function filledMessage(type: DescMessage, choice: number): FilledMessage {
+export function buildFilledMessage(type: DescMessage, choice: number): FilledMessage {
   const ours: Record<string, unknown> = {};
   const theirs: Record<string, unknown> = {};
   for (const member of type.members) {
@@ -39,9 +39,9 @@ export function filledMessage(type: DescMessage, choice: number): FilledMessage 
 }
 
 /** Returns how many messages are needed to cover every member of every oneof, including nested ones. */
-export function choicesOf(type: DescMessage): number {
+export function oneofChoiceCount(type: DescMessage): number {
   const own = type.oneofs.map(({ fields }) => fields.length);
-  const inner = type.fields.flatMap(({ message }) => (message ? [choicesOf(message)] : []));
+  const inner = type.fields.flatMap(({ message }) => (message ? [oneofChoiceCount(message)] : []));
   return Math.max(1, ...own, ...inner);
 }
 
@@ -87,7 +87,7 @@ function enumValue({ enum: type }: DescField): Value {
 }
 
 function message(type: DescMessage, choice: number): Value {
-  if (type.typeName !== "google.protobuf.Timestamp") return filledMessage(type, choice);
+  if (type.typeName !== "google.protobuf.Timestamp") return buildFilledMessage(type, choice);
   return {
     ours: new Date(1_700_000_000_250),
     theirs: { seconds: "1700000000", nanos: 250_000_000 },

@@ -8,7 +8,7 @@ import { resourceKey } from "../../../src/shared/core/resource.ts";
 
 let changeCount = 0;
 
-export const policyOf = (service: ServiceKey) => resourceKey("Policy", service);
+export const policyKeyOf = (service: ServiceKey) => resourceKey("Policy", service);
 
 /** Builds a change that sets a service's balancing policy, or deletes the policy if `balancing` is omitted. */
 export function policyChange(
@@ -18,12 +18,12 @@ export function policyChange(
 ): ResourceChange {
   const spec = balancing === undefined ? undefined : JSON.stringify({ balancing });
   const changeId = `change-${++changeCount}`;
-  return { key: policyOf(service), spec, expected: "", changedBy: "ann", changeId, ...more };
+  return { key: policyKeyOf(service), spec, expected: "", changedBy: "ann", changeId, ...more };
 }
 
 /** Returns a service's policy revisions, newest first. */
-export const policiesIn = (store: ResourceStore, service: ServiceKey) =>
-  store.history.of(policyOf(service)).map(asPolicy);
+export const policyRevisionsIn = (store: ResourceStore, service: ServiceKey) =>
+  store.history.of(policyKeyOf(service)).map(asPolicy);
 
-export const balancingIn = (store: ResourceStore, service: ServiceKey) =>
-  policiesIn(store, service)[0]?.policy?.balancing;
+export const balancingPolicyIn = (store: ResourceStore, service: ServiceKey) =>
+  policyRevisionsIn(store, service)[0]?.policy?.balancing;

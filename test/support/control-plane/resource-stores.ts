@@ -13,7 +13,7 @@ import type { ResourceStore } from "../../../src/apps/control-plane/resources/re
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";
-import { INBOX_PREFIX, natsServer } from "../replication/nats-bus.ts";
+import { INBOX_PREFIX, startNatsServer } from "../replication/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../replication/nats-server.ts";
 import { quietLog } from "./control-plane.ts";
 
@@ -44,16 +44,16 @@ export const POLICY_STORE_FIXTURES: readonly PolicyStoreFixture[] = [
     name: "JetStream",
     isHere: findNatsServer() !== undefined,
     start: async () => {
-      const server = await natsServer({ hasJetStream: true });
+      const server = await startNatsServer({ hasJetStream: true });
       const path = join(scratchFolder(), "policies-last-good");
-      const again = (): Promise<ResourceStore> => writableKv({ server, path });
+      const again = (): Promise<ResourceStore> => openWritableNatsStore({ server, path });
       return { store: await again(), again };
     },
   },
 ];
 
 /** Creates one replica's JetStream policy store, which may not be writable yet. */
-export function policyKv(
+export function createNatsStore(
   { server, path }: { readonly server: NatsServerProcess; readonly path: string },
   more: Partial<NatsStoreOptions> = {},
 ): NatsStore {
@@ -74,8 +74,10 @@ export function policyKv(
 }
 
 /** Creates a JetStream policy store, and waits until it is writable. */
-export async function writableKv(of: Parameters<typeof policyKv>[0]): Promise<NatsStore> {
-  const store = policyKv(of);
+export async function openWritableNatsStore(
+  of: Parameters<typeof createNatsStore>[0],
+): Promise<NatsStore> {
+  const store = createNatsStore(of);
   await waitUntil("policies can be written", () => store.state.isWritable);
   return store;
 }

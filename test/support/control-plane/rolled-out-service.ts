@@ -5,11 +5,11 @@ import { DEFAULT_PLAN } from "../../../src/apps/control-plane/rollouts/core/roll
 import { ROLLOUT_RULES } from "../../../src/diagnosis/rollout-rules.ts";
 import type { RegistrationId, ServiceKey } from "../../../src/shared/core/names.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
-import { aReport, latenciesOf } from "../telemetry/traffic-reports.ts";
+import { aTrafficReport, equalLatencies } from "../telemetry/traffic-reports.ts";
 import { aControlPlane, aRegisterInput } from "./control-plane.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
-export const ANN = { name: "ann", peer: "" };
+export const ANN_PRINCIPAL = { name: "ann", peer: "" };
 
 /** One second of an instance's traffic. `ms` is the latency, and `open` the number of open connections. */
 type Second = readonly [
@@ -47,12 +47,12 @@ export function aRolloutService(...versions: string[]) {
             cancelled: 0,
             inFlight,
             ejectedBy,
-            ...latenciesOf(requests, ms),
+            ...equalLatencies(requests, ms),
           };
         });
         const names = { namespace: "default", service: "orders", source: "" };
         plane.traffic.reported(
-          aReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed }),
+          aTrafficReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed }),
         );
         service.versions.forEach(register);
         clock.advance(1_000);
@@ -61,12 +61,12 @@ export function aRolloutService(...versions: string[]) {
     },
     start: (version: string, plan = {}) =>
       rollouts.start(
-        ANN,
+        ANN_PRINCIPAL,
         ORDERS,
         { ...DEFAULT_PLAN, stepTimeMs: 10_000, to: { version }, ...plan },
         "",
       ),
-    change: (action: RolloutAction) => rollouts.change(ANN, ORDERS, action, ""),
+    change: (action: RolloutAction) => rollouts.change(ANN_PRINCIPAL, ORDERS, action, ""),
     apply(kind: string, spec: object, name = "orders") {
       const wanted = {
         kind,
@@ -76,7 +76,10 @@ export function aRolloutService(...versions: string[]) {
         etag: "",
         source: "",
       };
-      return plane.access.resources.apply(ANN, [wanted], { isValidateOnly: false, requestId: "" });
+      return plane.access.resources.apply(ANN_PRINCIPAL, [wanted], {
+        isValidateOnly: false,
+        requestId: "",
+      });
     },
     /** Runs one instance of each of these versions, and deregisters all other versions. */
     async runs(...ids: string[]) {
@@ -97,7 +100,7 @@ export function aRolloutService(...versions: string[]) {
       ),
     spec: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec,
     register,
-    status: () => rollouts.get(ANN, ORDERS),
+    status: () => rollouts.get(ANN_PRINCIPAL, ORDERS),
     retired: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec.retired,
     alarms() {
       const facts = new AlarmCollector(plane).facts([], []);

@@ -11,7 +11,7 @@ import { onTestFinished } from "vitest";
 import { ECHO_METHODS } from "../proxy/echo-server.ts";
 
 /** Handlers for each kind of gRPC call, with strings as messages. */
-export interface TextHandlers {
+export interface TextCallHandlers {
   readonly unary: handleUnaryCall<string, string>;
   readonly clientStream: handleClientStreamingCall<string, string>;
   readonly serverStream: handleServerStreamingCall<string, string>;
@@ -24,8 +24,8 @@ export interface TextServer {
 }
 
 /** A real gRPC server with the test's handlers, stopped when the test ends. `EchoClient` calls it. */
-export async function textServer(
-  handlers: Partial<TextHandlers>,
+export async function startTextServer(
+  handlers: Partial<TextCallHandlers>,
   options: ServerOptions = {},
 ): Promise<TextServer> {
   const server = new Server({ "grpc.enable_channelz": 0, ...options });

@@ -24,7 +24,7 @@ import type { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { aRegisterInput } from "./control-plane.ts";
 
-export interface ReceivedAnswer {
+export interface ReceivedXdsResponse {
   readonly type: XdsType;
   readonly nonce: string;
   readonly resources: readonly Buffer[];
@@ -46,7 +46,7 @@ const NOTHING: ReadonlyMap<string, string> = new Map();
 
 /** A fake xDS client that records the responses it receives, and sends only what the test tells it to. */
 export class XdsTestClient implements XdsSink {
-  readonly answers: ReceivedAnswer[] = [];
+  readonly answers: ReceivedXdsResponse[] = [];
   canTake = true;
   endedWith: MeshError | "ok" | undefined;
   readonly #session: XdsSession;
@@ -165,13 +165,13 @@ function typeFrom(url: string): XdsType {
   return type;
 }
 
-function readState(frame: Uint8Array): ReceivedAnswer {
+function readState(frame: Uint8Array): ReceivedXdsResponse {
   const { typeUrl, nonce, resources } = DiscoveryResponse.decode(frame);
   const bodies = resources.map(({ value }) => value);
   return { type: typeFrom(typeUrl), nonce, resources: bodies, versions: NOTHING, removed: [] };
 }
 
-function readDelta(frame: Uint8Array): ReceivedAnswer {
+function readDelta(frame: Uint8Array): ReceivedXdsResponse {
   const { typeUrl, nonce, resources, removedResources } = DeltaDiscoveryResponse.decode(frame);
   return {
     type: typeFrom(typeUrl),

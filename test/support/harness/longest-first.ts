@@ -24,7 +24,7 @@ const LONGEST = [
  * Starts the slowest test files first. In a fresh clone, vitest knows no durations and sorts by size, and a slow file
  * that starts last leaves the other workers idle for minutes.
  */
-export class LongestFirst extends BaseSequencer {
+export class LongestFirstSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const isLong = ({ moduleId }: TestSpecification): boolean =>
       LONGEST.some((name) => moduleId.endsWith(`/${name}.test.ts`));

@@ -24,7 +24,7 @@ function files(include: string[], exclude: string[] = []) {
   return { include, exclude: [...exclude, "**/node_modules/**"] };
 }
 
-export const PROJECTS = {
+export const VITEST_PROJECTS = {
   unit: files(["src/**/*.test.ts", "test/{support,fuzz}/**/*.test.ts"], [...UNCOVERED, ...FULL]),
   contract: files(["test/contract/**/*.test.ts"], FULL),
   simulation: files(["test/simulation/**/*.test.ts", ...UNCOVERED], FULL),

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import type {
-  Authority,
+  AcmeAuthority,
   AuthorityFailure,
   AuthorityResult,
   CertificateKeyOperations,
@@ -11,13 +11,13 @@ import type {
 import { CertificateManager } from "../../../src/apps/agent/gateway/certificates/certificate-manager.ts";
 import { startCertificateReports } from "../../../src/apps/agent/gateway/certificates/rounds.ts";
 import {
-  checkedReport,
   GatewayReports,
+  validateReport,
 } from "../../../src/apps/control-plane/gateways/gateway-reports.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 
-export const SHOP = "shop.example.com";
+export const SHOP_HOST = "shop.example.com";
 const ignore = (): void => undefined;
 
 interface Order {
@@ -27,8 +27,8 @@ interface Order {
   cert?: string;
 }
 
-export interface GatewayOptions {
-  readonly disk?: Disk;
+export interface AcmeGatewayOptions {
+  readonly disk?: FakeHostStore;
   readonly directory?: string;
   /** The offset of the gateway's wall clock. */
   readonly skewMs?: number;
@@ -36,7 +36,7 @@ export interface GatewayOptions {
   readonly files?: readonly string[];
 }
 
-export class Disk implements HostStore {
+export class FakeHostStore implements HostStore {
   readonly files = new Map<string, SavedHost>();
   isFull = false;
   hosts = () => [...this.files.keys()];
@@ -53,7 +53,7 @@ export class Disk implements HostStore {
 export class AcmeFixture {
   readonly clock = new FakeClock();
   readonly orders: Order[] = [];
-  hosts = [SHOP];
+  hosts = [SHOP_HOST];
   lifeMs = 600_000;
   isControlPlaneAway = false;
   /** While set, every call to the CA fails with this error. */
@@ -82,8 +82,8 @@ export class AcmeFixture {
     }
   }
 
-  gateway(options: GatewayOptions = {}) {
-    const { disk = new Disk(), directory = "first", skewMs = 0, files = [] } = options;
+  gateway(options: AcmeGatewayOptions = {}) {
+    const { disk = new FakeHostStore(), directory = "first", skewMs = 0, files = [] } = options;
     const runId = `run-${++this.#count}`;
     let isDead = false;
     const clock: Clock = {
@@ -117,7 +117,7 @@ export class AcmeFixture {
         const report = { runId, namespace: "default", route: "edge", certificates, note };
         return this.isControlPlaneAway
           ? undefined
-          : this.#reports.report("", checkedReport(report));
+          : this.#reports.report("", validateReport(report));
       },
     });
     this.#running.add(manager);
@@ -148,7 +148,7 @@ export class AcmeFixture {
     };
   }
 
-  #authority(directory: string, hasEgress: boolean): Authority {
+  #authority(directory: string, hasEgress: boolean): AcmeAuthority {
     const answer = async <Value>(work: () => Value): AuthorityResult<Value> =>
       hasEgress ? (this.outage ?? { value: work() }) : { kind: "away", problem: "no route" };
     return {

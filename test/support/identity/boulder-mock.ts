@@ -19,7 +19,7 @@ export const ORDER_STEPS = [
 ] as const;
 
 /** A response of the mock. */
-export type Reply = readonly [
+export type AcmeReply = readonly [
   status: number,
   body: object | string,
   headers?: Record<string, string>,
@@ -49,7 +49,7 @@ export function acmeProblem(
   status: number,
   type: string,
   headers: Record<string, string> = {},
-): Reply {
+): AcmeReply {
   return [status, { type: `urn:ietf:params:acme:error:${type}`, detail: type }, headers];
 }
 
@@ -72,14 +72,14 @@ export class BoulderMock {
   /** Fetches the response to a challenge. */
   fetchAnswer: (host: string, token: string) => Promise<string | undefined> = async () => undefined;
   /** Runs before a request is handled. If it returns a reply, the request is not handled. */
-  before: (step: string) => Reply | undefined = () => undefined;
+  before: (step: string) => AcmeReply | undefined = () => undefined;
   /** Runs after a request has taken effect, and may replace its response. */
-  after: (step: string, reply: Reply) => Promise<Reply> = async (_, reply) => reply;
+  after: (step: string, reply: AcmeReply) => Promise<AcmeReply> = async (_, reply) => reply;
   readonly #events: string[] = [];
   readonly #replicated = new Set<string>();
   readonly #server = createServer(async (request, response) => {
     const [status, body, headers] = await this.#reply(request).catch(
-      (): Reply => acmeProblem(400, "malformed"),
+      (): AcmeReply => acmeProblem(400, "malformed"),
     );
     const nonce = randomUUID();
     this.nonces.add(nonce);
@@ -115,7 +115,7 @@ export class BoulderMock {
     this.#server.close().closeAllConnections();
   }
 
-  async #reply(request: IncomingMessage): Promise<Reply> {
+  async #reply(request: IncomingMessage): Promise<AcmeReply> {
     const [, step = "", id] = (request.url ?? "").split("/");
     const [base, body] = [this.#base, await text(request)];
     const replaced = this.before(step);
@@ -148,7 +148,7 @@ export class BoulderMock {
   async #verified(
     { url, headers }: IncomingMessage,
     body: string,
-  ): Promise<Reply | { account: string; jwk: JWK; payload: Payload }> {
+  ): Promise<AcmeReply | { account: string; jwk: JWK; payload: Payload }> {
     const header = decodeProtectedHeader(JSON.parse(body));
     const jwk = url === "/register" ? header.jwk : this.accounts.get(header.kid ?? "")?.jwk;
     if (jwk === undefined) return acmeProblem(400, "accountDoesNotExist");
@@ -163,14 +163,19 @@ export class BoulderMock {
     return { account, jwk, payload: JSON.parse(Buffer.from(payload).toString() || "{}") };
   }
 
-  #ofAccount(step: string, account: string, jwk: JWK, { contact, identifiers }: Payload): Reply {
+  #ofAccount(
+    step: string,
+    account: string,
+    jwk: JWK,
+    { contact, identifiers }: Payload,
+  ): AcmeReply {
     if (step === "open") return this.#open(account, identifiers?.[0]?.value ?? "");
     const isNew = !this.accounts.has(account);
     if (isNew || step === "account") this.accounts.set(account, { jwk, contact });
     return [isNew ? 201 : 200, { status: "valid" }, { location: account }];
   }
 
-  #open(account: string, host: string): Reply {
+  #open(account: string, host: string): AcmeReply {
     const order: Order = this.orders.find(
       (one) =>
         one.account === account && one.host === host && ["pending", "ready"].includes(one.status),
@@ -188,7 +193,7 @@ export class BoulderMock {
     return [201, this.#view(order, order.status), { location: `${this.#base}/order/${order.id}` }];
   }
 
-  async #ofOrder(step: string, order: Order, { csr = "" }: Payload): Promise<Reply> {
+  async #ofOrder(step: string, order: Order, { csr = "" }: Payload): Promise<AcmeReply> {
     if (step === "authorization") return [200, this.#authorization(order)];
     if (step === "certificate") return [200, order.chain ?? ""];
     if (step === "finalize") return this.#finalize(order, csr);
@@ -198,7 +203,7 @@ export class BoulderMock {
     return [200, { status: "pending" }];
   }
 
-  async #poll(order: Order): Promise<Reply> {
+  async #poll(order: Order): Promise<AcmeReply> {
     if (order.isValidating && order.status === "pending" && order.stale.length === 0) {
       const answer = await this.fetchAnswer(order.host, order.token).catch(() => undefined);
       const expected = `${order.token}.${order.account.split("/").at(-1)}`;
@@ -208,7 +213,7 @@ export class BoulderMock {
     return [200, this.#view(order, status), status === "processing" ? { "retry-after": "3" } : {}];
   }
 
-  #finalize(order: Order, csr: string): Reply {
+  #finalize(order: Order, csr: string): AcmeReply {
     if (order.status !== "ready") {
       if (order.chain !== undefined) order.status = "invalid";
       return acmeProblem(403, "orderNotReady");

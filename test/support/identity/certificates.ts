@@ -6,7 +6,7 @@ import { skipWithout } from "../harness/requirements.ts";
 /** Certificates for tests, made by OpenSSL on demand, so that no stored one can expire. */
 
 /** Files of a certificate and its key. */
-export interface PairFiles {
+export interface KeyPairFiles {
   readonly cert: string;
   readonly key: string;
 }
@@ -52,7 +52,7 @@ export class TestCa {
     names = "IP:127.0.0.1,DNS:localhost",
     days = 30,
     isRsa = false,
-  }: LeafOptions = {}): PairFiles {
+  }: LeafOptions = {}): KeyPairFiles {
     const base = join(this.#folder, `${this.#name}-${++this.#issued}`);
     const files = { cert: `${base}.crt`, key: `${base}.key` };
     if (isRsa) openssl("genpkey", "-algorithm", "RSA", "-out", files.key);

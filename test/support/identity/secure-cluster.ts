@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import {
-  type Initialisation,
+  type InitialiseCaOptions,
   LocalAuthority,
 } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { isInitialised } from "../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
@@ -21,7 +21,7 @@ const nothing = () => undefined;
 export const SILENT_LOG = { debug: nothing, info: nothing, warn: nothing, error: nothing } as Log;
 
 /** Connects to the control plane API at `address`, until the test ends. */
-export function apiAt(address: string, access: ControlPlaneAccessSettings = {}) {
+export function connectTestApi(address: string, access: ControlPlaneAccessSettings = {}) {
   const api = connectApi(address, controlPlaneAccess(access, clock, SILENT_LOG));
   onTestFinished(() => api.close());
   return api;
@@ -47,21 +47,21 @@ export async function startReplicaIn(stateDir: string, flags: Record<string, unk
 }
 
 /** Starts an initialised one-replica cluster with its first operator. It stops when the test ends. */
-export async function secureCluster(
-  params: Partial<Initialisation> = {},
+export async function startSecureCluster(
+  params: Partial<InitialiseCaOptions> = {},
   flags: Record<string, unknown> = {},
 ) {
   const folder = scratchFolder();
   const local = new LocalAuthority(join(folder, "replica"));
   const defaults = { trustDomain: "weir", mode: "strict", leafLifeMs: undefined, own: undefined };
-  await local.initialise({ ...(defaults as Initialisation), ...params });
+  await local.initialise({ ...(defaults as InitialiseCaOptions), ...params });
   const operatorFolder = join(folder, "operator");
   await local.certifyOperator("admin", operatorFolder);
   const replica = await startReplicaIn(join(folder, "replica"), flags);
   const deps = { addresses: [replica.address], clock, log: SILENT_LOG };
   const operator = await loadIdentity({ ...deps, folder: operatorFolder });
   /** Opens a new API connection with the operator's current certificate. */
-  const api = () => apiAt(replica.address, { member: operator });
+  const api = () => connectTestApi(replica.address, { member: operator });
   /** @param names `default/orders` for a service */
   const token = async (role: string, names: string[], more: Partial<CreateTokenRequest> = {}) => {
     const request = { role, names, bearer: false, uses: 0, ttlSeconds: 0, addresses: [] };

@@ -5,7 +5,7 @@ import { xdsServices } from "../../../src/apps/control-plane/xds/io/xds-server.t
 import { FinishedCalls } from "../../../src/shared/grpc/server/finished-calls.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { type RunningGrpcServer, startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import type { Principal } from "../../../src/shared/listener/authorizer.ts";
 import {
   type ListenerSecuritySettings,
@@ -45,7 +45,7 @@ export async function aSecureServer(
   });
   const finished = new FinishedCalls();
   const server = await startGrpcServer("127.0.0.1:0", services, {
-    admission: new Admission(),
+    admission: new ProgramAdmission(),
     security,
     finished,
   });

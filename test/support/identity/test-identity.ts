@@ -1,6 +1,6 @@
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import type { MeshIdentity, Svid } from "../../../src/identity/mesh-identity.ts";
-import { newKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { serviceId } from "../../../src/shared/core/spiffe-id.ts";
 import type { Trust } from "../../../src/shared/core/trust.ts";
@@ -48,7 +48,7 @@ export class TestIdentity implements MeshIdentity {
 /** A root and an issuer in memory, with the certificates that a control plane would issue. */
 export async function testAuthority(trustDomain = "weir") {
   const ca = async (type: "root" | "issuer", by?: { cert: string; key: string }) => {
-    const key = newKey();
+    const key = generateKey();
     const cert = await signCertificate({
       type,
       trustDomain,
@@ -65,7 +65,7 @@ export async function testAuthority(trustDomain = "weir") {
   const trust: Trust = { trustDomain, version: 1, roots: root.cert, mode: "strict", revoked: [] };
   const svid = async (id: string, options: LeafOptions = {}, services: string[] = []) => {
     const { lifeMs = HOUR_MS, holder = "test.1", hosts = [] } = options;
-    const key = newKey();
+    const key = generateKey();
     const expiresAtMs = Math.floor((Date.now() + lifeMs) / 1_000) * 1_000;
     const leaf = await signCertificate({
       type: "leaf",

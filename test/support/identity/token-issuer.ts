@@ -40,6 +40,6 @@ export async function aKeyServer(keys: object[]) {
   });
 }
 
-export function bearer(token: string): { authorization: string } {
+export function bearerHeader(token: string): { authorization: string } {
   return { authorization: `Bearer ${token}` };
 }

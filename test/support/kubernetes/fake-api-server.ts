@@ -180,7 +180,7 @@ export class FakeApiServer {
     response.flushHeaders();
     if (from < this.#oldest) {
       response.end(
-        `${JSON.stringify({ type: "ERROR", object: statusFailure(410, "too old")[1] })}\n`,
+        `${JSON.stringify({ type: "ERROR", object: kubernetesErrorReply(410, "too old")[1] })}\n`,
       );
       return;
     }
@@ -197,7 +197,7 @@ export class FakeApiServer {
       version: this.#version,
     });
     const list = token === null ? first() : this.#pages.get(token);
-    if (list === undefined) return statusFailure(410, "the continue token has expired");
+    if (list === undefined) return kubernetesErrorReply(410, "the continue token has expired");
     const items = list.rest.splice(0, Number(request.query.get("limit")) || list.rest.length);
     const next = list.rest.length === 0 ? "" : randomUUID();
     this.#pages.set(next, list);
@@ -210,9 +210,9 @@ export class FakeApiServer {
     const key = objectKey({ namespace, name });
     const before = this.#of(request.plural).get(key);
     const creates = method === "POST" || query.has("fieldManager");
-    if (before === undefined && !creates) return statusFailure(404, `${key} not found`);
+    if (before === undefined && !creates) return kubernetesErrorReply(404, `${key} not found`);
     if (before !== undefined && isConflict(request, before))
-      return statusFailure(409, `conflict on ${key}`);
+      return kubernetesErrorReply(409, `conflict on ${key}`);
     if (method === "DELETE") this.delete(request, key);
     if (method === "GET" || method === "DELETE") return [200, before ?? {}];
     const isMerge = method === "PATCH" && !creates;
@@ -229,7 +229,7 @@ export async function aFakeApiServer(): Promise<FakeApiServer> {
 }
 
 /** Builds a Kubernetes `Status` error response. */
-export function statusFailure(code: number, message: string): Reply {
+export function kubernetesErrorReply(code: number, message: string): Reply {
   return [code, { kind: "Status", code, message }];
 }
 

@@ -10,18 +10,18 @@ import type {
   Secret,
   Service,
 } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
-import { GROUP, keyOf } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
-import { translate } from "../../../src/apps/kubernetes/gateways/core/translate.ts";
+import { GATEWAY_API_GROUP, keyOf } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
+import { translateCluster } from "../../../src/apps/kubernetes/gateways/core/translate.ts";
 import { checkRule } from "../../../src/apps/kubernetes/gateways/weir-routes.ts";
 
-export const CONTROLLER = "weir.mesh/gateway";
+export const CONTROLLER_NAME = "weir.mesh/gateway";
 
-export const CLASS: GatewayClass = {
+export const GATEWAY_CLASS: GatewayClass = {
   metadata: { name: "weir" },
-  spec: { controllerName: CONTROLLER },
+  spec: { controllerName: CONTROLLER_NAME },
 };
 
-export const HTTP: ListenerSpec = { name: "http", port: 80, protocol: "HTTP" };
+export const HTTP_LISTENER: ListenerSpec = { name: "http", port: 80, protocol: "HTTP" };
 
 /** @param secret `NAME` or `NAMESPACE/NAME` */
 export function httpsListener(secret: string, more: Partial<ListenerSpec> = {}): ListenerSpec {
@@ -39,12 +39,15 @@ function named(key: string) {
   return { name, namespace };
 }
 
-export function aGateway(listeners: readonly ListenerSpec[] = [HTTP], more: object = {}): Gateway {
+export function aGateway(
+  listeners: readonly ListenerSpec[] = [HTTP_LISTENER],
+  more: object = {},
+): Gateway {
   return { metadata: named("edge"), spec: { gatewayClassName: "weir", listeners, ...more } };
 }
 
 /** @param services `NAME` or `NAMESPACE/NAME` */
-export function ruleToServices(...services: string[]): RouteRule {
+export function aRuleForServices(...services: string[]): RouteRule {
   return { backendRefs: services.map((key) => ({ ...named(key), port: 80 })) };
 }
 
@@ -72,7 +75,7 @@ export function aSecret(key: string, cert = "cert", privateKey = "key"): Secret 
 /** Builds a ReferenceGrant in the namespace `other`, for references from `shop`. */
 export function aGrant(from: string, kind: string, name?: string): ReferenceGrant {
   const spec = {
-    from: [{ group: GROUP, kind: from, namespace: "shop" }],
+    from: [{ group: GATEWAY_API_GROUP, kind: from, namespace: "shop" }],
     to: [{ group: "", kind, ...(name && { name }) }],
   };
   return { metadata: named("other/grant"), spec };
@@ -92,7 +95,7 @@ export function translateObjects({ services = [], foreign = [], ...objects }: Cl
   const byKey = <T extends Secret | Service>(all: T[]) =>
     new Map(all.map((one) => [keyOf(one), one]));
   const cluster: Cluster = {
-    classes: [CLASS],
+    classes: [GATEWAY_CLASS],
     gateways: [aGateway()],
     routes: [],
     grants: [],
@@ -103,6 +106,6 @@ export function translateObjects({ services = [], foreign = [], ...objects }: Cl
   };
   const checkCertificate = ({ metadata }: Secret) =>
     metadata.name === "bad" ? "it is not PEM" : undefined;
-  const context = { controllerName: CONTROLLER, managedBy: "test", foreign: new Set(foreign) };
-  return translate(cluster, { ...context, checkRule, checkCertificate });
+  const context = { controllerName: CONTROLLER_NAME, managedBy: "test", foreign: new Set(foreign) };
+  return translateCluster(cluster, { ...context, checkRule, checkCertificate });
 }

@@ -26,11 +26,11 @@ export interface LoadOptions {
  * - `restarting`: refused connections are counted separately, because nothing was sent. Other results count.
  * - `off`: the target receives no requests.
  */
-export type TargetMode = "on" | "restarting" | "off";
+export type LoadTargetMode = "on" | "restarting" | "off";
 
 export type LoadCommand =
   | { readonly type: "start"; readonly options: LoadOptions }
-  | { readonly type: "mode"; readonly target: string; readonly mode: TargetMode }
+  | { readonly type: "mode"; readonly target: string; readonly mode: LoadTargetMode }
   | { readonly type: "report"; readonly id: number }
   | { readonly type: "finish"; readonly id: number };
 
@@ -54,7 +54,7 @@ export interface InstanceResponses {
   readonly lastEndMs: number;
 }
 
-export interface LoadReport {
+export interface LoadTestReport {
   readonly requests: number;
   readonly posts: number;
   readonly failed: number;
@@ -70,7 +70,7 @@ export interface LoadReport {
   readonly served: readonly InstanceResponses[];
 }
 
-export interface LoadAnswer {
+export interface LoadReportMessage {
   readonly id: number;
-  readonly report: LoadReport;
+  readonly report: LoadTestReport;
 }

@@ -6,9 +6,9 @@ import type {
   LoadCommand,
   LoadFailure,
   LoadOptions,
-  LoadReport,
   LoadTarget,
-  TargetMode,
+  LoadTargetMode,
+  LoadTestReport,
 } from "./load-protocol.ts";
 
 /** The send interval: short enough for an even rate, long enough to leave time for handling responses. */
@@ -32,7 +32,7 @@ const LATENCY_STEPS_PER_MS = 10;
 
 interface Target extends LoadTarget {
   readonly pool: Pool;
-  mode: TargetMode;
+  mode: LoadTargetMode;
 }
 
 interface Outcome {
@@ -80,11 +80,11 @@ class Generator {
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
   }
 
-  setMode(name: string, mode: TargetMode): void {
+  setMode(name: string, mode: LoadTargetMode): void {
     for (const target of this.#targets) if (target.name === name) target.mode = mode;
   }
 
-  async finish(): Promise<LoadReport> {
+  async finish(): Promise<LoadTestReport> {
     clearInterval(this.#timer);
     this.#stoppedAtMs = Date.now();
     const deadlineMs = Date.now() + ANSWER_TIMEOUT_MS;
@@ -92,7 +92,7 @@ class Generator {
     return this.report();
   }
 
-  report(): LoadReport {
+  report(): LoadTestReport {
     return {
       requests: this.#requests,
       posts: this.#posts,

@@ -2,17 +2,17 @@ import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { Fixture } from "../harness/fixture.ts";
 import type {
-  LoadAnswer,
   LoadCommand,
   LoadOptions,
-  LoadReport,
-  TargetMode,
+  LoadReportMessage,
+  LoadTargetMode,
+  LoadTestReport,
 } from "./load-protocol.ts";
 
 /** A steady load from a separate process, so that no other work delays its timers. */
-export class Load {
+export class LoadGenerator {
   readonly #child: ChildProcess;
-  readonly #waiting = new Map<number, (report: LoadReport) => void>();
+  readonly #waiting = new Map<number, (report: LoadTestReport) => void>();
   #exit: string | undefined;
   #lastId = 0;
 
@@ -22,7 +22,7 @@ export class Load {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
     this.#child.on("message", (message) => {
-      const answer = message as LoadAnswer;
+      const answer = message as LoadReportMessage;
       this.#waiting.get(answer.id)?.(answer.report);
       this.#waiting.delete(answer.id);
     });
@@ -32,17 +32,17 @@ export class Load {
     this.#send({ type: "start", options });
   }
 
-  setMode(target: string, mode: TargetMode): void {
+  setMode(target: string, mode: LoadTargetMode): void {
     this.#send({ type: "mode", target, mode });
   }
 
   /** Returns the results so far. */
-  report(): Promise<LoadReport> {
+  report(): Promise<LoadTestReport> {
     return this.#ask("report");
   }
 
   /** Stops sending, waits for requests in flight, and ends the process. */
-  async finish(): Promise<LoadReport> {
+  async finish(): Promise<LoadTestReport> {
     const report = await this.#ask("finish");
     this.stop();
     return report;
@@ -53,7 +53,7 @@ export class Load {
     this.#child.kill("SIGKILL");
   }
 
-  #ask(type: "report" | "finish"): Promise<LoadReport> {
+  #ask(type: "report" | "finish"): Promise<LoadTestReport> {
     if (this.#exit !== undefined) return Promise.reject(new Error(this.#exit));
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {

@@ -12,11 +12,11 @@ import { serviceKey } from "../../../src/shared/core/names.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
+  anEndpoint,
+  aSnapshot,
   EMPTY_SNAPSHOT,
   type EndpointOverrides,
   EPOCH,
-  endpoint,
-  snapshot,
 } from "../client/endpoint-updates.ts";
 import { FakeLog } from "../client/fake-streams.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
@@ -28,7 +28,7 @@ export function endpointOf(
   overrides: EndpointOverrides = {},
 ): Endpoint {
   const address = { kind: "ip" as const, value: "127.0.0.1" };
-  return { ...endpoint(server.name, { port: server.port, ...overrides }), address };
+  return { ...anEndpoint(server.name, { port: server.port, ...overrides }), address };
 }
 
 /** A gRPC channel balancer whose endpoints are set by the test instead of a control plane. */
@@ -78,7 +78,7 @@ export class ChannelMesh {
     const update =
       endpoints.length === 0
         ? { ...EMPTY_SNAPSHOT, kind: "absent" as const, exists: false }
-        : snapshot([...endpoints]);
+        : aSnapshot([...endpoints]);
     this.table.apply({ ...update, service, version }, EPOCH);
   }
 

@@ -26,7 +26,7 @@ const value = fc.constantFrom(
 );
 
 /** Generates the hosts and paths of a route guard. */
-export const someLocations: fc.Arbitrary<LocationSpec[]> = fc.array(
+export const arbitraryLocations: fc.Arbitrary<LocationSpec[]> = fc.array(
   fc.record(location, { requiredKeys: [] }).filter((one) => Object.keys(one).length > 0),
   { minLength: 1, maxLength: 2 },
 );
@@ -39,7 +39,7 @@ const condition = fc.oneof(
 );
 
 /** Generates the matches of a route rule. */
-export const someMatches: fc.Arbitrary<MatchSpec[]> = fc.array(
+export const arbitraryMatches: fc.Arbitrary<MatchSpec[]> = fc.array(
   fc
     .tuple(fc.subarray(["host", "path"] as const), fc.record(location), condition)
     .map(([fields, all, rest]) => ({

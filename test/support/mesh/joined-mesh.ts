@@ -11,17 +11,17 @@ import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { resourceKey } from "../../../src/shared/core/resource.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { aControlPlane } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";
-import { ask, type TestRequestOptions } from "../proxy/http-client.ts";
+import { sendRequestTo, type TestRequestOptions } from "../proxy/http-client.ts";
 
 export const WITHIN_MS = 20_000;
 
-export const idOf = (service: string) => `spiffe://weir/ns/default/svc/${service}`;
+export const spiffeIdOf = (service: string) => `spiffe://weir/ns/default/svc/${service}`;
 
 function once(stop: () => Promise<void>) {
   let stopped: Promise<void> | undefined;
@@ -39,7 +39,9 @@ export async function aJoinedMesh() {
   const plane = aControlPlane(new FakeClock(), { clock: systemClock, encoder: updateEncoder });
   const others = [resourceService(plane.access.resources), ...plane.features.open.gateways.grpc()];
   const services = weirServices({ ...plane.access, health: new HealthRegistry(), others });
-  const server = await startGrpcServer("127.0.0.1:0", services, { admission: new Admission() });
+  const server = await startGrpcServer("127.0.0.1:0", services, {
+    admission: new ProgramAdmission(),
+  });
   const stop = once(async () => {
     await plane.stop();
     await server.stop();
@@ -68,7 +70,7 @@ export async function aJoinedMesh() {
       address: running.listenAddress,
       stateDir,
       stop: once(() => running.stop()),
-      ask: (asked?: TestRequestOptions) => ask({ port }, asked),
+      ask: (asked?: TestRequestOptions) => sendRequestTo({ port }, asked),
       /** Waits until the agent has `count` endpoints of `orders`. @returns the first port of each */
       async sees(count = 1) {
         await waitUntil("the endpoints", async () => (await endpoints()).length === count);
@@ -77,7 +79,7 @@ export async function aJoinedMesh() {
       /** Connects to the agent's first TCP listener. */
       connect(): Socket {
         const { host, port } = splitHostPort(running.tcpAddresses[0] ?? "");
-        return clientSocket(connect({ host, port, allowHalfOpen: true }));
+        return closeAfterTest(connect({ host, port, allowHalfOpen: true }));
       },
     };
   }
@@ -112,7 +114,7 @@ export async function aJoinedMesh() {
   };
 }
 
-export function clientSocket<One extends Socket>(socket: One): One {
+export function closeAfterTest<One extends Socket>(socket: One): One {
   onTestFinished(() => void socket.destroy());
   return socket.on("error", () => {});
 }
@@ -120,5 +122,5 @@ export function clientSocket<One extends Socket>(socket: One): One {
 export const waitForClose = (socket: { once(event: "close", listener: () => void): unknown }) =>
   new Promise<void>((resolve) => socket.once("close", resolve));
 
-export const TCP_LISTENER_SPEC = "tcp: [{ listen: '127.0.0.1:0', service: orders }]";
-export const AS_TCP = "defaults: { protocol: tcp }";
+export const TCP_LISTENER_YAML = "tcp: [{ listen: '127.0.0.1:0', service: orders }]";
+export const TCP_DEFAULTS_YAML = "defaults: { protocol: tcp }";

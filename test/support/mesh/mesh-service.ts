@@ -24,7 +24,7 @@ export async function aMeshOf(
 }
 
 /** A request listener that responds with the request, as JSON. */
-export const echo: RequestListener = async (request, response) => {
+export const echoRequest: RequestListener = async (request, response) => {
   const { method, url, headers } = request;
   const body = Buffer.concat(await request.toArray()).toString();
   response.end(JSON.stringify({ method, url, headers, body } satisfies SeenRequest));

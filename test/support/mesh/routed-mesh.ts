@@ -151,7 +151,7 @@ export async function askHttp2(
 }
 
 /** Calls `turn` the given number of times, and counts how often each result occurs. */
-export async function tally(turns: number, turn: (i: number) => Promise<string>) {
+export async function countResults(turns: number, turn: (i: number) => Promise<string>) {
   const counts: Record<string, number> = {};
   for (let i = 0; i < turns; i++) {
     const result = await turn(i);

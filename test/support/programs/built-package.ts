@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { repositoryFile } from "../docs/text-fences.ts";
-import { runIn } from "./npm.ts";
+import { runProgramIn } from "./npm.ts";
 
 /**
  * Builds this package into `folder/node_modules`, so that programs below `folder` can import `weir-mesh`.
@@ -13,7 +13,10 @@ export async function buildPackageInto(folder: string): Promise<string> {
   const modules = join(folder, "node_modules");
   const home = join(modules, "weir-mesh");
   mkdirSync(join(home, "scripts"), { recursive: true });
-  await runIn(folder, process.execPath, [repositoryFile("scripts/build.mjs"), join(home, "dist")]);
+  await runProgramIn(folder, process.execPath, [
+    repositoryFile("scripts/build.mjs"),
+    join(home, "dist"),
+  ]);
   for (const path of ["package.json", "scripts/weir.mjs", "scripts/node-version.mjs"]) {
     cpSync(repositoryFile(path), join(home, path));
   }

@@ -21,7 +21,7 @@ export function terminalEnvironment(more: Record<string, string> = {}): Record<s
 }
 
 /** Runs a program to completion. @returns standard output. @throws Error with standard output and error */
-export async function runIn(
+export async function runProgramIn(
   cwd: string,
   command: string,
   args: readonly string[],

@@ -7,9 +7,9 @@ import { RunningProcess } from "../harness/running-process.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../mesh/mesh.ts";
-import { MAIN } from "./weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "./weir-process.ts";
 
-export const PORTS = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+export const FREE_PORT_FLAGS = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
 
 /** Finds the real interpreter, because `python3` may be a version manager's slow wrapper script. */
 const python = spawnSync("python3", ["-c", "import sys; print(sys.executable)"], {
@@ -39,7 +39,7 @@ export async function startAgentUnderLoad(flags: readonly string[], program: rea
   const command = ["--", python.stdout.trim(), "-IS", "-c", PROGRAM, ...program];
   const agent = new RunningProcess(
     process.execPath,
-    [MAIN, "agent", ...PORTS, ...joins, ...flags, ...command],
+    [WEIR_BUNDLE_PATH, "agent", ...FREE_PORT_FLAGS, ...joins, ...flags, ...command],
     // Do not inherit the environment, where the control plane above has set WEIR_LOG_LEVEL=silent.
     { cwd: scratchFolder(), detached: true, env: { PATH: process.env["PATH"] } },
   );
@@ -71,7 +71,7 @@ const REACTIONS = ["handles", "ignores", "dies"] as const;
 export const exitCodeOfSignal = (signal: NodeJS.Signals) => 128 + constants.signals[signal];
 export const receivedSignals = ({ stdout }: RunningProcess) => stdout.match(/^got .*/gm) ?? [];
 
-export function signalCases(rows: readonly (readonly [NodeJS.Signals, ...string[]])[]) {
+export function signalTestCases(rows: readonly (readonly [NodeJS.Signals, ...string[]])[]) {
   return rows.flatMap(([signal, ...flags]) =>
     REACTIONS.map((reaction) => ({ signal, flags, reaction })),
   );

@@ -6,7 +6,7 @@ import { join } from "node:path";
 const SIZE = "256k";
 
 /** Whether this process can mount a tmpfs. Root can on a real machine, but not in most containers. */
-export function canMount(): boolean {
+export function canMountTmpfs(): boolean {
   const folder = mkdtempSync(join(tmpdir(), "weir-mount-"));
   const isMounted = mount(folder);
   if (isMounted) unmount(folder);

@@ -10,7 +10,7 @@ export interface CheckFinding {
 }
 
 /** The result of one `weir check` run. */
-export class CheckRun {
+export class WeirCheckResult {
   readonly exit: number | string;
   readonly findings: readonly CheckFinding[];
 
@@ -33,10 +33,10 @@ export class CheckRun {
 }
 
 /** Runs `weir check -o json` in its own process, as users do. */
-export async function weirCheck(...args: readonly string[]): Promise<CheckRun> {
+export async function runWeirCheck(...args: readonly string[]): Promise<WeirCheckResult> {
   const weir = new WeirProcess(["check", "-o", "json", ...args]);
   const exit = await weir.exited;
   if (weir.stdout === "") throw new Error(`weir check printed nothing: ${weir.stderr}`);
   const { findings } = JSON.parse(weir.stdout) as { findings: CheckFinding[] };
-  return new CheckRun(exit, findings);
+  return new WeirCheckResult(exit, findings);
 }

@@ -3,10 +3,10 @@ import { RunningProcess } from "../harness/running-process.ts";
 import { builtProgram } from "./built-program.ts";
 
 /** The path of the `weir` command, bundled from the current sources. */
-export const MAIN = builtProgram();
+export const WEIR_BUNDLE_PATH = builtProgram();
 
 /** Node's compile cache, which cuts startup time by a fifth. It is removed along with its build. */
-export const COMPILE_CACHE = join(MAIN, "../../../../compile-cache");
+export const COMPILE_CACHE = join(WEIR_BUNDLE_PATH, "../../../../compile-cache");
 
 /** A `weir` process of a test. */
 export class WeirProcess extends RunningProcess {
@@ -16,7 +16,7 @@ export class WeirProcess extends RunningProcess {
     {
       env = {},
       cwd,
-      script = MAIN,
+      script = WEIR_BUNDLE_PATH,
     }: { env?: Record<string, string>; cwd?: string; script?: string } = {},
   ) {
     super(process.execPath, [script, ...args], {

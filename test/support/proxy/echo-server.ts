@@ -135,7 +135,7 @@ export class EchoServer {
 }
 
 /** Starts one echo server per name. The servers stop when the test ends. */
-export async function echoServers<T extends readonly string[]>(
+export async function startGrpcEchoServers<T extends readonly string[]>(
   ...names: T
 ): Promise<{ [index in keyof T]: EchoServer }> {
   const servers = names.map((name) => new EchoServer(name));

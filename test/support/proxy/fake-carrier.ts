@@ -3,8 +3,8 @@ import { FrameOutput } from "../../../src/proxy/http2/frame-output.ts";
 import { DATA, RST_STREAM } from "../../../src/proxy/http2/frames.ts";
 import type {
   Http2Stream,
-  StreamCarrier,
-  StreamUser,
+  StreamConnection,
+  StreamHandler,
 } from "../../../src/proxy/http2/http2-stream.ts";
 import { Http2LinkStats } from "../../../src/proxy/http2/receive-window.ts";
 
@@ -41,7 +41,7 @@ class WrittenOutput extends FrameOutput {
 }
 
 /** A fake HTTP/2 connection for one stream, which records frames instead of sending them. */
-export class FakeCarrier implements StreamCarrier {
+export class FakeStreamConnection implements StreamConnection {
   readonly output = new WrittenOutput(new Socket());
   readonly link = new Http2LinkStats();
   sendWindow: number;
@@ -78,8 +78,8 @@ export class FakeCarrier implements StreamCarrier {
   }
 }
 
-/** A `StreamUser` that only counts the bytes sent. */
-export class FakeStreamUser implements StreamUser {
+/** A `StreamHandler` that only counts the bytes sent. */
+export class FakeStreamUser implements StreamHandler {
   sentBytes = 0;
 
   data(): void {}

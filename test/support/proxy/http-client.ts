@@ -15,7 +15,7 @@ export interface TestRequestOptions {
 }
 
 /** Sends one request to a proxy, on a new connection. */
-export function ask(
+export function sendRequestTo(
   proxy: { readonly port: number },
   { method = "GET", path = "/", headers, body }: TestRequestOptions = {},
 ) {
@@ -43,7 +43,7 @@ export function ask(
 }
 
 /** Responds with the received request, as JSON. */
-export function echo(request: IncomingMessage, response: ServerResponse): void {
+export function echoRequestAsJson(request: IncomingMessage, response: ServerResponse): void {
   const chunks: Buffer[] = [];
   request.on("data", (chunk: Buffer) => chunks.push(chunk));
   request.on("end", () => {

@@ -14,7 +14,7 @@ export interface Frame {
   readonly payload: Buffer;
 }
 
-export function frameBytes({ type, flags, id, payload }: Frame): Buffer {
+export function encodeFrame({ type, flags, id, payload }: Frame): Buffer {
   const head = Buffer.alloc(FRAME_HEAD_BYTES);
   head.writeUIntBE(payload.length, 0, 3);
   head[3] = type;
@@ -24,7 +24,7 @@ export function frameBytes({ type, flags, id, payload }: Frame): Buffer {
 }
 
 /** Parses all complete frames in a buffer that has no connection preface. */
-export function framesOf(bytes: Buffer): Frame[] {
+export function parseFrames(bytes: Buffer): Frame[] {
   const frames: Frame[] = [];
   for (let at = 0; at + FRAME_HEAD_BYTES <= bytes.length; ) {
     const end = at + FRAME_HEAD_BYTES + bytes.readUIntBE(at, 3);
@@ -37,14 +37,14 @@ export function framesOf(bytes: Buffer): Frame[] {
   return frames;
 }
 
-/** A request for `recordRequests` to send with Node's HTTP/2 client. */
-export interface RecordedRequest {
+/** A request for `recordRequestFrames` to send with Node's HTTP/2 client. */
+export interface RequestToRecord {
   readonly headers: OutgoingHttpHeaders;
   readonly body?: string;
 }
 
 /** The frames that Node's client writes on one connection for these requests, settings included. */
-export async function recordRequests(requests: readonly RecordedRequest[]): Promise<Frame[]> {
+export async function recordRequestFrames(requests: readonly RequestToRecord[]): Promise<Frame[]> {
   const server = createSocketServer((socket) => socket.on("error", () => {}));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
@@ -54,7 +54,7 @@ export async function recordRequests(requests: readonly RecordedRequest[]): Prom
     server.on("connection", (socket) => {
       socket.on("data", (piece: Buffer) => {
         received = Buffer.concat([received, piece]);
-        const whole = framesOf(received.subarray(PREFACE.length));
+        const whole = parseFrames(received.subarray(PREFACE.length));
         if (endsOf(whole) >= requests.length) resolve(whole);
       });
     });
@@ -70,7 +70,7 @@ export async function recordRequests(requests: readonly RecordedRequest[]): Prom
 }
 
 /** The frames with which Node's server answers one request. */
-export async function recordAnswer(
+export async function recordResponseFrames(
   headers: OutgoingHttpHeaders,
   body: string,
   trailers: OutgoingHttpHeaders = {},
@@ -82,14 +82,14 @@ export async function recordAnswer(
     stream.end(body);
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const request = await recordRequests([{ headers: { ":path": "/" } }]);
+  const request = await recordRequestFrames([{ headers: { ":path": "/" } }]);
   const socket = connectSocket((server.address() as AddressInfo).port, "127.0.0.1");
-  socket.write(Buffer.concat([PREFACE, ...request.map(frameBytes)]));
+  socket.write(Buffer.concat([PREFACE, ...request.map(encodeFrame)]));
   const frames = await new Promise<Frame[]>((resolve) => {
     let received = Buffer.alloc(0);
     socket.on("data", (piece: Buffer) => {
       received = Buffer.concat([received, piece]);
-      const whole = framesOf(received);
+      const whole = parseFrames(received);
       if (endsOf(whole) > 0) resolve(whole);
     });
   });

@@ -1,18 +1,18 @@
 import { onTestFinished } from "vitest";
 import type { MeshIdentity } from "../../../src/identity/mesh-identity.ts";
 import { EndpointPools } from "../../../src/proxy/relay/endpoint-pools.ts";
-import { openInbound } from "../../../src/proxy/relay/inbound-listener.ts";
-import { InboundPath } from "../../../src/proxy/request/inbound-path.ts";
+import { openInboundListener } from "../../../src/proxy/relay/inbound-listener.ts";
+import { InboundRequestHandler } from "../../../src/proxy/request/inbound-path.ts";
 import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { anInstance } from "../registry/builders.ts";
 
 /** Starts an agent's inbound listener that forwards to the program at `port`. @returns the listener's port */
-export async function inboundTo(
+export async function startInboundTo(
   port: number,
   protocol: Protocol = "http1",
   identity?: MeshIdentity,
@@ -20,7 +20,7 @@ export async function inboundTo(
   const instance = anInstance({ service: "orders", ports: [{ name: "http", port, protocol }] });
   const local = { key: "default/orders/o-1", instance, defaults: undefined, probe: undefined };
   const accessLog = new AccessLog(quietLog);
-  const handler = new InboundPath(local, {
+  const handler = new InboundRequestHandler(local, {
     clock: systemClock,
     accessLog,
     connectTimeoutMs: 1_000,
@@ -28,9 +28,9 @@ export async function inboundTo(
   const pools = new EndpointPools();
   const service = serviceKey("default", "orders");
   const listener = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
-  const { address, stop } = await openInbound(listener, {
+  const { address, stop } = await openInboundListener(listener, {
     pools,
-    admission: new Admission(),
+    admission: new ProgramAdmission(),
     identity,
   });
   onTestFinished(async () => {

@@ -27,13 +27,13 @@ export function endpointNamed(
 }
 
 /** Builds `EndpointLoad`s named `e0`, `e1`, ... with the given weights. */
-export function loadsWeighing(...weights: readonly number[]): EndpointLoad[] {
+export function loadsWithWeights(...weights: readonly number[]): EndpointLoad[] {
   return weights.map((weight, i) => new EndpointLoad(endpointNamed(`e${i}`, { weight })));
 }
 
 /** Builds `count` `EndpointLoad`s of equal weight. */
 export function equalLoads(count: number): EndpointLoad[] {
-  return loadsWeighing(...new Array<number>(count).fill(100));
+  return loadsWithWeights(...new Array<number>(count).fill(100));
 }
 
 export function scorekeeperOf(loads: readonly EndpointLoad[]): Scorekeeper {

@@ -30,7 +30,7 @@ import {
   type RegistrationId,
   serviceKey,
 } from "../../../src/shared/core/names.ts";
-import { Admission } from "../../../src/shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
 import { tcpProber } from "../../../src/shared/probe/tcp-prober.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { sessionSigner } from "../../../src/shared/tls/session-signer.ts";
@@ -44,7 +44,7 @@ export interface TestProxy {
   readonly url: string;
   readonly listener: ProxyListener;
   readonly pools: EndpointPools;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   readonly path: RequestPath;
   readonly service: UpstreamService;
   readonly accessLines: object[];
@@ -102,7 +102,7 @@ export async function startProxy(
     sessions: new Sessions(sessionSigner(undefined)),
     ...(options.maxInFlight === undefined ? {} : { maxInFlight: options.maxInFlight }),
   });
-  const admission = new Admission();
+  const admission = new ProgramAdmission();
   const listener = new ProxyListener({ handler: path, pools, admission, ...options.listener });
   const address = await listener.listen(options.listen ?? "127.0.0.1:0", {
     takeOver: options.takeOver ?? false,

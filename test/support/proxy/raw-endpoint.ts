@@ -10,7 +10,7 @@ export interface RawEndpoint {
 }
 
 /** @param answer called for each received chunk, with all text received on that connection so far */
-export async function rawEndpoint(
+export async function startRawEndpoint(
   answer: (socket: Socket, text: string) => void,
 ): Promise<RawEndpoint> {
   const sockets = new Set<Socket>();
@@ -36,7 +36,7 @@ export async function rawEndpoint(
   return endpoint;
 }
 
-/** Returns a `rawEndpoint` handler that responds to each request with the same bytes. */
+/** Returns a `startRawEndpoint` handler that responds to each request with the same bytes. */
 export function alwaysRespondWith(bytes: string): (socket: Socket, text: string) => void {
   return (socket, text) => {
     if (text.endsWith("\r\n\r\n")) socket.write(bytes, "latin1");

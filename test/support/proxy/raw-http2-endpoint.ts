@@ -1,22 +1,22 @@
 import type { Socket } from "node:net";
 import { HEADERS, PREFACE, SETTINGS } from "../../../src/proxy/http2/frames.ts";
-import { type Frame, frameBytes, framesOf } from "./http2-frames.ts";
-import { type RawEndpoint, rawEndpoint } from "./raw-endpoint.ts";
+import { encodeFrame, type Frame, parseFrames } from "./http2-frames.ts";
+import { type RawEndpoint, startRawEndpoint } from "./raw-endpoint.ts";
 
 /** An HTTP/2 endpoint that answers each request with exactly these frames, valid or not. */
-export function rawHttp2Endpoint(answer: readonly Omit<Frame, "id">[]): Promise<RawEndpoint> {
+export function startRawHttp2Endpoint(answer: readonly Omit<Frame, "id">[]): Promise<RawEndpoint> {
   const answered = new WeakMap<Socket, number>();
-  return rawEndpoint((socket, text) => {
-    const ids = framesOf(Buffer.from(text, "latin1").subarray(PREFACE.length))
+  return startRawEndpoint((socket, text) => {
+    const ids = parseFrames(Buffer.from(text, "latin1").subarray(PREFACE.length))
       .filter(({ type }) => type === HEADERS)
       .map(({ id }) => id);
     const known = answered.get(socket);
     if (known === undefined) {
-      socket.write(frameBytes({ type: SETTINGS, flags: 0, id: 0, payload: Buffer.alloc(0) }));
+      socket.write(encodeFrame({ type: SETTINGS, flags: 0, id: 0, payload: Buffer.alloc(0) }));
     }
     answered.set(socket, ids.length);
     for (const id of ids.slice(known)) {
-      socket.write(Buffer.concat(answer.map((frame) => frameBytes({ ...frame, id }))));
+      socket.write(Buffer.concat(answer.map((frame) => encodeFrame({ ...frame, id }))));
     }
   });
 }

@@ -18,7 +18,7 @@ export interface CallResult {
 }
 
 /** A POST request in progress, over any `ClientProtocol`. */
-export interface Call {
+export interface CallInProgress {
   /** Filled as the response arrives. */
   readonly seen: CallResult;
   readonly result: Promise<CallResult>;
@@ -35,7 +35,7 @@ export function startCall(
   protocol: ClientProtocol,
   proxy: TestProxy,
   options: CallOptions = {},
-): Call {
+): CallInProgress {
   const seen: CallResult = {
     status: 0,
     headers: {},
@@ -54,7 +54,7 @@ export function grpcStatusOf({ headers, trailers }: CallResult): number {
   return Number(trailers["grpc-status"] ?? headers["grpc-status"]);
 }
 
-function overHttp1({ port }: TestProxy, options: CallOptions, seen: CallResult): Call {
+function overHttp1({ port }: TestProxy, options: CallOptions, seen: CallResult): CallInProgress {
   const headers = { host: "orders.weir", te: "trailers", ...options.headers };
   const request = httpRequest({ port, host: "127.0.0.1", method: "POST", headers, agent: false });
   onTestFinished(() => void request.destroy());
@@ -75,7 +75,7 @@ function overHttp1({ port }: TestProxy, options: CallOptions, seen: CallResult):
   return { seen, result, cancel: () => void request.destroy() };
 }
 
-function overHttp2(proxy: TestProxy, options: CallOptions, seen: CallResult): Call {
+function overHttp2(proxy: TestProxy, options: CallOptions, seen: CallResult): CallInProgress {
   const { headers, body, trailers } = options;
   const stream = new Http2Client(proxy).session.request(
     { ":method": "POST", ":authority": "orders.weir", ...headers },

@@ -11,7 +11,7 @@ export interface TcpService {
 }
 
 /** Runs until the test ends. @param accept receives each connection, whose errors are ignored. */
-export async function tcpService(accept: (socket: Socket) => void): Promise<TcpService> {
+export async function startTcpService(accept: (socket: Socket) => void): Promise<TcpService> {
   const sockets = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
@@ -31,7 +31,7 @@ export async function tcpService(accept: (socket: Socket) => void): Promise<TcpS
 }
 
 /** Sends all data back, and ends when its client does. */
-export function echo(socket: Socket): void {
+export function echoSocket(socket: Socket): void {
   socket.pipe(socket);
 }
 

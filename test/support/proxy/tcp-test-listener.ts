@@ -4,7 +4,7 @@ import { TcpListener, type TcpListenerSpec } from "../../../src/proxy/tcp/tcp-li
 import type { TestProxy } from "./proxy.ts";
 
 /** An agent's port that forwards connections to `orders`. */
-export interface TestListener {
+export interface TestTcpListener {
   readonly port: number;
   readonly listener: TcpListener;
   readonly warnings: readonly object[];
@@ -17,7 +17,7 @@ export async function openListener(
   { path, pools }: TestProxy,
   settings: Partial<TcpListenerSpec> = {},
   takeOver = false,
-): Promise<TestListener> {
+): Promise<TestTcpListener> {
   const warnings: object[] = [];
   const quiet = () => {};
   const log = { debug: quiet, info: quiet, warn: keep, error: quiet };

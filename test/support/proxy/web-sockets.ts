@@ -13,7 +13,7 @@ import type { TestProxy } from "./proxy.ts";
 export type WebSocketSupport = "http1" | "streams" | "both" | "none";
 
 /** Runs an instance that echoes WebSocket messages until the test ends. @returns its port. */
-export async function webSocketInstance(upgrades: WebSocketSupport): Promise<number> {
+export async function startWebSocketServer(upgrades: WebSocketSupport): Promise<number> {
   const http1 = createHttp1Server();
   const echoing = new WebSocketServer({ server: http1 });
   echoing.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
@@ -59,7 +59,7 @@ export async function webSocketInstance(upgrades: WebSocketSupport): Promise<num
 }
 
 /** Sends one WebSocket message, and closes after the reply. @returns the reply, or the body of an error response */
-export function echoOnce({ address }: TestProxy, text: string): Promise<string> {
+export function echoOverWebSocket({ address }: TestProxy, text: string): Promise<string> {
   const socket = new WebSocket(`ws://${address}/`, { headers: { host: "orders.weir" } });
   onTestFinished(() => socket.terminate());
   return new Promise((resolve, reject) => {

@@ -28,7 +28,7 @@ export function anInstance(
 }
 
 /** Builds the lease key of an instance of `default/orders`. */
-export function aLease(id: string, registrationId = ""): LeaseKey {
+export function aLeaseKey(id: string, registrationId = ""): LeaseKey {
   return {
     service: "default/orders" as ServiceKey,
     instanceId: id as InstanceId,

@@ -2,13 +2,13 @@ import type { ServedProcess } from "../../../src/registry/core/instance-state.ts
 import { LeaseGroup } from "../../../src/registry/core/lease.ts";
 import { InstanceRecord, ServiceEntry } from "../../../src/registry/core/record.ts";
 import type { RegistrationId, ServiceKey } from "../../../src/shared/core/names.ts";
-import { aProcess } from "./registry.ts";
+import { aProcessState } from "./registry.ts";
 
-/** The first-registration time of every record that `aRecord` builds. */
+/** The first-registration time of every record that `anInstanceRecord` builds. */
 export const FIRST_REGISTERED_HLC = 1_700_000_000_000 * 1024 + 5;
 
 /** A registry's record of an instance of `default/orders`. */
-export function aRecord(
+export function anInstanceRecord(
   registrationId: string,
   generation: number,
   leaseMs = 15_000,
@@ -19,6 +19,6 @@ export function aRecord(
     "orders",
   );
   const of = { registrationId: registrationId as RegistrationId, generation, leaseMs };
-  const process = aProcess(of, { firstHlc: FIRST_REGISTERED_HLC }) as ServedProcess;
+  const process = aProcessState(of, { firstHlc: FIRST_REGISTERED_HLC }) as ServedProcess;
   return new InstanceRecord(service, process, new LeaseGroup(leaseMs, "", 0));
 }

@@ -5,7 +5,7 @@
  * - `leaving`: its removal was requested, or another process claims its id; watchers may list it or not.
  * - `gone`: its removal or its successor was confirmed; all watchers must drop it soon.
  */
-export type Phase = "starting" | "live" | "leaving" | "gone";
+export type RegistrationPhase = "starting" | "live" | "leaving" | "gone";
 
 /** One process of an instance, as the test knows it. */
 export interface TrueRegistration {
@@ -15,7 +15,7 @@ export interface TrueRegistration {
 }
 
 interface TrackedRegistration extends TrueRegistration {
-  phase: Phase;
+  phase: RegistrationPhase;
 }
 
 /** One id of a service, with the registrations that claim it. */
@@ -26,7 +26,7 @@ interface Claim {
 }
 
 /** A watcher's view of one instance compared with the truth. */
-export type Verdict = "right" | "lost" | "zombie";
+export type ListingVerdict = "right" | "lost" | "zombie";
 
 /** The ground truth about all registrations, against which every endpoint list in the mesh is checked. */
 export class MeshTruth {
@@ -43,7 +43,7 @@ export class MeshTruth {
   /** Call before a registration is sent. It will supersede the current holder of the id. */
   starting(registration: TrueRegistration): void {
     const known: TrackedRegistration = { ...registration, phase: "starting" };
-    const key = keyOf(registration);
+    const key = instanceKeyOf(registration);
     const claim = this.#claims.get(key) ?? { holders: [], changedAtMs: 0 };
     for (const holder of claim.holders) holder.phase = "leaving";
     claim.holders.push(known);
@@ -60,7 +60,7 @@ export class MeshTruth {
     // A registration whose end was requested before its confirmation stays `leaving`.
     if (known === undefined || known.phase !== "starting") return [];
     known.phase = "live";
-    const claim = this.#claims.get(keyOf(known));
+    const claim = this.#claims.get(instanceKeyOf(known));
     const superseded = claim?.holders.filter((holder) => holder !== known) ?? [];
     for (const holder of superseded) holder.phase = "gone";
     if (claim !== undefined) claim.holders = [known];
@@ -81,18 +81,18 @@ export class MeshTruth {
     const known = this.#known.get(registrationId);
     if (known === undefined) return;
     known.phase = "gone";
-    const claim = this.#claims.get(keyOf(known));
+    const claim = this.#claims.get(instanceKeyOf(known));
     if (claim !== undefined) claim.holders = claim.holders.filter((holder) => holder !== known);
     this.touched(known);
   }
 
   /** Call before any other change to the instance, such as a health change or a drain. */
   touched(registration: Pick<TrueRegistration, "service" | "id">): void {
-    const claim = this.#claims.get(keyOf(registration));
+    const claim = this.#claims.get(instanceKeyOf(registration));
     if (claim !== undefined) claim.changedAtMs = this.#nowMs();
   }
 
-  phaseOf(registrationId: string): Phase | undefined {
+  phaseOf(registrationId: string): RegistrationPhase | undefined {
     return this.#known.get(registrationId)?.phase;
   }
 
@@ -126,7 +126,7 @@ export class MeshTruth {
   }
 
   /** Compares a watcher's entry with the truth. @param seen the registration id that the watcher lists, if any */
-  judge(key: string, seen: string | undefined): Verdict {
+  judge(key: string, seen: string | undefined): ListingVerdict {
     const holders = this.#claims.get(key)?.holders ?? [];
     if (seen !== undefined) {
       return holders.some(({ registrationId }) => registrationId === seen) ? "right" : "zombie";
@@ -136,6 +136,6 @@ export class MeshTruth {
 }
 
 /** Returns an instance's key: `SERVICE/ID`. */
-export function keyOf({ service, id }: Pick<TrueRegistration, "service" | "id">): string {
+export function instanceKeyOf({ service, id }: Pick<TrueRegistration, "service" | "id">): string {
   return `${service}/${id}`;
 }

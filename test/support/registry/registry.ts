@@ -5,7 +5,7 @@ import type { RegistryListener } from "../../../src/registry/core/registry-liste
 import type { RegistryOptions } from "../../../src/registry/core/registry-options.ts";
 import type { ServiceDefaults } from "../../../src/shared/core/instance.ts";
 import type { ValidInstance } from "../../../src/shared/core/validate-instance.ts";
-import { aLease, anInstance } from "./builders.ts";
+import { aLeaseKey, anInstance } from "./builders.ts";
 
 const nothing = (): void => undefined;
 
@@ -28,7 +28,7 @@ export function aRegistry(
 }
 
 /** Builds the replicated state of an instance's process. The owner defaults to the replica id `them`. */
-export function aProcess(
+export function aProcessState(
   of: Parameters<typeof anInstance>[0] = {},
   more: Partial<ProcessState> & {
     readonly owner?: string;
@@ -70,7 +70,7 @@ export function mergeInstanceState(
   ...state: readonly ProcessState[]
 ): InstanceRecord {
   const { id = "a" } = state[0]?.attachment?.instance ?? {};
-  const lease = aLease(id);
+  const lease = aLeaseKey(id);
   const time = { nowMs: 0, wallMs: 1_700_000_000_000 };
   registry.merge(lease.service, lease.instanceId, state, time);
   const record = registry.find(lease);

@@ -10,7 +10,7 @@ import { FakeBusNetwork } from "./fake-bus-network.ts";
 import { findNatsServer, NatsServerProcess } from "./nats-server.ts";
 
 /** The timeout for bus conditions. It only catches hangs, and allows for a restart on a busy machine. */
-export const LIMIT_MS = 20_000;
+export const BUS_TIMEOUT_MS = 20_000;
 
 /** A network of buses, for tests that run against both the fake bus and NATS. */
 export interface BusFixture {
@@ -55,7 +55,7 @@ function fakeFixture(): Promise<BusFixture> {
   return Promise.resolve({
     join: (name: string) => network.join(name),
     async until(what: string, check: () => boolean) {
-      for (let ms = 0; ms < LIMIT_MS; ms++) {
+      for (let ms = 0; ms < BUS_TIMEOUT_MS; ms++) {
         await turn();
         if (check()) return;
         clock.advance(1);

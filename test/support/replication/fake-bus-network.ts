@@ -39,7 +39,7 @@ interface Link extends LinkFaults {
 }
 
 /** How often each fault happened. */
-export interface FiredFaults {
+export interface FaultCounts {
   dropped: number;
   cut: number;
   duplicated: number;
@@ -64,7 +64,7 @@ export interface FakeBusNetworkOptions {
 export class FakeBusNetwork implements FakeNetwork {
   readonly clock: Clock;
   readonly maxPayloadBytes: number;
-  readonly fired: FiredFaults = {
+  readonly fired: FaultCounts = {
     dropped: 0,
     cut: 0,
     duplicated: 0,

@@ -1,7 +1,7 @@
 import { connect } from "nats";
 import { onTestFinished } from "vitest";
 import { scratchFolder } from "../harness/scratch-folder.ts";
-import { natsServer } from "./nats-bus.ts";
+import { startNatsServer } from "./nats-bus.ts";
 import type { NatsServerProcess } from "./nats-server.ts";
 
 const STORAGE_BYTES = 64 * 1024;
@@ -13,9 +13,9 @@ export interface SmallJetStream {
   free(): Promise<void>;
 }
 
-export async function smallJetStream(): Promise<SmallJetStream> {
+export async function startSmallJetStream(): Promise<SmallJetStream> {
   const config = `jetstream { store_dir: "${scratchFolder()}", max_file_store: ${STORAGE_BYTES} }`;
-  const server = await natsServer({ config });
+  const server = await startNatsServer({ config });
   const connection = await connect({ servers: server.url });
   onTestFinished(() => connection.close());
   const { streams } = await connection.jetstreamManager();

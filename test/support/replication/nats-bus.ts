@@ -10,7 +10,7 @@ import { type NatsServerOptions, NatsServerProcess } from "./nats-server.ts";
 export const INBOX_PREFIX = "weir.test.inbox";
 
 /** Starts a nats-server that stops when the test ends. */
-export async function natsServer(options: NatsServerOptions = {}): Promise<NatsServerProcess> {
+export async function startNatsServer(options: NatsServerOptions = {}): Promise<NatsServerProcess> {
   const server = await NatsServerProcess.start(options);
   onTestFinished(() => server.stop());
   return server;
@@ -28,7 +28,7 @@ export interface WatchedBus {
 }
 
 /** A bus that is closed when the test ends. */
-export function natsBus(options: Partial<NatsBusOptions> & { servers: string[] }): WatchedBus {
+export function openNatsBus(options: Partial<NatsBusOptions> & { servers: string[] }): WatchedBus {
   const log = new FakeLog();
   const bus = new NatsBus({
     name: "test",

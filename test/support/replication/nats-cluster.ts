@@ -3,7 +3,7 @@ import { freePort } from "../harness/free-port.ts";
 import { NatsServerProcess } from "./nats-server.ts";
 
 /** A cluster of three NATS servers with JetStream, stopped when the test ends. */
-export async function natsCluster(): Promise<NatsServerProcess[]> {
+export async function startNatsCluster(): Promise<NatsServerProcess[]> {
   const routes = [await freePort(), await freePort(), await freePort()];
   const all = routes.map((port) => `nats://127.0.0.1:${port}`).join(", ");
   const servers = await Promise.all(

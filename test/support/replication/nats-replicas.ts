@@ -2,7 +2,7 @@ import { onTestFinished } from "vitest";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { updateEncoder } from "../../../src/discovery/wire/update.ts";
-import type { OpenSession } from "../../../src/registry/attach-sessions.ts";
+import type { OpenAttachSession } from "../../../src/registry/attach-sessions.ts";
 import { noRegistryStore } from "../../../src/registry/store/no-registry-store.ts";
 import { NatsBus, type NatsBusOptions } from "../../../src/replication/bus/nats-bus.ts";
 import { ReplicationWire } from "../../../src/replication/wire/replication.ts";
@@ -12,7 +12,7 @@ import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
   aRegisterInput,
-  quietHost,
+  emptyServerHost,
   quietLog,
   testResolver,
 } from "../control-plane/control-plane.ts";
@@ -21,8 +21,8 @@ import { waitUntil } from "../harness/wait-until.ts";
 /** The timeout for replicas to agree. It only catches hangs. */
 const LIMIT_MS = 20_000;
 
-/** The bus subjects that `natsReplica` uses. */
-export const SUBJECTS = new ClusterSubjects("test");
+/** The bus subjects that `startNatsReplica` uses. */
+export const TEST_SUBJECTS = new ClusterSubjects("test");
 
 /** A control plane that reaches its peers over a real NATS server. It has no listeners. */
 export interface NatsReplica {
@@ -40,7 +40,7 @@ export interface NatsReplica {
 }
 
 /** A replica that stops when the test ends. */
-export function natsReplica(
+export function startNatsReplica(
   replicaId: string,
   options: Partial<NatsBusOptions> & { readonly servers: string[] },
 ): NatsReplica {
@@ -48,7 +48,7 @@ export function natsReplica(
   const refused: string[] = [];
   const bus = new NatsBus({
     name: replicaId,
-    inboxPrefix: SUBJECTS.inboxPrefix,
+    inboxPrefix: TEST_SUBJECTS.inboxPrefix,
     random: Math.random,
     log: quietLog,
     clock,
@@ -63,12 +63,12 @@ export function natsReplica(
     resourceStore: memoryStore(clock),
     encoder: updateEncoder,
     resolver: testResolver,
-    host: quietHost,
+    host: emptyServerHost,
     settleAfterMs: 1_000,
     cluster: {
       bus,
       codec: new ReplicationWire("test", ({ kind }) => void refused.push(kind)),
-      subjects: SUBJECTS,
+      subjects: TEST_SUBJECTS,
       address: `${replicaId}:7400`,
       random: Math.random,
     },
@@ -122,7 +122,7 @@ export async function waitForAgreement(
 }
 
 /** Sends heartbeats often enough that a lease of 15 s is never overdue. */
-function beating(session: OpenSession, clock: Clock): () => void {
+function beating(session: OpenAttachSession, clock: Clock): () => void {
   let cancel = (): void => undefined;
   const next = (): void => {
     cancel = clock.after(3_000, () => {

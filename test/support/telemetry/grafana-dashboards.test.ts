@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import { repositoryFile } from "../docs/text-fences.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
-import { dashboardsIn, type Variable } from "./grafana-dashboards.ts";
+import { dashboardsIn, type GrafanaVariable } from "./grafana-dashboards.ts";
 
 /** packaging/grafana follows the rules of Grafana's dashboard-linter. Source: its docs/rules, June 2026. */
 
@@ -41,7 +41,7 @@ test.each([
 describe.each(dashboardsIn())(
   "the Grafana dashboard $title",
   ({ id, uid, editable, templating, panels }) => {
-    const variable = (name: string): Variable | undefined =>
+    const variable = (name: string): GrafanaVariable | undefined =>
       templating.list.find((one) => one.name === name);
 
     test("the Grafana dashboard can be imported, and is not editable", () => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { repositoryFile } from "../docs/text-fences.ts";
 import type { Prometheus } from "../third-party/prometheus.ts";
 
-export interface Panel {
+export interface GrafanaPanel {
   readonly type: string;
   readonly title: string;
   readonly description: string;
@@ -30,7 +30,7 @@ export interface Panel {
   }[];
 }
 
-export interface Variable {
+export interface GrafanaVariable {
   readonly name: string;
   readonly label: string;
   readonly type: string;
@@ -41,18 +41,18 @@ export interface Variable {
   readonly allValue?: string;
 }
 
-export interface Dashboard {
+export interface GrafanaDashboard {
   readonly id: null;
   readonly uid: string;
   readonly title: string;
   readonly editable: boolean;
   readonly schemaVersion: number;
-  readonly templating: { readonly list: readonly Variable[] };
-  readonly panels: readonly Panel[];
+  readonly templating: { readonly list: readonly GrafanaVariable[] };
+  readonly panels: readonly GrafanaPanel[];
 }
 
 /** Reads the Grafana dashboards in a folder. */
-export function dashboardsIn(folder = repositoryFile("packaging/grafana")): Dashboard[] {
+export function dashboardsIn(folder = repositoryFile("packaging/grafana")): GrafanaDashboard[] {
   const files = readdirSync(folder).filter((name) => name.endsWith(".json"));
   return files.map((name) => JSON.parse(readFileSync(join(folder, name), "utf8")));
 }
@@ -67,7 +67,7 @@ export function substituteGrafanaVariables(expression: string, interval = "6s"):
 }
 
 /** Returns the titles of the panels whose queries return no value. */
-export async function emptyPanels(prometheus: Prometheus): Promise<string[]> {
+export async function findEmptyPanels(prometheus: Prometheus): Promise<string[]> {
   const empty: string[] = [];
   for (const { title, targets } of dashboardsIn().flatMap(({ panels }) => panels)) {
     const answers = await Promise.all(

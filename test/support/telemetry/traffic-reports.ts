@@ -6,10 +6,10 @@ import {
 } from "../../../src/telemetry/core/latency-histogram.ts";
 import { requestsOfAttempts } from "../../../src/telemetry/core/request-rows.ts";
 import {
+  EMPTY_INBOUND,
+  EMPTY_OUTBOUND,
   type EndpointTraffic,
   type OutboundTraffic,
-  SENT_NOTHING,
-  SERVED_NOTHING,
   type ServiceTraffic,
 } from "../../../src/telemetry/core/traffic-report.ts";
 
@@ -19,16 +19,16 @@ interface ReportParts extends Partial<Omit<OutboundTraffic, "endpoints" | "isSer
 }
 
 /** A report about `default/orders`. Unless `requests` is given, every attempt is one request. */
-export function aReport({ isServed = false, ...parts }: ReportParts = {}): ServiceTraffic {
+export function aTrafficReport({ isServed = false, ...parts }: ReportParts = {}): ServiceTraffic {
   const idle = { id: "a", ...new AttemptCounter(), inFlight: 0, ejectedBy: 0 };
   const endpoints = (parts.endpoints ?? []).map((endpoint) => ({ ...idle, ...endpoint }));
   const requests = parts.requests ?? requestsOfAttempts(endpoints, parts.unavailable);
-  const empty = isServed ? SERVED_NOTHING : SENT_NOTHING;
+  const empty = isServed ? EMPTY_INBOUND : EMPTY_OUTBOUND;
   return { ...empty, namespace: "default", service: "orders", ...parts, endpoints, requests };
 }
 
 /** A histogram of `count` equal latencies. */
-export function latenciesOf(count: number, latencyMs: number): Latencies {
+export function equalLatencies(count: number, latencyMs: number): Latencies {
   const sum: LatencySum = { latency: [], latencySumMs: 0 };
   for (let i = 0; i < count; i++) recordLatency(sum, latencyMs);
   return sum;

@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { A, B, EPOCH, snapshot } from "../../../../test/support/client/endpoint-updates.ts";
+import {
+  aSnapshot,
+  ENDPOINT_A,
+  ENDPOINT_B,
+  EPOCH,
+} from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
 import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
 import { formatMetrics } from "../../../shared/core/metrics-text.ts";
@@ -8,7 +13,7 @@ import { adminPages } from "./pages.ts";
 
 test("the admin port shows which endpoints this agent cannot connect to, and why", () => {
   const { table, clock, watch } = startOrdersWatch();
-  table.apply(snapshot([A, B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
   const upstream = upstreamOf(table);
   const load = [...upstream.loads].find(({ endpoint }) => endpoint.id === "b");
   if (load === undefined) throw new Error("b is missing");

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import {
-  A,
-  B,
+  aSnapshot,
   EMPTY_SNAPSHOT,
+  ENDPOINT_A,
+  ENDPOINT_B,
   EPOCH,
-  snapshot,
 } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
 import { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
@@ -16,7 +16,7 @@ const NAME = "default/orders";
 
 test("the explain page shows the agent's own measurements and their age", () => {
   const { table, clock, watch } = startOrdersWatch();
-  table.apply(snapshot([A, B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
   const upstream = upstreamOf(table);
   const [first] = upstream.loads;
   if (first === undefined) throw new Error("an endpoint was expected");
@@ -43,7 +43,7 @@ test("the explain page shows the agent's own measurements and their age", () => 
 test("the explain page names a unix socket that the settings forbid", () => {
   const { table, clock, watch } = startOrdersWatch();
   const address = { kind: "unix", value: "/run/engine.sock" } as const;
-  table.apply(snapshot([A, { ...B, address }]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, { ...ENDPOINT_B, address }]), EPOCH);
   const entry = knownService(table.entries(), NAME);
   const { endpoints } = explainPage(entry, undefined, watch.state, clock.nowMs());
   expect(endpoints).toMatchObject([
@@ -55,7 +55,7 @@ test("the explain page names a unix socket that the settings forbid", () => {
 
 test("the traffic page counts attempts per endpoint and per service", () => {
   const { table, clock } = startOrdersWatch();
-  table.apply(snapshot([A, B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
   const upstream = upstreamOf(table);
   const [first] = upstream.loads;
   if (first === undefined) throw new Error("an endpoint was expected");
@@ -87,20 +87,20 @@ test("the explain page fails with a specific error for an invalid query or unkno
   expect(ask(NAME)).toThrow("no control plane has told it yet");
   table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
   expect(ask(NAME)).toThrow("no instance of it was ever registered");
-  table.apply(snapshot([A], { version: 2 }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A], { version: 2 }), EPOCH);
   expect(ask(NAME, "")).toThrow("key: is empty");
   expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");
 });
 
 test("a service's sole endpoint gets no requests while it is ejected and a Route has a fallback", () => {
   const { table, clock, watch } = startOrdersWatch();
-  table.apply(snapshot([A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
   const upstream = upstreamOf(table);
   for (const load of upstream.loads) upstream.eject(load, { why: "refused", sinceMs: 0 });
   const explained = () =>
     explainPage(knownService(table.entries(), NAME), undefined, watch.state, clock.nowMs());
   expect(explained().endpoints).toMatchObject([{ probability: 1 }]);
-  upstream.fallback = () => [new EndpointLoad(B)];
+  upstream.fallback = () => [new EndpointLoad(ENDPOINT_B)];
   expect(explained().endpoints).toMatchObject([
     { probability: 0, reason: { why: "refused; a Route sends its requests to another service" } },
   ]);

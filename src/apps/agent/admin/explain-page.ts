@@ -6,7 +6,7 @@ import type {
 import { isUsable } from "../../../balancing/core/candidates.ts";
 import type { Ejection, EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { type ExplainedEndpoint, explain } from "../../../balancing/core/explain.ts";
-import type { Reason } from "../../../balancing/core/reason.ts";
+import type { AvoidanceReason } from "../../../balancing/core/reason.ts";
 import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
@@ -59,7 +59,7 @@ function bypassed(endpoint: ExplainedEndpoint): ExplainedEndpoint {
   return { load, probability: 0, reason: { ...reason, why } };
 }
 
-function objectionOf(endpoint: Endpoint, upstream: UpstreamService): Reason | undefined {
+function objectionOf(endpoint: Endpoint, upstream: UpstreamService): AvoidanceReason | undefined {
   if (!upstream.allows(endpoint)) {
     const place = endpoint.address.kind === "unix" ? "unix-socket" : "loopback";
     const by = upstream.transport.refuses(endpoint) ? "strict-mode" : place;

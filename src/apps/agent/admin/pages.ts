@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
-import { whyNoCandidate } from "../../../balancing/core/reason.ts";
+import { whyNotCandidate } from "../../../balancing/core/reason.ts";
 import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
@@ -22,7 +22,7 @@ import { readinessChecks, whyNotServing } from "./readiness.ts";
 import { tapPage } from "./tap-page.ts";
 import { trafficPage } from "./traffic-page.ts";
 
-export interface AdminInput {
+export interface AdminPagesInput {
   readonly agentId: () => string;
   readonly version: string;
   readonly config: () => unknown;
@@ -38,7 +38,7 @@ export interface AdminInput {
   readonly inboundServices: () => readonly string[];
 }
 
-export function adminPages(input: AdminInput): PlainRoutes {
+export function adminPages(input: AdminPagesInput): PlainRoutes {
   const ready = ({ query }: Pick<AdminRequest, "query">) => readiness(input, query.has("verbose"));
   return {
     "/healthz": () => text(200, "ok"),
@@ -72,7 +72,7 @@ export function metricsPage(families: readonly MetricFamily[]): HttpAnswer {
   return { status: 200, contentType: METRICS_CONTENT_TYPE, body: formatMetrics(families) };
 }
 
-function readiness(input: AdminInput, isVerbose: boolean): HttpAnswer {
+function readiness(input: AdminPagesInput, isVerbose: boolean): HttpAnswer {
   const missing = input.whyNotReady();
   const status = missing.length === 0 ? 200 : 503;
   if (isVerbose) return { status, body: readinessText(readinessChecks(input, missing)) };
@@ -80,7 +80,7 @@ function readiness(input: AdminInput, isVerbose: boolean): HttpAnswer {
 }
 
 /** @param only `namespace/service`; default: all services */
-function endpointsPage(input: AdminInput, only: string | undefined) {
+function endpointsPage(input: AdminPagesInput, only: string | undefined) {
   const nowMs = input.nowMs();
   const services = [...input.services()].filter(({ key }) => only === undefined || key === only);
   return {
@@ -149,7 +149,7 @@ function endpointView(
 
 function whyNot(load: EndpointLoad, upstream: UpstreamService, nowMs: number): string {
   if (!upstream.allows(load.endpoint)) return whyForbidden(load.endpoint, upstream);
-  return whyNoCandidate(load, upstream.candidates[0], nowMs).why;
+  return whyNotCandidate(load, upstream.candidates[0], nowMs).why;
 }
 
 function json(body: unknown): HttpAnswer {

@@ -2,7 +2,7 @@ import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import {
-  degradedBy,
+  degradedIfProblem,
   type ReadinessCheck,
   readinessCheck,
 } from "../../../shared/core/readiness-check.ts";
@@ -24,9 +24,15 @@ export function readinessChecks(
   const absent = input.instances().filter(({ status }) => status !== "registered");
   return [
     readinessCheck("endpoints", missing.length === 0 ? "ok" : "failing", missing.join("; ")),
-    degradedBy("control-plane", isLost || ""),
-    degradedBy("last-known-good", saved.map(({ key }) => `${key} is served from disk`).join("; ")),
-    degradedBy("instances", absent.map(({ key, status }) => `${key} is ${status}`).join("; ")),
+    degradedIfProblem("control-plane", isLost || ""),
+    degradedIfProblem(
+      "last-known-good",
+      saved.map(({ key }) => `${key} is served from disk`).join("; "),
+    ),
+    degradedIfProblem(
+      "instances",
+      absent.map(({ key, status }) => `${key} is ${status}`).join("; "),
+    ),
   ];
 }
 

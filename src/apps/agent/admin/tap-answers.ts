@@ -4,12 +4,12 @@ import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { countedBetween } from "../../../telemetry/core/tap/counter-sums.ts";
+import { countersBetween } from "../../../telemetry/core/tap/counter-sums.ts";
 import { truncateTappedTraffic } from "../../../telemetry/core/tap/merge-batches.ts";
 import {
   NOTHING_TAPPED,
   TAP_COUNT_INTERVAL_MS,
-  TAP_ENDS_AFTER_MS,
+  TAP_IDLE_TIMEOUT_MS,
   type TapAnswer,
   type TappedTraffic,
   type TapQuery,
@@ -64,7 +64,7 @@ export class TapResponder {
   #renew({ tapId, namespace, service, onlyFailed }: TapQuery): OpenTap {
     const nowMs = this.#options.clock.nowMs();
     for (const [key, { lookedAtMs }] of this.#open)
-      if (nowMs - lookedAtMs > TAP_ENDS_AFTER_MS) this.#open.delete(key);
+      if (nowMs - lookedAtMs > TAP_IDLE_TIMEOUT_MS) this.#open.delete(key);
     const key = `${tapId} ${namespace}/${service} ${onlyFailed}`;
     if (!this.#open.has(key) && this.#open.size >= MAX_TAPS)
       throw new MeshError(
@@ -96,6 +96,6 @@ export class TapResponder {
     const read = async () => (await workers?.counters(own)) ?? own();
     const before = await read();
     await pause(clock, TAP_COUNT_INTERVAL_MS);
-    return { ...NOTHING_TAPPED, services: countedBetween(before, await read()) };
+    return { ...NOTHING_TAPPED, services: countersBetween(before, await read()) };
   }
 }

@@ -1,12 +1,12 @@
 import { AUTO, LOOPBACK } from "../../../client/own-address.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import {
-  behindInbound,
+  applyInboundSettings,
   type InboundInstanceSettings,
   inboundViolations,
   withAdvertisedAddress,
 } from "../../../proxy/inbound-settings.ts";
-import { localInstances } from "../../../proxy/local-instances.ts";
+import { parseLocalInstances } from "../../../proxy/local-instances.ts";
 import { splitServiceName, watchPlan } from "../../../proxy/settings.ts";
 import type { PathRoute } from "../../../routing/core/match.ts";
 import type { Upstream } from "../../../routing/core/upstream.ts";
@@ -68,7 +68,7 @@ export function applicationConfig(
   const listed = joined === undefined ? settings.instances : [...settings.instances, joined];
   const entries = settings.capture ? listed.map(withCaptureInbound) : listed;
   const { upstreams, violations: ofUpstreams } = upstreamsOf(settings, entries);
-  const of = localInstances(entries.map(withAdvertisedAddress), namespace, settings.locality);
+  const of = parseLocalInstances(entries.map(withAdvertisedAddress), namespace, settings.locality);
   const violations = [...inboundViolations(entries), ...of.violations, ...ofUpstreams];
   if (violations.length > 0) {
     if (errorOf) throw errorOf(violations);
@@ -88,7 +88,7 @@ export function applicationConfig(
     tcp: tcpPorts(settings),
     upstream: upstreams,
     instances: of.instances.map((local, i) =>
-      behindInbound(local, entries[i] ?? {}, settings.capture),
+      applyInboundSettings(local, entries[i] ?? {}, settings.capture),
     ),
     routes: settings.routes.map(({ pathPrefix, service, stripPrefix }) => ({
       pathPrefix,
@@ -155,7 +155,7 @@ function withJoined(
 }
 
 /** Returns the names of the explicit settings that have an effect only if the agent runs a command. */
-export function settingsForCommand({ sources }: ApplicationConfig): string[] {
+export function commandOnlySettings({ sources }: ApplicationConfig): string[] {
   return sources.flatMap(({ name, source }) =>
     source !== "default" && name in commandShape ? [name] : [],
   );

@@ -5,10 +5,10 @@ import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { isPortMoved, withoutPort } from "../../../shared/core/host-port.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock } from "../../../shared/timing/system-clock.ts";
-import type { Change } from "../runtime/change.ts";
+import type { ConfigChange } from "../runtime/change.ts";
 import { hasHostsFile } from "../runtime/io/state-directory.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
-import { openProxy, type ProxyOptions, type Runtime } from "../runtime/open-runtime.ts";
+import { openProxy, type ProcessRuntime, type ProxyOptions } from "../runtime/open-runtime.ts";
 import type { Upstreams } from "../upstreams/upstreams.ts";
 import type { ApplicationConfig } from "./config.ts";
 import { LISTEN_KEY, outboundListeners, tcpKeys } from "./io/outbound-listeners.ts";
@@ -31,7 +31,7 @@ export interface ApplicationOptions extends ProxyOptions {
 }
 
 /** A proxy for local applications. It has no configuration until `start` is called. */
-export interface Application {
+export interface ApplicationProxy {
   readonly proxy: MeshProxy;
   /** The configuration in effect. */
   readonly config: ApplicationConfig;
@@ -44,18 +44,18 @@ export interface Application {
   /** `undefined` if the proxy has never had upstreams or capture rules. */
   readonly upstreams: Upstreams | undefined;
   /** Adds the initial configuration to `change`. */
-  start(change: Change): Promise<void>;
+  start(change: ConfigChange): Promise<void>;
   /** Adds to `change` the new settings that can be applied without a restart. */
-  reload(wanted: ApplicationConfig, change: Change): Promise<SettingsReloadResult>;
+  reload(wanted: ApplicationConfig, change: ConfigChange): Promise<SettingsReloadResult>;
 }
 
 /** @throws MeshError */
 export async function openApplication(
   first: ApplicationConfig,
-  runtime: Runtime,
+  runtime: ProcessRuntime,
   options: ApplicationOptions,
   cleanup: CleanupStack,
-): Promise<Application> {
+): Promise<ApplicationProxy> {
   const { log, security, admission, cache } = runtime;
   const { hasCommand = false, choosePorts = configuredPorts, traits } = options;
   let current = first;
@@ -71,7 +71,7 @@ export async function openApplication(
   );
   proxy.addStatus(servicePorts);
 
-  const prepare = async (config: ApplicationConfig, change: Change): Promise<void> => {
+  const prepare = async (config: ApplicationConfig, change: ConfigChange): Promise<void> => {
     // An earlier run may have left names in the hosts file that are no longer declared.
     const needsUpstreams =
       config.upstream.length > 0 || config.capture || (!hasCommand && hasHostsFile(cache));

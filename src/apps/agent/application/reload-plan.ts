@@ -1,11 +1,15 @@
 import { liveKeysOf } from "../../../shared/config/setting.ts";
 import { agentSchema } from "../config/schema.ts";
-import { type Dependents, planProxyReload, type ReloadPlan } from "../runtime/reload-plan.ts";
+import {
+  type DependentSettings,
+  planProxyReload,
+  type ReloadPlan,
+} from "../runtime/reload-plan.ts";
 import type { ApplicationConfig } from "./config.ts";
 
 const LIVE: readonly string[] = liveKeysOf(agentSchema.shape);
 
-const DEPENDENTS: Dependents = {
+const DEPENDENTS: DependentSettings = {
   namespace: ["routes", "instances", "upstream", "tcp"],
   capture: ["instances", "captureAllow"],
   tls: ["listen"],

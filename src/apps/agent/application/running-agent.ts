@@ -2,10 +2,10 @@ import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
-import type { Runtime } from "../runtime/open-runtime.ts";
+import type { ProcessRuntime } from "../runtime/open-runtime.ts";
 import type { Upstreams } from "../upstreams/upstreams.ts";
 import type { ApplicationConfig } from "./config.ts";
-import type { Application } from "./open-application.ts";
+import type { ApplicationProxy } from "./open-application.ts";
 
 export interface RunningAgent {
   /** The bound `host:port`. */
@@ -14,7 +14,7 @@ export interface RunningAgent {
   /** The addresses of the TCP ports, in the order of the settings. */
   readonly tcpAddresses: readonly string[];
   /** The configured addresses that were in use at the start, and were replaced with free ports. */
-  readonly movedPorts: Application["movedPorts"];
+  readonly movedPorts: ApplicationProxy["movedPorts"];
   readonly isTls: boolean;
   readonly needsToken: boolean;
   readonly log: Log;
@@ -40,8 +40,8 @@ export interface RunningAgent {
 /** Starts the proxy of a process that runs only one proxy. @throws MeshError */
 export async function startApplication(
   role: string,
-  application: Application,
-  { changes, security, log }: Runtime,
+  application: ApplicationProxy,
+  { changes, security, log }: ProcessRuntime,
   cleanup: CleanupStack,
 ): Promise<RunningAgent> {
   const { proxy, config } = application;

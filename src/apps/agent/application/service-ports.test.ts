@@ -5,7 +5,7 @@ import { settingsFor } from "../../../proxy/settings.ts";
 import { TrafficReporter } from "../../../proxy/telemetry/traffic-reporter.ts";
 import { ServiceTable } from "../../../proxy/upstream/service-table.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
-import { findsNoInstance } from "../../../telemetry/core/request-rows.ts";
+import { hasNoInstanceResult } from "../../../telemetry/core/request-rows.ts";
 import { agentConfigFrom } from "../config.ts";
 import { ServicePorts } from "./service-ports.ts";
 
@@ -45,7 +45,7 @@ test("a closed service port reports failed calls, which raise alarms, until the 
   expect(setAccepting.mock.calls).toEqual([[false]]);
   const report = reportAfter(60_000);
   expect(report).toMatchObject([{ service: "db", unavailable: 6 }]);
-  expect(report.map((one) => !one.isServed && findsNoInstance(one))).toEqual([true]);
+  expect(report.map((one) => !one.isServed && hasNoInstanceResult(one))).toEqual([true]);
   stop();
   expect(reportAfter(60_000)).toEqual([]);
 });

@@ -1,14 +1,19 @@
 import { availableParallelism, hostname, platform } from "node:os";
 import { z } from "zod";
-import { controlPlaneAccessShape, identityShape } from "../../../identity/identity-fields.ts";
-import { inboundField, inboundInstanceSchema } from "../../../proxy/inbound-settings.ts";
+import { controlPlaneAccessFields, identityFields } from "../../../identity/identity-fields.ts";
+import { inboundInstanceSchema, inboundSettingSchema } from "../../../proxy/inbound-settings.ts";
 import { dataPlaneShape, probeSchema } from "../../../proxy/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../../proxy/telemetry/access-log.ts";
-import { address, duration, flag, words } from "../../../shared/config/fields.ts";
+import {
+  addressField,
+  boundedDuration,
+  flagField,
+  wordsField,
+} from "../../../shared/config/fields.ts";
 import { logShape } from "../../../shared/config/log-fields.ts";
 import { networkField } from "../../../shared/config/networks.ts";
 import { filePath, securityShape } from "../../../shared/config/security-fields.ts";
-import { LIVE, setting } from "../../../shared/config/setting.ts";
+import { RELOADABLE, setting } from "../../../shared/config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../../shared/config/word-fields.ts";
 import { hostPartOfId } from "../../../shared/core/names.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../../shared/core/signals.ts";
@@ -17,13 +22,13 @@ import { tracesShape } from "./traces.ts";
 const MAX_WORKERS = 64;
 
 /** Networks, as a list or separated by commas. */
-const networks = words.pipe(z.array(networkField));
+const networks = wordsField.pipe(z.array(networkField));
 
 /** A probe of the pod. A probe without `container` is not from the pod spec, and only checks the service's port. */
 const podProbe = probeSchema.omit({ none: true }).extend({
   port: wholeNumber(1, 65_535),
   container: z.string().optional(),
-  delay: duration({ minMs: 0, maxMs: 86_400_000 }).default(0),
+  delay: boundedDuration({ minMs: 0, maxMs: 86_400_000 }).default(0),
   isStartup: z.boolean().default(false),
 });
 
@@ -50,14 +55,14 @@ export const proxyShape = {
     },
   ),
   admin: setting(
-    address.default("127.0.0.1:15000"),
+    addressField.default("127.0.0.1:15000"),
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
-    LIVE,
+    RELOADABLE,
   ),
   metrics: setting(
-    inboundField.default("auto"),
+    inboundSettingSchema.default("auto"),
     "<auto|none|host:port> listen address for serving metrics over mutual TLS, after joining a secured cluster",
-    LIVE,
+    RELOADABLE,
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/agent"),
@@ -67,7 +72,7 @@ export const proxyShape = {
   trustForwardedFor: setting(
     networks.default(["127.0.0.0/8", "::1/128"]),
     "<networks> networks of the proxies whose X-Forwarded-For header is trusted",
-    LIVE,
+    RELOADABLE,
   ),
   sessionKeyFile: setting(
     filePath.optional(),
@@ -76,15 +81,15 @@ export const proxyShape = {
   accessLog: setting(
     oneOf(ACCESS_LOG_MODES).default("off"),
     "<off|errors|all> which requests to write to the access log",
-    LIVE,
+    RELOADABLE,
   ),
   ...tracesShape,
   ...logShape,
   ...securityShape,
-  ...identityShape,
-  ...controlPlaneAccessShape,
+  ...identityFields,
+  ...controlPlaneAccessFields,
   takeOver: setting(
-    flag.default(false),
+    flagField.default(false),
     "share the listening ports with a running agent or gateway, in order to replace the old process",
   ),
   // The default is 1, which is enough for a sidecar; each worker uses as much memory as the first process.
@@ -109,20 +114,20 @@ export type ProxySettings = z.infer<z.ZodObject<typeof proxyShape>>;
 export const commandShape = {
   // With the default drain and close timeouts, a shutdown takes at most 85 s; systemd allows 90 s.
   stopTimeout: setting(
-    duration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
+    boundedDuration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
     "<duration> time that the application has to exit before the agent sends SIGKILL",
   ),
   stopSignals: setting(
-    words.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
+    wordsField.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
     "<names> additional signals that make the agent drain and stop the application, for example SIGWINCH",
   ),
   // Off by default, because SIGHUP terminates a program that does not handle it.
   forwardSighup: setting(
-    flag.default(false),
+    flagField.default(false),
     "forward SIGHUP to the application, in addition to reloading the agent's settings",
   ),
   shareTerminal: setting(
-    flag.optional(),
+    flagField.optional(),
     "give the application access to the terminal (/dev/tty). Ctrl-C then reaches the application directly, without draining requests first",
     { default: "on if the agent runs in the foreground of a terminal and registers no instances" },
   ),
@@ -130,22 +135,22 @@ export const commandShape = {
 
 export const agentSchema = z.strictObject({
   listen: setting(
-    address.default("127.0.0.1:15001"),
+    addressField.default("127.0.0.1:15001"),
     "<host:port> listen address of the proxy to which applications send their outgoing requests",
-    LIVE,
+    RELOADABLE,
   ),
   ...proxyShape,
   ...commandShape,
   // The default is longer than a typical request, and shorter than the stop timeout of supervisors.
   drainDeadline: setting(
-    duration({ minMs: 0, maxMs: 600_000 }).default(20_000),
+    boundedDuration({ minMs: 0, maxMs: 600_000 }).default(20_000),
     "<duration> at shutdown, maximum time to wait for other agents to stop sending requests to the application",
-    LIVE,
+    RELOADABLE,
   ),
   closeTimeout: setting(
-    duration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),
+    boundedDuration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),
     "<duration> at shutdown, maximum time to wait for open requests and TCP connections after draining",
-    LIVE,
+    RELOADABLE,
   ),
   workloadDir: setting(
     z.string().min(1).optional(),
@@ -176,7 +181,7 @@ export const agentSchema = z.strictObject({
         "readiness probes of the pod, which the agent runs itself while the kubelet's result is unknown",
       ),
       needsKubelet: setting(
-        flag.optional(),
+        flagField.optional(),
         "indicates that the pod has a readiness check that only the kubelet can evaluate",
       ),
     })
@@ -192,11 +197,11 @@ export const agentSchema = z.strictObject({
       )
       .default([]),
     "rules that map URL path prefixes to services",
-    LIVE,
+    RELOADABLE,
   ),
   // Other host names are rejected, because a web page could point its own domain at the agent (DNS rebinding).
   routeHosts: setting(
-    words
+    wordsField
       .pipe(
         z.array(
           z.string().regex(/^(\*|[A-Za-z0-9._-]+)$/, {
@@ -206,31 +211,31 @@ export const agentSchema = z.strictObject({
       )
       .default([]),
     "<names> host names for which the `routes` setting applies, in addition to IP addresses, localhost and *.weir",
-    LIVE,
+    RELOADABLE,
   ),
   upstream: setting(
-    z.preprocess((given) => (Array.isArray(given) ? given.join() : given), words).default([]),
+    z.preprocess((given) => (Array.isArray(given) ? given.join() : given), wordsField).default([]),
     "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name, and SERVICE:PORT_NAME or SERVICE@INSTANCE before the = to select a port or an instance. Append /tcp for a database or broker; repeatable",
-    { isRepeatable: true, ...LIVE },
+    { isRepeatable: true, ...RELOADABLE },
   ),
   keepTcpPortsOpen: setting(
-    flag.default(false),
+    flagField.default(false),
     "keep the local port of a TCP service bound while the service has no usable instance, so that no other user can take the port. Connections are then reset instead of refused",
   ),
   capture: setting(
-    flag.default(false),
+    flagField.default(false),
     "use nftables to redirect connections to --upstream addresses into the agent, and to block direct access to the application's ports; requires NET_ADMIN",
   ),
   captureAllow: setting(
     networks.default([]),
     "<networks> networks that may connect directly to the application's ports despite --capture, for example for health checks",
-    LIVE,
+    RELOADABLE,
   ),
   tcp: setting(
     z
       .array(
         z.strictObject({
-          listen: address,
+          listen: addressField,
           service: serviceField,
           acceptProxyProtocol: z.boolean().default(false),
           sendProxyProtocol: z.boolean().default(false),
@@ -238,12 +243,12 @@ export const agentSchema = z.strictObject({
       )
       .default([]),
     "TCP listeners that each forward connections to a service; the listeners can accept remote clients and use the PROXY protocol",
-    LIVE,
+    RELOADABLE,
   ),
   instances: setting(
     z.array(agentInstanceSchema).default([]),
     "local service instances that the agent registers and health-checks",
-    LIVE,
+    RELOADABLE,
   ),
 });
 

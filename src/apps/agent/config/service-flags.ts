@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { InboundInstanceSettings } from "../../../proxy/inbound-settings.ts";
-import { inboundField, sourceAddressField } from "../../../proxy/inbound-settings.ts";
+import { inboundSettingSchema, sourceAddressSchema } from "../../../proxy/inbound-settings.ts";
 import { statusesField } from "../../../proxy/settings-schema.ts";
 import { parseSettings, settingsError } from "../../../shared/config/parse-settings.ts";
 import { setting } from "../../../shared/config/setting.ts";
@@ -45,12 +45,12 @@ export const serviceFlagsSchema = z.strictObject({
     { default: "127.0.0.1 if the control plane is local, otherwise auto" },
   ),
   inbound: setting(
-    inboundField.optional(),
+    inboundSettingSchema.optional(),
     "<auto|host:port> listen address at which the agent proxies incoming requests to the application and reports the application's load to callers; `auto` chooses the address and port",
     { default: "auto if the agent has joined a secured cluster, otherwise off" },
   ),
   sourceAddress: setting(
-    sourceAddressField.optional(),
+    sourceAddressSchema.optional(),
     "<ip> local address from which the agent connects to the application, so that a database does not treat callers from the mesh as local clients",
     { default: "127.0.0.1" },
   ),

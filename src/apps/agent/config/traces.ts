@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { LIVE, setting } from "../../../shared/config/setting.ts";
+import { RELOADABLE, setting } from "../../../shared/config/setting.ts";
 
 /** The path at which collectors accept spans. Source: the OTLP specification. */
 const SPANS_PATH = "v1/traces";
@@ -14,7 +14,7 @@ export const tracesShape = {
       })
       .optional(),
     "<url> export trace spans to this OpenTelemetry collector (OTLP over HTTP)",
-    { default: "OTEL_EXPORTER_OTLP_ENDPOINT", ...LIVE },
+    { default: "OTEL_EXPORTER_OTLP_ENDPOINT", ...RELOADABLE },
   ),
   // The default is 0, because only callers know which of their requests belong to one trace.
   traceRate: setting(
@@ -24,7 +24,7 @@ export const tracesShape = {
       .max(1, { error: "must be a number from 0 to 1" })
       .default(0),
     "<0..1> fraction of untraced requests for which a new trace is started",
-    LIVE,
+    RELOADABLE,
   ),
 };
 

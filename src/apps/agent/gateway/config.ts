@@ -4,10 +4,10 @@ import type { GatewaySettings } from "../../../proxy/gateway.ts";
 import { splitServiceName, watchPlan } from "../../../proxy/settings.ts";
 import { timeoutsSetting } from "../../../proxy/settings-schema.ts";
 import { hostPattern } from "../../../routing/schema/route-schema.ts";
-import { address, duration, flag } from "../../../shared/config/fields.ts";
+import { addressField, boundedDuration, flagField } from "../../../shared/config/fields.ts";
 import { type SettingViolation, settingsError } from "../../../shared/config/parse-settings.ts";
 import { filePath, securityViolations } from "../../../shared/config/security-fields.ts";
-import { LIVE, setting } from "../../../shared/config/setting.ts";
+import { RELOADABLE, setting } from "../../../shared/config/setting.ts";
 import { serviceField, wholeNumber } from "../../../shared/config/word-fields.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import { type AgentConfigInput, exposedTokenViolations, parseInput } from "../config/input.ts";
@@ -40,9 +40,9 @@ export const gatewaySchema = z.strictObject({
   // Browser applications hold long polls for 25 to 60 s.
   timeouts: timeoutsSetting(120_000),
   admin: setting(
-    address.default("127.0.0.1:15002"),
+    addressField.default("127.0.0.1:15002"),
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
-    LIVE,
+    RELOADABLE,
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/gateway"),
@@ -52,32 +52,32 @@ export const gatewaySchema = z.strictObject({
   trustForwardedFor: setting(
     proxyShape.trustForwardedFor.unwrap().default([]),
     "<networks> networks of the load balancers whose X-Forwarded-* headers are trusted",
-    LIVE,
+    RELOADABLE,
   ),
   route: setting(
     serviceField.optional(),
     "<name> name of the Route resource that the gateway serves",
   ),
   http: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> public listen address for HTTP, for example `[::]:80` for IPv4 and IPv6",
-    LIVE,
+    RELOADABLE,
   ),
   https: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> public listen address for HTTPS, for example `[::]:443` for IPv4 and IPv6",
-    LIVE,
+    RELOADABLE,
   ),
   httpsCert: setting(
     filePath.optional(),
     "<file> certificate for the --https listener (PEM)",
-    LIVE,
+    RELOADABLE,
   ),
-  httpsKey: setting(filePath.optional(), "<file> private key for --https-cert", LIVE),
+  httpsKey: setting(filePath.optional(), "<file> private key for --https-cert", RELOADABLE),
   certificates: setting(
     certificateList,
     "additional HTTPS certificates, selected by the host name that the client requests (SNI)",
-    LIVE,
+    RELOADABLE,
   ),
   acme: setting(
     directory.optional(),
@@ -101,43 +101,47 @@ export const gatewaySchema = z.strictObject({
   listeners: setting(
     z
       .array(
-        z.strictObject({ listen: address, route: serviceField, certificates: certificateList }),
+        z.strictObject({
+          listen: addressField,
+          route: serviceField,
+          certificates: certificateList,
+        }),
       )
       .default([]),
     "additional public listeners, each with its own Route resource",
-    LIVE,
+    RELOADABLE,
   ),
-  redirect: setting(flag.optional(), "redirect HTTP requests to HTTPS", {
+  redirect: setting(flagField.optional(), "redirect HTTP requests to HTTPS", {
     default: "on if the gateway has an HTTPS listener",
-    ...LIVE,
+    ...RELOADABLE,
   }),
   redirectPort: setting(
     wholeNumber(1, 65_535).optional(),
     "<n> port number to use in redirects to HTTPS",
-    { default: "the port of the HTTPS listener", ...LIVE },
+    { default: "the port of the HTTPS listener", ...RELOADABLE },
   ),
   probes: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> additional plaintext listen address that serves only /ready and /metrics, so that the admin port can stay private",
-    LIVE,
+    RELOADABLE,
   ),
   maxConnections: setting(
     wholeNumber(1, 1_000_000).default(10_000),
     "<n> maximum number of open client connections",
   ),
   headTimeout: setting(
-    duration({ minMs: 100, maxMs: 600_000 }).default(10_000),
+    boundedDuration({ minMs: 100, maxMs: 600_000 }).default(10_000),
     "<duration> maximum time for a client to send the request headers",
   ),
   idleTimeout: setting(
-    duration({ minMs: 100, maxMs: 86_400_000 }).default(75_000),
+    boundedDuration({ minMs: 100, maxMs: 86_400_000 }).default(75_000),
     "<duration> close a client connection after this time without a request",
   ),
   // The default fits the 30 s that Kubernetes allows for a stop, and the 90 s of the systemd unit.
   closeTimeout: setting(
     agentSchema.shape.closeTimeout,
     "<duration> at shutdown, maximum time to wait for open requests and WebSockets. Keep it below the supervisor's stop timeout",
-    LIVE,
+    RELOADABLE,
   ),
 });
 

@@ -2,16 +2,16 @@
 
 import type { GatewaySettings } from "../../../proxy/gateway.ts";
 import { TrustedProxies } from "../../../proxy/request/client-address.ts";
-import { createEdge } from "../../../proxy/request/edge-path.ts";
+import { createGatewayEdge } from "../../../proxy/request/edge-path.ts";
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
-import { NO_ROUTE } from "../../../shared/core/problem-phrases.ts";
+import { NO_ROUTE_PHRASE } from "../../../shared/core/problem-phrases.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
 import { startAdmin } from "../../../shared/http/admin-listener.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
-import type { Change } from "../runtime/change.ts";
+import type { ConfigChange } from "../runtime/change.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import {
@@ -20,7 +20,7 @@ import {
   type StartOptions,
   withKnownReplicas,
 } from "../runtime/open-runtime.ts";
-import { isDefault, processesSharingLimit } from "../runtime/settings.ts";
+import { isDefaultSetting, processesSharingLimit } from "../runtime/settings.ts";
 import { openGatewayCertificates } from "./certificates/manage-certificates.ts";
 import { type GatewayConfig, gatewaySettings } from "./config.ts";
 import { PublicListeners, type PublicListenersOptions } from "./io/public-listeners.ts";
@@ -94,12 +94,12 @@ async function startGateway(
   proxy.addStatus({ whyNotReady: () => whyNoRoute(proxy, gatewaySettings(current)) });
   proxy.addStatus({ whyNotReady: kept.whyNotReady, certificates: kept.states });
 
-  const prepare = async (config: GatewayConfig, change: Change): Promise<void> => {
+  const prepare = async (config: GatewayConfig, change: ConfigChange): Promise<void> => {
     const settings = gatewaySettings(config);
     const neededAtStart = settings.acme ? "none" : "some";
     const requests = listeners.prepare(settings, change.isStart ? neededAtStart : "new", change);
     const admin = probesListeners(settings, opened.pages);
-    const mayMoveAdmin = movesDefaultPorts && isDefault(config, "admin");
+    const mayMoveAdmin = movesDefaultPorts && isDefaultSetting(config, "admin");
     const subscribe = [...config.subscribe, ...settings.ports.map(({ route }) => route)];
     await opened.prepare(
       { config: { ...config, subscribe } },
@@ -147,7 +147,7 @@ export function publicListenersOf(
 ): PublicListeners {
   const balancers = new TrustedProxies(config.proxyProtocol);
   const isBalancer = (address: string): boolean => address !== "" && balancers.trusts(address);
-  const edge = { ...createEdge(proxy.plane.path), isBalancer };
+  const edge = { ...createGatewayEdge(proxy.plane.path), isBalancer };
   const workers = processesSharingLimit(config, "maxConnections");
   const addressOf = (key: string): string | undefined => proxy.listeners.preparedAddress(key);
   return new PublicListeners({ ...deps, edge, clock, workers, addressOf });
@@ -169,7 +169,9 @@ function whyNoRoute({ plane }: MeshProxy, settings: GatewaySettings): string[] {
   const entries = keys.map((key) => plane.table.entry(key));
   if (entries.some((one) => one?.origin === "waiting" || one?.upstream.rules !== undefined))
     return [];
-  return keys.map((key) => `${NO_ROUTE} ${key}: check --route, or create it with \`weir apply\``);
+  return keys.map(
+    (key) => `${NO_ROUTE_PHRASE} ${key}: check --route, or create it with \`weir apply\``,
+  );
 }
 
 function routesOf({ ports }: GatewaySettings): ServiceKey[] {

@@ -1,6 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { liveKeysOf } from "../../../shared/config/setting.ts";
-import { type Dependents, planProxyReload, type ReloadPlan } from "../runtime/reload-plan.ts";
+import {
+  type DependentSettings,
+  planProxyReload,
+  type ReloadPlan,
+} from "../runtime/reload-plan.ts";
 import { type GatewayConfig, gatewaySchema, gatewaySettings, gatewayViolations } from "./config.ts";
 
 const LIVE: readonly string[] = liveKeysOf(gatewaySchema.shape);
@@ -8,7 +12,7 @@ const PORTS = ["http", "https", "listeners", "redirect", "redirectPort"];
 const CERTIFICATES = ["httpsCert", "httpsKey", "certificates"];
 
 /** Port changes wait for these settings, or a new port could expose the old Route or ignore PROXY headers. */
-const DEPENDENTS: Dependents = { namespace: PORTS, route: PORTS, proxyProtocol: PORTS };
+const DEPENDENTS: DependentSettings = { namespace: PORTS, route: PORTS, proxyProtocol: PORTS };
 
 /**
  * Decides which new settings a running gateway can apply. Port changes, and then certificate changes, are deferred to a

@@ -1,15 +1,15 @@
 import { join } from "node:path";
 import { z } from "zod";
-import { identityShape, withTokenAddresses } from "../../../identity/identity-fields.ts";
+import { identityFields, withTokenAddresses } from "../../../identity/identity-fields.ts";
 import { splitServiceName } from "../../../proxy/settings.ts";
 import { instanceSchema } from "../../../proxy/settings-schema.ts";
-import { address } from "../../../shared/config/fields.ts";
+import { addressField } from "../../../shared/config/fields.ts";
 import { type SettingViolation, settingsError } from "../../../shared/config/parse-settings.ts";
-import { LIVE, setting } from "../../../shared/config/setting.ts";
+import { RELOADABLE, setting } from "../../../shared/config/setting.ts";
 import { withoutSecrets } from "../../../shared/config/without-secrets.ts";
 import { serviceField } from "../../../shared/config/word-fields.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
-import { joinHostPort, overlaps } from "../../../shared/core/host-port.ts";
+import { addressesOverlap, joinHostPort } from "../../../shared/core/host-port.ts";
 import {
   isInstanceId,
   type ServiceKey,
@@ -32,7 +32,7 @@ const SHORTHAND = serviceFlagsSchema.omit({ service: true, instance: true, metad
 
 const entrySchema = z.strictObject({
   service: serviceField,
-  listen: address.optional(),
+  listen: addressField.optional(),
   ...SHORTHAND,
   metadata: instanceSchema.shape.metadata,
   instances,
@@ -40,8 +40,8 @@ const entrySchema = z.strictObject({
   tcp,
   routes,
   metrics,
-  admin: address.default("127.0.0.1:0"),
-  join: identityShape.join,
+  admin: addressField.default("127.0.0.1:0"),
+  join: identityFields.join,
 });
 
 /** An entry of `programs`. Nested instances default to the entry's service. */
@@ -73,7 +73,7 @@ export const machineSchema = agentSchema.extend({
       .max(MAX_PROGRAMS, { error: `an agent serves at most ${MAX_PROGRAMS} programs` })
       .optional(),
     "applications that share this agent, each with its own port, upstreams and identity",
-    LIVE,
+    RELOADABLE,
   ),
 });
 
@@ -134,11 +134,11 @@ function programConfig(
 
 /** Returns the agent id of a `programs` entry that has no request port from which to derive an id. */
 export function idOfProgram(program: ServiceKey): string {
-  const id = defaultId(directoryOf(program), "agent");
+  const id = defaultId(programDirName(program), "agent");
   return isInstanceId(id) ? id : defaultId(hash64(program).toString(16), "agent");
 }
 
-export function directoryOf(program: ServiceKey): string {
+export function programDirName(program: ServiceKey): string {
   const { namespace, service } = splitServiceKey(program);
   return `${service}.${namespace}`;
 }
@@ -187,8 +187,8 @@ function programSettings(entry: ProgramEntry, machine: AgentSettings) {
       admin,
       join: token,
       identity: undefined,
-      id: machine.id === "" ? idWithoutMachine : `${machine.id}:${directoryOf(program)}`,
-      stateDir: join(machine.stateDir, "programs", directoryOf(program)),
+      id: machine.id === "" ? idWithoutMachine : `${machine.id}:${programDirName(program)}`,
+      stateDir: join(machine.stateDir, "programs", programDirName(program)),
       instances: all.map((one) => ({ ...one, metadata: { ...metadata, ...one.metadata } })),
       metrics: entry.metrics === "auto" ? machine.metrics : entry.metrics,
     },
@@ -250,7 +250,7 @@ function clashes(programs: readonly ProgramConfig[], admin: string): SettingViol
     if (programs.slice(0, i).some(({ program }) => program === one.program))
       return { path, description: `${one.program} has two entries; list its instances in one` };
     return fixedAddresses(one).flatMap((taken) => {
-      const [, owner] = [...owners].find(([address]) => overlaps(address, taken)) ?? [];
+      const [, owner] = [...owners].find(([address]) => addressesOverlap(address, taken)) ?? [];
       owners.set(taken, `a port of ${one.program}`);
       return owner ? { path, description: `${taken} is also ${owner}; choose another` } : [];
     });

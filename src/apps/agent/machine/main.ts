@@ -6,25 +6,25 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
-import { settingsForCommand } from "../application/config.ts";
+import { commandOnlySettings } from "../application/config.ts";
 import { openApplication } from "../application/open-application.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
 import { rejectRoleChange } from "../application/running-agent.ts";
 import type { AgentConfig } from "../config.ts";
-import type { Change } from "../runtime/change.ts";
+import type { ConfigChange } from "../runtime/change.ts";
 import { adminListener } from "../runtime/io/admin-listeners.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { ListenerSet } from "../runtime/listener-set.ts";
 import {
   openRuntime,
-  type Runtime,
+  type ProcessRuntime,
   type StartOptions,
   withKnownReplicas,
 } from "../runtime/open-runtime.ts";
-import { isDefault } from "../runtime/settings.ts";
-import { directoryOf, type MachineConfig, type ProgramConfig } from "./config.ts";
+import { isDefaultSetting } from "../runtime/settings.ts";
+import { type MachineConfig, type ProgramConfig, programDirName } from "./config.ts";
 import { machinePages, type ProgramView, programView } from "./pages.ts";
-import { type OpenProgram, Programs } from "./programs.ts";
+import { type OpenedProgram, Programs } from "./programs.ts";
 import { requireSvid, ServiceIdentity } from "./service-identity.ts";
 
 /** Settings that the process reads only at startup. If one of them changes, a reload leaves all programs unchanged. */
@@ -71,7 +71,7 @@ async function startMachine(
 ): Promise<RunningMachine> {
   const runtime = await openRuntime(first, version, { address: first.admin }, cleanup);
   const { log, security, changes } = runtime;
-  const unused = settingsForCommand(first);
+  const unused = commandOnlySettings(first);
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
   let current = first;
   let isFileInForce = true;
@@ -84,8 +84,8 @@ async function startMachine(
     isFileInForce: () => isFileInForce,
   });
   const admin = new ListenerSet();
-  const prepareAdmin = (config: MachineConfig, change: Change): void => {
-    const mayMove = movesDefaultPorts && isDefault(config, "admin");
+  const prepareAdmin = (config: MachineConfig, change: ConfigChange): void => {
+    const mayMove = movesDefaultPorts && isDefaultSetting(config, "admin");
     admin.prepare(
       [adminListener(config.admin, pages, { security, mayMove, isAnnounced: false })],
       change,
@@ -94,7 +94,10 @@ async function startMachine(
       current = config;
     });
   };
-  const prepare = async (wanted: AgentConfig, change: Change): Promise<SettingsReloadResult> => {
+  const prepare = async (
+    wanted: AgentConfig,
+    change: ConfigChange,
+  ): Promise<SettingsReloadResult> => {
     rejectRoleChange(first.role, wanted.role);
     security.reload();
     const { programs: entries, sources } = wanted as MachineConfig;
@@ -149,9 +152,9 @@ async function startMachine(
 /** The entry's own identity takes precedence over the machine's. @throws MeshError */
 async function openProgram(
   given: ProgramConfig,
-  machine: Runtime,
+  machine: ProcessRuntime,
   cleanup: CleanupStack,
-): Promise<OpenProgram> {
+): Promise<OpenedProgram> {
   const { program } = given;
   const log = logOf(program, machine.log);
   let own = await openJoinedIdentity(given, log, 0, cleanup.signal);
@@ -162,7 +165,7 @@ async function openProgram(
   cleanup.defer(() => member?.stop());
   const cache = {
     ...machine.cache,
-    path: join(machine.cache.path, "programs", directoryOf(program)),
+    path: join(machine.cache.path, "programs", programDirName(program)),
   };
   const options = { traits: {}, member, caller: program };
   const application = await openApplication(
@@ -176,7 +179,7 @@ async function openProgram(
   const prepareJoin = async (
     wanted: ProgramConfig,
     identity: ServiceIdentity,
-    change: Change,
+    change: ConfigChange,
   ): Promise<void> => {
     const [former, next] = [own, await openJoinedIdentity(wanted, log, 0)];
     if (next === undefined) return;

@@ -7,8 +7,8 @@ import { isTransient } from "../../../shared/core/transient-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import type { Application } from "../application/open-application.ts";
-import type { Change } from "../runtime/change.ts";
+import type { ApplicationProxy } from "../application/open-application.ts";
+import type { ConfigChange } from "../runtime/change.ts";
 import type { ChangeQueue } from "../runtime/change-queue.ts";
 import { idOfProgram, type ProgramConfig } from "./config.ts";
 
@@ -25,13 +25,13 @@ export interface Program {
   attempt: Promise<void>;
 }
 
-export interface OpenProgram {
-  readonly application: Application;
+export interface OpenedProgram {
+  readonly application: ApplicationProxy;
   /** Prepares new settings, including a new join token. */
-  reload(wanted: ProgramConfig, change: Change): Promise<SettingsReloadResult>;
+  reload(wanted: ProgramConfig, change: ConfigChange): Promise<SettingsReloadResult>;
 }
 
-interface RunningProgram extends OpenProgram {
+interface RunningProgram extends OpenedProgram {
   readonly cleanup: CleanupStack;
   /** The request port from which the agent id and the upstream addresses were derived. */
   readonly firstListen: string;
@@ -42,7 +42,7 @@ export interface ProgramsDependencies {
   readonly random: Random;
   readonly log: Log;
   readonly changes: ChangeQueue;
-  open(config: ProgramConfig, cleanup: CleanupStack): Promise<OpenProgram>;
+  open(config: ProgramConfig, cleanup: CleanupStack): Promise<OpenedProgram>;
 }
 
 /**
@@ -107,7 +107,10 @@ export class Programs {
   }
 
   /** Prepares added, changed and removed entries. @throws MeshError that names the entry */
-  async prepare(wanted: readonly ProgramConfig[], change: Change): Promise<SettingsReloadResult> {
+  async prepare(
+    wanted: readonly ProgramConfig[],
+    change: ConfigChange,
+  ): Promise<SettingsReloadResult> {
     const known = new Map(this.#programs.map((one) => [one.config.program, one]));
     const [applied, needRestart]: [string[], string[]] = [[], []];
     const next: Program[] = [];
@@ -119,7 +122,7 @@ export class Programs {
         program.notApplied = error;
         throw named(config.program, error);
       };
-      const onPrepare: Change["onPrepare"] = (step) =>
+      const onPrepare: ConfigChange["onPrepare"] = (step) =>
         change.onPrepare(() => Promise.resolve().then(step).catch(blame));
       const result = await this.#prepareEntry(program, config, isNew, {
         ...change,
@@ -153,7 +156,7 @@ export class Programs {
     program: Program,
     config: ProgramConfig,
     isNew: boolean,
-    change: Change,
+    change: ConfigChange,
   ): Promise<SettingsReloadResult> {
     change.onCommit(() => {
       program.config = config;
@@ -222,7 +225,7 @@ export class Programs {
   }
 
   /** The reload completes when the instances have drained. Connections may stay open longer, up to `closeTimeout`. */
-  #prepareRemoval({ application, cleanup }: RunningProgram, change: Change): void {
+  #prepareRemoval({ application, cleanup }: RunningProgram, change: ConfigChange): void {
     const { proxy } = application;
     proxy.listeners.offer(change);
     proxy.adminListeners.offer(change);
@@ -245,7 +248,7 @@ export class Programs {
 async function prepareStart(
   program: Program,
   running: RunningProgram,
-  change: Change,
+  change: ConfigChange,
 ): Promise<void> {
   await running.application.start(withEntryErrors({ ...change, isStart: true }));
   change.onCommit(() => {
@@ -265,7 +268,7 @@ function newProgram(config: ProgramConfig, takeOver: boolean): Program {
 }
 
 /** Makes bind errors refer to the `programs` entry, because an entry has no command-line flags. */
-function withEntryErrors(change: Change): Change {
+function withEntryErrors(change: ConfigChange): ConfigChange {
   return {
     ...change,
     bind: { ...change.bind, flag: "its entry of programs", errorCode: "LISTEN_FAILED" },

@@ -1,9 +1,9 @@
-import { overlaps } from "../../../shared/core/host-port.ts";
+import { addressesOverlap } from "../../../shared/core/host-port.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
-import type { Change, PortOffer } from "./change.ts";
+import type { ConfigChange, PortOffer } from "./change.ts";
 
 export interface StartChangeOptions {
   /** Whether to share the ports with the running process that has bound them. */
@@ -25,7 +25,7 @@ export class ChangeQueue {
    * @throws the error of a preparation, after all preparations were undone
    */
   apply<Result>(
-    plan: (change: Change) => Result | Promise<Result>,
+    plan: (change: ConfigChange) => Result | Promise<Result>,
     start?: StartChangeOptions,
   ): Promise<Result> {
     return this.#changes.run(async () => {
@@ -44,7 +44,7 @@ export class ChangeQueue {
   }
 
   async #commit<Result>(
-    plan: (change: Change) => Result | Promise<Result>,
+    plan: (change: ConfigChange) => Result | Promise<Result>,
     start: StartChangeOptions | undefined,
   ): Promise<{ result: Result; retirements: readonly (() => unknown)[] }> {
     const preparations: (() => unknown)[] = [];
@@ -54,7 +54,7 @@ export class ChangeQueue {
     const inherited: string[] = [];
     const rollback = new CleanupStack();
     const committed = Promise.withResolvers<void>();
-    const change: Change = {
+    const change: ConfigChange = {
       bind: { takeOver: start?.takeOver, serveAfter: committed.promise },
       isStart: start !== undefined,
       onPrepare: (step) => void preparations.push(step),
@@ -64,7 +64,7 @@ export class ChangeQueue {
       offer: (offer) => void offers.push(offer),
       inherit(spec) {
         const taken = offers.filter(({ addresses }) =>
-          addresses.some((one) => overlaps(one, spec.address)),
+          addresses.some((one) => addressesOverlap(one, spec.address)),
         );
         if (taken.length === 0) return false;
         checkInheritance(spec, taken, inherited);
@@ -107,7 +107,7 @@ function checkInheritance(
   offers: readonly PortOffer[],
   inherited: readonly string[],
 ): void {
-  if (inherited.some((other) => overlaps(other, address)))
+  if (inherited.some((other) => addressesOverlap(other, address)))
     throw new MeshError(
       "INVALID_ARGUMENT",
       `two listeners have the address ${address}; choose another port for one of them`,

@@ -6,7 +6,7 @@ import type { BindOptions, ListenerSpec } from "../../../shared/listener/listene
  * Each part of the agent compares the two configurations, and registers the steps for its differences. The steps run in the
  * order of the methods below. Until the commit, nothing may affect the running configuration.
  */
-export interface Change {
+export interface ConfigChange {
   readonly bind: BindOptions;
   /** Whether this is the proxy's startup, and not a reload. */
   readonly isStart: boolean;

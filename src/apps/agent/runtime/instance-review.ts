@@ -1,5 +1,9 @@
 import { type InboundInstance, inboundLabels } from "../../../proxy/inbound-address.ts";
-import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../../../shared/core/agent-labels.ts";
+import {
+  NOT_HTTP_LABEL,
+  SOURCE_LABEL,
+  SOURCE_LOOPBACK,
+} from "../../../shared/core/agent-labels.ts";
 import type { HostPort } from "../../../shared/core/host-port.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
@@ -64,7 +68,7 @@ export class InstanceReview {
 
   #checkSource(): void {
     const { placed, enforcesRules } = this.#instance;
-    if (this.labels[SOURCE_LABEL] !== FROM_LOOPBACK || enforcesRules()) return;
+    if (this.labels[SOURCE_LABEL] !== SOURCE_LOOPBACK || enforcesRules()) return;
     this.#deps.log.warn(
       { instance: placed.key },
       "all callers reach this TCP service from 127.0.0.1, and many databases ask local clients for no password. Set --source-address, or add access rules",

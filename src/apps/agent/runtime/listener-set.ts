@@ -1,6 +1,6 @@
 import { isPortMoved, portOf, withoutPort } from "../../../shared/core/host-port.ts";
 import type { ListenerSpec, OpenListener } from "../../../shared/listener/listener.ts";
-import type { Change } from "./change.ts";
+import type { ConfigChange } from "./change.ts";
 
 /** The grace period for a closed listener's idle connections; short, so that clients notice if the port stays closed. */
 export const IDLE_GRACE_MS = 1_000;
@@ -31,7 +31,7 @@ export class ListenerSet {
   }
 
   /** Opens the listeners that are new in `specs`, and closes those that `specs` no longer contains at the commit. */
-  prepare(specs: readonly ListenerSpec[], change: Change): void {
+  prepare(specs: readonly ListenerSpec[], change: ConfigChange): void {
     const kept = new Map(specs.map((spec) => [spec.key, this.#reusable(spec)]));
     const removed = [...this.#open].filter(([key, listener]) => kept.get(key) !== listener);
     this.#offer(removed, change);
@@ -49,7 +49,7 @@ export class ListenerSet {
   }
 
   /** Lets other listeners inherit these ports. Ports that are not handed over stay open until `close`. */
-  offer(change: Change): void {
+  offer(change: ConfigChange): void {
     this.#offer(
       [...this.#open].filter(([, listener]) => !this.#stopped.has(listener)),
       change,
@@ -69,7 +69,7 @@ export class ListenerSet {
     return mayMove || !isPortMoved(address, listener.address) ? listener : undefined;
   }
 
-  #offer(listeners: readonly (readonly [string, OpenListener])[], change: Change): void {
+  #offer(listeners: readonly (readonly [string, OpenListener])[], change: ConfigChange): void {
     for (const [key, listener] of listeners) {
       const { address = "", inboundOf } = this.#specs.get(key) ?? {};
       const configured = `${withoutPort(address)}:${portOf(listener.address)}`;
@@ -91,7 +91,7 @@ export class ListenerSet {
   }
 }
 
-async function open(spec: ListenerSpec, change: Change): Promise<OpenListener> {
+async function open(spec: ListenerSpec, change: ConfigChange): Promise<OpenListener> {
   const { address, mayMove = false } = spec;
   const listener = await spec.open(address, {
     ...change.bind,

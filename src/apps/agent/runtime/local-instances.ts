@@ -20,7 +20,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { whyNotServing } from "../admin/readiness.ts";
-import type { Change } from "./change.ts";
+import type { ConfigChange } from "./change.ts";
 import { instanceChanges } from "./instance-changes.ts";
 import {
   InstanceReview,
@@ -101,7 +101,7 @@ export class LocalInstances {
   }
 
   /** @returns a function that updates the registrations. Call it at the commit, when the data plane has started. */
-  async prepare(wanted: readonly InboundInstance[], change: Change): Promise<() => void> {
+  async prepare(wanted: readonly InboundInstance[], change: ConfigChange): Promise<() => void> {
     const running = Array.from(this.#current.values(), ({ configured }) => configured);
     const { started, updated, removed } = instanceChanges(running, wanted);
     const leaving = new Set([...started, ...removed].map(({ key }) => key));
@@ -146,7 +146,7 @@ export class LocalInstances {
   }
 
   /** Lets other listeners inherit the inbound ports, because the whole proxy is being removed. */
-  offer(change: Change): void {
+  offer(change: ConfigChange): void {
     for (const { listeners } of this.#served) listeners.offer(change);
   }
 
@@ -183,7 +183,10 @@ export class LocalInstances {
     await Promise.all(Array.from(this.#served, (one) => this.#close(one)));
   }
 
-  async #prepareInstance(configured: InboundInstance, change: Change): Promise<ServedInstance> {
+  async #prepareInstance(
+    configured: InboundInstance,
+    change: ConfigChange,
+  ): Promise<ServedInstance> {
     const placed = await this.#deps.placeInstance(configured);
     const options = { ...this.#pathOptions, connectTimeoutMs: this.#config().timeouts.connect };
     const ports = new InboundPorts(placed, options, this.#plane.security);

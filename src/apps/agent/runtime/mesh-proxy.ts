@@ -15,13 +15,13 @@ import { whyNotServing } from "../admin/readiness.ts";
 import { type TappedWorkers, TapResponder } from "../admin/tap-answers.ts";
 import { trafficPage } from "../admin/traffic-page.ts";
 import { defaultId } from "../config/schema.ts";
-import type { Change } from "./change.ts";
+import type { ConfigChange } from "./change.ts";
 import { IDLE_GRACE_MS, ListenerSet } from "./listener-set.ts";
 import { type InstanceDependencies, LocalInstances } from "./local-instances.ts";
 import {
   type ProxyConfig,
   type ProxyPlan,
-  type ProxyTraits,
+  type ProxyRoleOptions,
   perProcessConfig,
 } from "./settings.ts";
 import { type TraceDependencies, TraceExport } from "./trace-export.ts";
@@ -64,7 +64,7 @@ export class MeshProxy {
   #closed: Promise<void> | undefined;
 
   /** Opens no port and no connection. The proxy starts when its first configuration is committed. */
-  constructor(config: ProxyConfig, traits: ProxyTraits, deps: ProxyDependencies) {
+  constructor(config: ProxyConfig, traits: ProxyRoleOptions, deps: ProxyDependencies) {
     const { clock, log, workers } = deps;
     this.#config = config;
     this.#deps = deps;
@@ -122,7 +122,7 @@ export class MeshProxy {
   async prepare(
     plan: ProxyPlan,
     listeners: readonly ListenerSpec[],
-    change: Change,
+    change: ConfigChange,
   ): Promise<void> {
     const { config, routes = [], routeHosts = [], upstreams = [], instances = [] } = plan;
     change.onCommit(() => {

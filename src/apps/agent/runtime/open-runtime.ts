@@ -12,7 +12,7 @@ import { withInboundAddress } from "../../../proxy/inbound-address.ts";
 import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
-import { Admission } from "../../../shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../shared/listener/admission.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import {
   type OpenListenerSecurity,
@@ -25,13 +25,17 @@ import type { Prober } from "../../../shared/probe/prober.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import type { Workers } from "../workers/workers.ts";
-import type { Change } from "./change.ts";
+import type { ConfigChange } from "./change.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { adminListener, metricsListeners } from "./io/admin-listeners.ts";
 import { PROBERS, requestDependencies } from "./io/request-dependencies.ts";
-import { type AgentName, type CacheDirectory, claimStateDirectory } from "./io/state-directory.ts";
+import {
+  type AgentDiscriminator,
+  type CacheDirectory,
+  claimStateDirectory,
+} from "./io/state-directory.ts";
 import { MeshProxy } from "./mesh-proxy.ts";
-import type { ProxyConfig, ProxyPlan, ProxyTraits } from "./settings.ts";
+import type { ProxyConfig, ProxyPlan, ProxyRoleOptions } from "./settings.ts";
 
 /** How long a join waits for the control plane, which may be booting at the same time. */
 const JOIN_PATIENCE_MS = 60_000;
@@ -45,11 +49,11 @@ export interface StartOptions {
 }
 
 /** The resources that all proxies of one process share. */
-export interface Runtime {
+export interface ProcessRuntime {
   readonly softwareVersion: string;
   readonly log: Log;
   readonly security: OpenListenerSecurity;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   readonly changes: ChangeQueue;
   readonly cache: CacheDirectory;
   /** `undefined` if the process has not joined a secured cluster. */
@@ -60,9 +64,9 @@ export interface Runtime {
 export async function openRuntime(
   config: ProxyConfig,
   softwareVersion: string,
-  name: AgentName,
+  name: AgentDiscriminator,
   cleanup: CleanupStack,
-): Promise<Runtime> {
+): Promise<ProcessRuntime> {
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = await cleanup.open(
     () => openListenerSecurity(config, clock, log),
@@ -76,7 +80,7 @@ export async function openRuntime(
     () => claimStateDirectory(config.stateDir, config, name, log),
     (claimed) => claimed.release(),
   );
-  const admission = new Admission();
+  const admission = new ProgramAdmission();
   return { softwareVersion, log, security, admission, changes: new ChangeQueue(), cache, joined };
 }
 
@@ -91,7 +95,7 @@ export function withKnownReplicas<Config extends ProxyConfig>(
 }
 
 export interface ProxyOptions {
-  readonly traits: ProxyTraits;
+  readonly traits: ProxyRoleOptions;
   /** The identity with which the proxy authenticates to the control plane. */
   readonly member: MeshIdentity | undefined;
   /** The identity for mutual TLS between agents. Default: `member`. */
@@ -109,7 +113,7 @@ export interface RoleListeners {
   readonly mayMoveAdmin: boolean;
 }
 
-export interface OpenProxy {
+export interface OpenedProxy {
   readonly proxy: MeshProxy;
   readonly pools: EndpointPools;
   /** The admin pages, which cover all worker processes. */
@@ -117,7 +121,7 @@ export interface OpenProxy {
   readonly workers: Workers | undefined;
   openApi(address: string): ControlPlaneApi;
   /** Prepares a configuration for the proxy, its admin ports and its workers. */
-  prepare(plan: ProxyPlan, listeners: RoleListeners, change: Change): Promise<void>;
+  prepare(plan: ProxyPlan, listeners: RoleListeners, change: ConfigChange): Promise<void>;
 }
 
 /**
@@ -130,10 +134,10 @@ export interface OpenProxy {
  */
 export async function openProxy(
   config: ProxyConfig,
-  runtime: Runtime,
+  runtime: ProcessRuntime,
   options: ProxyOptions,
   cleanup: CleanupStack,
-): Promise<OpenProxy> {
+): Promise<OpenedProxy> {
   const { softwareVersion, log, security, admission } = runtime;
   const { traits, member, identity = member, caller } = options;
   const { controlPlane, controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
@@ -210,7 +214,10 @@ function logStart({ id, listeners, adminListeners, instances }: MeshProxy, log: 
   log.info({ id, listen, ...admin, inbound: instances.addresses }, "the agent is up");
 }
 
-function endpointCache({ cache, log }: Runtime, member: MeshIdentity | undefined): LastKnownGood {
+function endpointCache(
+  { cache, log }: ProcessRuntime,
+  member: MeshIdentity | undefined,
+): LastKnownGood {
   const file = openLastKnownGood(cache.path, "--state-dir", clock, log, member);
   return {
     load: file.load,
@@ -228,8 +235,8 @@ function ownCertificate(
 
 /** Imports the worker code lazily, so that agents without workers do not load it. */
 async function newWorkers(
-  { softwareVersion, log }: Runtime,
-  traits: ProxyTraits,
+  { softwareVersion, log }: ProcessRuntime,
+  traits: ProxyRoleOptions,
   identity: MeshIdentity | undefined,
 ): Promise<Workers> {
   const [{ Workers }, { forkWorker: startWorker }] = await Promise.all([

@@ -14,9 +14,9 @@ const SETTING_OF: Readonly<Record<string, string>> = {
 };
 
 /** Maps a field to the reloadable settings that are deferred while a change of that field awaits a restart. */
-export type Dependents = Readonly<Record<string, readonly string[]>>;
+export type DependentSettings = Readonly<Record<string, readonly string[]>>;
 
-const DEPENDENTS: Dependents = {
+const DEPENDENTS: DependentSettings = {
   // These settings contain service names that were already qualified with the new namespace.
   namespace: ["subscribe", "services"],
   subscribeAll: ["subscribe"],
@@ -30,7 +30,7 @@ export function planProxyReload<Config extends ProxyConfig>(
   running: Config,
   wanted: Config,
   live: readonly string[],
-  dependents: Dependents = {},
+  dependents: DependentSettings = {},
 ): ReloadPlan<Config> {
   const differs = (name: string): boolean =>
     !isDeepStrictEqual(running[name as keyof Config], wanted[name as keyof Config]);

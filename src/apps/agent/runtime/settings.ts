@@ -31,7 +31,7 @@ export interface ProxyPlan {
 }
 
 /** The options that a role (such as gateway) fixes for a proxy's lifetime. See `DataPlaneOptions` for each field. */
-export interface ProxyTraits {
+export interface ProxyRoleOptions {
   readonly passesOutside?: boolean;
   readonly isInPod?: boolean;
   readonly gatewayRoute?: ServiceKey | undefined;
@@ -58,6 +58,6 @@ function isSet({ sources }: ProxyConfig, name: string): boolean {
   return sources.some((one) => one.name === name && one.source !== "default");
 }
 
-export function isDefault({ sources }: ProxyConfig, name: string): boolean {
+export function isDefaultSetting({ sources }: ProxyConfig, name: string): boolean {
   return sources.some((one) => one.name === name && one.source === "default");
 }

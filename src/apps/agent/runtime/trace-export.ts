@@ -4,7 +4,7 @@ import {
   type TracingOptions,
 } from "../../../proxy/telemetry/request-trace.ts";
 import type { SpanWriter } from "../../../telemetry/traces/span-writer.ts";
-import type { Change } from "./change.ts";
+import type { ConfigChange } from "./change.ts";
 import type { ProxyConfig } from "./settings.ts";
 
 export interface TraceDependencies extends Pick<TracingOptions, "clock" | "random"> {
@@ -25,7 +25,7 @@ export class TraceExport implements Tracer {
     this.#tracing?.begin(exchange, kind, nowMs);
 
   /** Keeps the connection to a collector whose URL has not changed. */
-  prepare({ traces: url, traceRate: rate }: ProxyConfig, change: Change): void {
+  prepare({ traces: url, traceRate: rate }: ProxyConfig, change: ConfigChange): void {
     const { clock, random, openSpans } = this.#deps;
     const former = this.#tracing?.writer;
     let writer = former;

@@ -2,7 +2,7 @@ import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { InboundInstanceSettings } from "../../../proxy/inbound-settings.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import type { AgentSettings } from "../config/schema.ts";
-import { isDefault } from "../runtime/settings.ts";
+import { isDefaultSetting } from "../runtime/settings.ts";
 
 type PodSettings = NonNullable<AgentSettings["sidecar"]>;
 
@@ -25,7 +25,7 @@ export function sidecarConfig(
     ...config,
     role: "sidecar",
     sidecar,
-    sparesUndeclared: isDefault(config, "timeouts.request"),
+    sparesUndeclared: isDefaultSetting(config, "timeouts.request"),
     instances: instances.map((local, i) => inPod(local, entries[i], sidecar)),
   };
 }

@@ -4,14 +4,14 @@ import { FakeLog } from "../../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { settingsFor } from "../../../proxy/settings.ts";
 import { requestTimeoutOf } from "../../../proxy/upstream/service-settings.ts";
-import { matchVia, routeTable } from "../../../routing/core/match.ts";
+import { matchViaConnection, routeTable } from "../../../routing/core/match.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { ProbeResult, ProbeTarget } from "../../../shared/probe/prober.ts";
 import { agentSchema } from "../config/schema.ts";
 import { agentConfigFrom } from "../config.ts";
 import { PodHealth } from "./pod-health.ts";
 import type { SidecarSettings } from "./pod-probes.ts";
-import { followSelection } from "./selection.ts";
+import { labelWhileUnselected } from "./selection.ts";
 
 const READY = { container: "app", port: 80, http: "/ready", interval: "10s", rise: 1, fall: 3 };
 const PORT = { port: 80, interval: "1s", rise: 1 };
@@ -63,7 +63,7 @@ it("a pod stays unhealthy and labelled unselected until a current kubelet result
     marks.push(instances[0]?.instance.metadata.get("kubernetes.condition"));
     return { applied: [], needRestart: [] };
   };
-  followSelection(health, config, reload, new FakeLog());
+  labelWhileUnselected(health, config, reload, new FakeLog());
   hear("ready");
   hear("unselected");
   expect([await isHealthyAfter(2), await isHealthyAfter(1)]).toEqual([true, false]);
@@ -87,7 +87,7 @@ it.each([
     const sidecar = { host: "10.0.0.2", port: 15_003, leaveFile: "/leave" };
     const fileText = JSON.stringify({ ...settings, sidecar });
     const config = agentConfigFrom({ flags: {}, env: {}, fileText });
-    const route = matchVia(routeTable("default", []), host, host, "/");
+    const route = matchViaConnection(routeTable("default", []), host, host, "/");
     expect(requestTimeoutOf(settingsFor(config, serviceKey("default", "orders")), route)).toBe(
       timeoutMs,
     );

@@ -1,5 +1,5 @@
 import { LOOPBACK } from "../../../client/own-address.ts";
-import { UNSELECTED } from "../../../shared/core/kubernetes-metadata.ts";
+import { UNSELECTED_CONDITION } from "../../../shared/core/kubernetes-metadata.ts";
 import type { PodReadiness } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
@@ -101,7 +101,7 @@ export class PodHealth implements Prober {
 
   #noteSelection({ state, current, detail }: PodReadiness): void {
     const nowMs = this.#deps.clock.nowMs();
-    if (state === UNSELECTED) {
+    if (state === UNSELECTED_CONDITION) {
       const servesUntilMs = nowMs + (this.#wasReady ? UNSELECTED_GRACE_MS : 0);
       this.#unselected ??= { why: detail, servesUntilMs };
       this.#mark(Number.POSITIVE_INFINITY);

@@ -1,6 +1,6 @@
 import { HealthMonitor } from "../../../client/health-monitor.ts";
 import { MAX_REDIRECTS, probeRedirectTarget } from "../../../client/probe-redirect.ts";
-import { probePlan } from "../../../proxy/local-instances.ts";
+import { createProbePlan } from "../../../proxy/local-instances.ts";
 import { withoutBrackets } from "../../../shared/core/host-port.ts";
 import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../shared/core/probe-state.ts";
 import type { Random } from "../../../shared/core/random.ts";
@@ -48,7 +48,7 @@ export class PodProbes {
       const prober = this.#proberOf(wasReady ? 0 : probe.delay, hostOf);
       // As in the kubelet, the full success threshold also applies to the first transition to ready.
       const unready = { ...UNPROVEN_PROBE_STATE, isProven: probe.rise > 1 };
-      const plan = { ...probePlan(probe, host, probe.port), prober };
+      const plan = { ...createProbePlan(probe, host, probe.port), prober };
       this.#monitor.add(String(i), plan, wasReady ? HEALTHY_PROBE_STATE : unready);
     }
   }

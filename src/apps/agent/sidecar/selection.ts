@@ -1,4 +1,4 @@
-import { CONDITION_KEY, UNSELECTED } from "../../../shared/core/kubernetes-metadata.ts";
+import { CONDITION_KEY, UNSELECTED_CONDITION } from "../../../shared/core/kubernetes-metadata.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
@@ -12,7 +12,7 @@ type AgentConfig = Parameters<Reload>[0];
  * Labels the pod's instances while its Service selects other pods, so that callers reach those through Kubernetes.
  * @returns a reload function that preserves the label
  */
-export function followSelection(
+export function labelWhileUnselected(
   health: Pick<PodHealth, "isMarked" | "onSelection">,
   first: AgentConfig,
   reload: Reload,
@@ -38,7 +38,7 @@ export function followSelection(
 
 function asUnselected(config: AgentConfig): AgentConfig {
   const instances = config.instances.map((local) => {
-    const metadata = new Map(local.instance.metadata).set(CONDITION_KEY, UNSELECTED);
+    const metadata = new Map(local.instance.metadata).set(CONDITION_KEY, UNSELECTED_CONDITION);
     return { ...local, instance: { ...local.instance, metadata } };
   });
   return { ...config, instances };

@@ -2,13 +2,13 @@ import { setImmediate as settled } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import type { AdminRequest } from "../../../shared/http/admin-http.ts";
-import { startSidecar } from "./sidecar.ts";
+import { startKubeletPages } from "./sidecar.ts";
 
 function aSidecar(steps = new Set<string>()) {
   const clock = new FakeClock();
   const state = { isReady: false, isConnected: true, isServing: false, isAsked: false, leaves: 0 };
   const drain = Promise.withResolvers<void>();
-  const { pages } = startSidecar({
+  const { pages } = startKubeletPages({
     clock,
     steps,
     isConnected: () => state.isConnected,

@@ -25,7 +25,7 @@ export interface SidecarOptions {
  * Creates the pages for the kubelet's probes and hooks. The kubelet has no credentials, so the pages are read-only and
  * expose no data. A drain can be requested only from inside the agent's container.
  */
-export function startSidecar(options: SidecarOptions): { pages: AdminRoutes; stop(): void } {
+export function startKubeletPages(options: SidecarOptions): { pages: AdminRoutes; stop(): void } {
   const { clock, isReady, isConnected, isServing, isAskedToLeave, leave, steps } = options;
   const leaving = Promise.withResolvers<void>();
   let left: Promise<void> | undefined;

@@ -14,14 +14,14 @@ import { openApplication } from "../application/open-application.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
 import { PROBERS } from "../runtime/io/request-dependencies.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
-import { type Runtime, withKnownReplicas } from "../runtime/open-runtime.ts";
-import { openWorkloads } from "../workload/open-workloads.ts";
+import { type ProcessRuntime, withKnownReplicas } from "../runtime/open-runtime.ts";
+import { openWorkloadDir } from "../workload/open-workloads.ts";
 import { isDebugCopy, type SidecarConfig } from "./config.ts";
 import { watchPodReadiness } from "./io/follow-pod.ts";
 import { PodHealth } from "./pod-health.ts";
 import type { SidecarSettings } from "./pod-probes.ts";
-import { followSelection } from "./selection.ts";
-import { type SidecarOptions, startSidecar } from "./sidecar.ts";
+import { labelWhileUnselected } from "./selection.ts";
+import { type SidecarOptions, startKubeletPages } from "./sidecar.ts";
 
 /** How often to rejoin while a service's certificate is missing. Older replicas certify only the pod's account name. */
 const REJOIN_MS = 30_000;
@@ -32,13 +32,13 @@ const IN_POD_SPEC = ["listen", "admin", "upstream"];
 /** @throws MeshError */
 export async function startPodAgent(
   given: SidecarConfig,
-  runtime: Runtime,
+  runtime: ProcessRuntime,
   cleanup: CleanupStack,
 ): Promise<RunningAgent> {
   const { log, joined } = runtime;
   const config = withKnownReplicas(given, joined);
   const identity = joined?.identity;
-  await openWorkloads(config, identity, log, cleanup);
+  await openWorkloadDir(config, identity, log, cleanup);
   const health = followPodHealth(config, identity, log, cleanup);
   // The kubelet's port opens first and closes last, so that it still answers the hooks that wait for the drain.
   let proxy: MeshProxy | undefined;
@@ -57,7 +57,7 @@ export async function startPodAgent(
   const agent = await startApplication(config.role, application, runtime, cleanup);
   ({ proxy } = application);
   started.resolve(agent);
-  return { ...agent, reload: followSelection(health, config, agent.reload, log) };
+  return { ...agent, reload: labelWhileUnselected(health, config, agent.reload, log) };
 }
 
 function followPodHealth(
@@ -112,7 +112,7 @@ async function openKubeletPort(
     add: (step: string) => writeFileSync(fileOf(step), ""),
   };
   const isAskedToLeave = () => existsSync(leaveFile);
-  const sidecar = startSidecar({ ...agent, clock, steps, isAskedToLeave });
+  const sidecar = startKubeletPages({ ...agent, clock, steps, isAskedToLeave });
   cleanup.defer(sidecar.stop);
   await cleanup.open(
     () => startAdmin(joinHostPort(host, port), sidecar.pages),

@@ -1,11 +1,15 @@
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
-import { settingsForCommand } from "../application/config.ts";
+import { commandOnlySettings } from "../application/config.ts";
 import { type ApplicationOptions, openApplication } from "../application/open-application.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
-import { type Runtime, type StartOptions, withKnownReplicas } from "../runtime/open-runtime.ts";
-import { isDefault } from "../runtime/settings.ts";
-import { openWorkloads } from "../workload/open-workloads.ts";
+import {
+  type ProcessRuntime,
+  type StartOptions,
+  withKnownReplicas,
+} from "../runtime/open-runtime.ts";
+import { isDefaultSetting } from "../runtime/settings.ts";
+import { openWorkloadDir } from "../workload/open-workloads.ts";
 import type { StandaloneConfig } from "./config.ts";
 import { hasYieldedDefaultPort, recordDefaultPort } from "./io/default-port-record.ts";
 import { choosePorts } from "./port-choice.ts";
@@ -22,7 +26,7 @@ const IN_COMMAND_ENVIRONMENT = ["listen", "upstream"];
 /** @throws MeshError */
 export async function startStandalone(
   given: StandaloneConfig,
-  runtime: Runtime,
+  runtime: ProcessRuntime,
   {
     command: [program] = [],
     movesDefaultPorts = false,
@@ -38,7 +42,7 @@ export async function startStandalone(
   const circumstances = { hasCommand, hasIdentity: identity !== undefined, hasYielded };
   if (hasCommand)
     for (const warning of await takenPortWarnings(config, systemNetwork)) log.warn({}, warning);
-  await openWorkloads(config, identity, log, cleanup);
+  await openWorkloadDir(config, identity, log, cleanup);
   const options: ApplicationOptions = {
     traits: { passesOutside: hasCommand },
     member: joined?.identity,
@@ -49,7 +53,12 @@ export async function startStandalone(
   };
   const application = await openApplication(config, runtime, options, cleanup);
   const agent = await startApplication(config.role, application, runtime, cleanup);
-  if (movesDefaultPorts && identity !== undefined && !hasCommand && isDefault(config, "listen")) {
+  if (
+    movesDefaultPorts &&
+    identity !== undefined &&
+    !hasCommand &&
+    isDefaultSetting(config, "listen")
+  ) {
     const isOwned = !hasYielded && agent.movedPorts.listen === undefined;
     recordDefaultPort(cache, isOwned, log);
     const cause = hasYielded
@@ -61,7 +70,7 @@ export async function startStandalone(
         `${cause}, so requests to that port do not use this agent's identity. Give each agent its own --listen`,
       );
   }
-  const unused = hasCommand ? [] : settingsForCommand(config);
+  const unused = hasCommand ? [] : commandOnlySettings(config);
   if (unused.length > 0)
     log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
   return agent;

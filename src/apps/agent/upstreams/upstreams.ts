@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import {
-  hostsOf,
+  namesByAddress,
   type PlacedUpstream,
   placeUpstreams,
   type UpstreamPlacementOptions,
@@ -15,7 +15,7 @@ import { listen } from "../../../shared/listener/listen.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { errorParts } from "../../../shared/network/error-text.ts";
 import type { ApplicationConfig } from "../application/config.ts";
-import type { Change } from "../runtime/change.ts";
+import type { ConfigChange } from "../runtime/change.ts";
 import { type CacheDirectory, hasHostsFile, hostsPathIn } from "../runtime/io/state-directory.ts";
 import { type CaptureOptions, captureRules, captureTableName } from "./core/capture-rules.ts";
 import {
@@ -66,7 +66,7 @@ export class Upstreams {
   }
 
   /** Finds the address of each upstream, without changing anything. @throws MeshError */
-  async place(config: ApplicationConfig, change: Change): Promise<PlacedUpstream[]> {
+  async place(config: ApplicationConfig, change: ConfigChange): Promise<PlacedUpstream[]> {
     const placing = placingOf(config, this.#salt);
     const own = new Set(this.placed.map(({ listen }) => listen));
     // This process's own ports need no test bind: the reload may release them. If it does not, the real bind fails.
@@ -95,7 +95,7 @@ export class Upstreams {
   prepare(
     config: ApplicationConfig,
     placed: readonly PlacedUpstream[],
-    change: Change,
+    change: ConfigChange,
     drained: () => Promise<void>,
   ): void {
     const placing = placingOf(config, this.#salt);
@@ -126,14 +126,18 @@ export class Upstreams {
     this.#capture.stop();
   }
 
-  #prepareNames(placed: readonly PlacedUpstream[], placing: SystemPlacing, change: Change): void {
+  #prepareNames(
+    placed: readonly PlacedUpstream[],
+    placing: SystemPlacing,
+    change: ConfigChange,
+  ): void {
     const { hasCommand, log } = this.#options;
     const unresolved = placed.filter(
       ({ names, host, address }) => names.length > 0 && placing.hosts.get(host) !== address,
     );
     if (!hasCommand) reportUnresolved(unresolved, placing, this.#saveHosts(placed, change), log);
     else if (unresolved.length > 0 && this.hosts === undefined) {
-      const own = createPrivateHostsFile(hostsOf(placed), placing.ownPorts);
+      const own = createPrivateHostsFile(namesByAddress(placed), placing.ownPorts);
       if (typeof own === "string") reportUnresolved(unresolved, placing, own, log);
       else this.hosts = own;
     }
@@ -144,10 +148,10 @@ export class Upstreams {
   }
 
   /** Writes the hosts file for a supervised application. @returns advice for the warning about unresolved names */
-  #saveHosts(placed: readonly PlacedUpstream[], change: Change): string {
+  #saveHosts(placed: readonly PlacedUpstream[], change: ConfigChange): string {
     const { cache, log } = this.#options;
     const path = hostsPathIn(cache);
-    const wanted = hostsOf(placed);
+    const wanted = namesByAddress(placed);
     if (!cache.mayWrite()) return "another agent uses its state directory";
     if (wanted.size === 0 && !hasHostsFile(cache)) return "";
     try {
@@ -255,8 +259,8 @@ function reportUnresolved(
   log: Log,
 ): void {
   const fixable = unresolved.filter(({ listen }) => IS_LINUX || listen !== undefined);
-  const lines = [...hostsOf(fixable.map((one) => ({ ...one, names: [one.host] })))].map((entry) =>
-    entry.flat().join(" "),
+  const lines = [...namesByAddress(fixable.map((one) => ({ ...one, names: [one.host] })))].map(
+    (entry) => entry.flat().join(" "),
   );
   const fix = `Add to the program's /etc/hosts, or to extra_hosts in Compose: ${lines.join("; ")}`;
   const looping = unresolved.find(

@@ -1,6 +1,6 @@
 import type { AccessRecord } from "../../../proxy/telemetry/access-record.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { TAP_ENDS_AFTER_MS } from "../../../telemetry/core/tap/tap.ts";
+import { TAP_IDLE_TIMEOUT_MS } from "../../../telemetry/core/tap/tap.ts";
 
 const BATCH_MS = 100;
 
@@ -24,7 +24,7 @@ export class ForwardedTap {
     this.#services.get(service)?.();
     this.#services.set(
       service,
-      this.#clock.after(TAP_ENDS_AFTER_MS, () => this.#services.delete(service)),
+      this.#clock.after(TAP_IDLE_TIMEOUT_MS, () => this.#services.delete(service)),
     );
   }
 

@@ -1,20 +1,20 @@
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
-import type { Credentials } from "./messages.ts";
+import type { WorkerCredentials } from "./messages.ts";
 
 /** A worker's copy of the identity that the primary keeps. */
 export class WorkerIdentity implements MeshIdentity {
   readonly #listeners = new Set<() => void>();
-  #credentials: Credentials;
+  #credentials: WorkerCredentials;
 
-  constructor(credentials: Credentials) {
+  constructor(credentials: WorkerCredentials) {
     this.#credentials = credentials;
   }
 
-  svids(): Credentials["svids"] {
+  svids(): WorkerCredentials["svids"] {
     return this.#credentials.svids;
   }
 
-  trust(): Credentials["trust"] {
+  trust(): WorkerCredentials["trust"] {
     return this.#credentials.trust;
   }
 
@@ -24,7 +24,7 @@ export class WorkerIdentity implements MeshIdentity {
   }
 
   /** Replaces the credentials. Unchanged parts keep their object identity. */
-  replace({ svids, trust }: Credentials): void {
+  replace({ svids, trust }: WorkerCredentials): void {
     const former = this.#credentials;
     this.#credentials = {
       svids: svids[0].cert === former.svids[0].cert ? former.svids : svids,

@@ -7,7 +7,7 @@ import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import { newFastRandom } from "../../../shared/core/fast-random.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { STOP_SIGNALS } from "../../../shared/core/signals.ts";
-import { Admission } from "../../../shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../shared/listener/admission.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../../shared/listener/listener-security.ts";
 import { openListenerSecurity } from "../../../shared/listener/open-listener-security.ts";
@@ -21,7 +21,7 @@ import type { ApplicationConfig } from "../application/config.ts";
 import { outboundListeners } from "../application/io/outbound-listeners.ts";
 import { ServicePorts } from "../application/service-ports.ts";
 import type { GatewayConfig } from "../gateway/config.ts";
-import type { Change } from "../runtime/change.ts";
+import type { ConfigChange } from "../runtime/change.ts";
 import { ChangeQueue } from "../runtime/change-queue.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { PROBERS, requestDependencies } from "../runtime/io/request-dependencies.ts";
@@ -56,7 +56,7 @@ const ALONE = {
 };
 
 interface WorkerRole {
-  listeners(plan: ProxyPlan, change: Change): ListenerSpec[];
+  listeners(plan: ProxyPlan, change: ConfigChange): ListenerSpec[];
   useIssued?(issued: AcmeIssuedState): void;
 }
 
@@ -65,7 +65,7 @@ async function roleOf(
   proxy: MeshProxy,
   deps: {
     readonly pools: EndpointPools;
-    readonly admission: Admission;
+    readonly admission: ProgramAdmission;
     readonly log: Log;
     readonly security: ListenerSecurity;
   },
@@ -110,7 +110,7 @@ async function start({
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, clock, log);
   const identity = credentials && new WorkerIdentity(credentials);
-  const admission = new Admission();
+  const admission = new ProgramAdmission();
   const permits = new ProcessPermits(send);
   const { pools, ...sending } = await requestDependencies(
     config,
@@ -140,7 +140,7 @@ async function start({
   const role = await roleOf(first.plan, proxy, { pools, admission, log, security });
   if (issued) role.useIssued?.(issued);
 
-  const prepare = async (settings: WorkerSettings, change: Change): Promise<void> => {
+  const prepare = async (settings: WorkerSettings, change: ConfigChange): Promise<void> => {
     const { plan, addresses } = settings;
     const specs = role
       .listeners(plan, change)

@@ -26,7 +26,7 @@ export interface ServiceChange {
   readonly evicted: readonly string[];
 }
 
-export interface Credentials {
+export interface WorkerCredentials {
   readonly svids: readonly [Svid, ...Svid[]];
   readonly trust: Trust;
 }
@@ -46,12 +46,12 @@ export type ToWorker<Settings> =
   | {
       readonly type: "start";
       readonly settings: Settings;
-      readonly credentials: Credentials | undefined;
+      readonly credentials: WorkerCredentials | undefined;
       readonly issued?: AcmeIssuedState | undefined;
     }
   | { readonly type: "issued"; readonly issued: AcmeIssuedState }
   | { readonly type: "reload"; readonly settings: Settings }
-  | { readonly type: "credentials"; readonly credentials: Credentials }
+  | { readonly type: "credentials"; readonly credentials: WorkerCredentials }
   | { readonly type: "shares"; readonly shares: readonly LimitShare[] }
   | { readonly type: "ask"; readonly id: number; readonly question: WorkerQuery }
   | { readonly type: "tap"; readonly service: string }

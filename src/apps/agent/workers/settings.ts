@@ -1,4 +1,4 @@
-import type { ProxyPlan, ProxyTraits } from "../runtime/settings.ts";
+import type { ProxyPlan, ProxyRoleOptions } from "../runtime/settings.ts";
 
 export interface CommittedPlan {
   readonly plan: ProxyPlan;
@@ -9,7 +9,7 @@ export interface CommittedPlan {
 
 export interface WorkerSettings extends CommittedPlan {
   readonly softwareVersion: string;
-  readonly traits: ProxyTraits;
+  readonly traits: ProxyRoleOptions;
 }
 
 /** A worker's part of the plan. Instances, their inbound ports and the watch of all services stay with the primary. */

@@ -8,15 +8,15 @@ import { type LimitShare, MAX_DEMANDS } from "../../../routing/core/limits/limit
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import {
-  agentDemand,
   type ProcessDemand,
   processShares,
   rateLimitKey,
+  sumDemands,
 } from "./core/process-shares.ts";
 import type { ServiceChange, ToPrimary } from "./messages.ts";
 import { WorkerView } from "./worker-view.ts";
 
-export interface WatchingWorker {
+export interface WorkerWatchListener {
   received(message: ToPrimary): void;
   ended(): void;
 }
@@ -33,7 +33,7 @@ export class SharedWatch {
   readonly #views = new Set<WorkerView>();
   /** The last rate limit demand of each process. The key `undefined` stands for the primary. */
   readonly #demands = new Map<WorkerView | undefined, readonly ProcessDemand[]>();
-  #sums = agentDemand([]);
+  #sums = sumDemands([]);
   #parts = new Map<string, number>();
   #open: (UplinkOptions & { readonly watch: EndpointWatch }) | undefined;
 
@@ -52,7 +52,7 @@ export class SharedWatch {
   };
 
   /** Must be called after `open`. */
-  attach(send: Send): WatchingWorker {
+  attach(send: Send): WorkerWatchListener {
     const view = new WorkerView(send);
     this.#views.add(view);
     return {
@@ -98,7 +98,7 @@ export class SharedWatch {
 
   #sharesOf(process: WorkerView | undefined, demands: readonly ProcessDemand[]): LimitShare[] {
     this.#demands.set(process, demands);
-    this.#sums = agentDemand(this.#demands.values());
+    this.#sums = sumDemands(this.#demands.values());
     this.#parts = new Map([...this.#parts].filter(([name]) => this.#sums.has(name)));
     return processShares(demands, this.#sums, this.#parts);
   }

@@ -9,7 +9,7 @@ import type { TappedWorkers } from "../admin/tap-answers.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import { PermitLedger, type PermitProcess } from "./core/permit-ledger.ts";
 import { MergedPages } from "./merged-pages.ts";
-import type { Credentials, StartWorker } from "./messages.ts";
+import type { StartWorker, WorkerCredentials } from "./messages.ts";
 import { ProcessPermits } from "./process-permits.ts";
 import type { CommittedPlan, WorkerSettings } from "./settings.ts";
 import { SharedWatch } from "./shared-watch.ts";
@@ -110,6 +110,6 @@ export class Workers implements TappedWorkers {
   }
 }
 
-function credentialsOf(identity: MeshIdentity): Credentials {
+function credentialsOf(identity: MeshIdentity): WorkerCredentials {
   return { svids: identity.svids(), trust: identity.trust() };
 }

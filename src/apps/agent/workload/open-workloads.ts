@@ -5,7 +5,7 @@ import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 
 /** Provides certificates to applications if `workloadDir` is set. The code is imported lazily. @throws MeshError */
-export async function openWorkloads(
+export async function openWorkloadDir(
   { workloadDir, controlPlane: replicas }: ApplicationConfig,
   identity: MeshIdentity | undefined,
   log: Log,

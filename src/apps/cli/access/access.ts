@@ -5,11 +5,11 @@ import { ACCESS_KIND, callerPattern } from "../../../identity/core/access-rules.
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 export function defineAccess(access: Command, context: CliContext): void {
   const { terminal } = context;
-  withConnection(access.command("callers"))
+  addClientOptions(access.command("callers"))
     .description(
       "list the callers of each service, with counts of allowed, refused and audited requests",
     )
@@ -50,7 +50,7 @@ export function defineAccess(access: Command, context: CliContext): void {
       else if (rows.length === 0) terminal.say(NO_CALLERS);
       else terminal.out(table(COLUMNS, rows, terminal.hasColours));
     });
-  withConnection(access.command("suggest"))
+  addClientOptions(access.command("suggest"))
     .description(
       "print Access resources that allow the callers seen so far, in audit (log-only) mode",
     )

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import { type ConnectionOptions, serversOf, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, serversOf, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
@@ -35,7 +35,7 @@ export function defineBackup(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("<dir>", "new or empty directory in which to write the backup")
     .action(async (folder: string, options: ConnectionOptions) => {
       (await context.backupFolder(folder)).checkEmpty();
@@ -52,7 +52,7 @@ export function defineBackup(
 }
 
 export function defineRestore(command: Command, context: CliContext): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("[dir]", "backup directory that `weir backup` created")
     .option(
       "--state-dir <dir>",

@@ -2,18 +2,18 @@ import { type Command, InvalidArgumentError } from "commander";
 import { parseDuration } from "../../../shared/core/duration-text.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
 import {
-  accessOf,
+  accessSettingsOf,
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   serversOf,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
-import type { CallEnd, MethodCall } from "./method-caller.ts";
+import type { CallStatus, MethodCall } from "./method-caller.ts";
 
 /** The size limit for a JSON request. gRPC servers accept 4 MiB by default. */
 const MAX_MESSAGE_MIB = 64;
@@ -44,7 +44,7 @@ export function defineCall(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument(
       "<method>",
@@ -96,12 +96,12 @@ async function callOnce(
   options: CallOptions,
   service: { readonly namespace: string; readonly service: string },
   call: Omit<MethodCall, "signal">,
-): Promise<CallEnd | undefined> {
+): Promise<CallStatus | undefined> {
   const stopping = new AbortController();
   void context.signals.stop().then(() => stopping.abort());
   const { signal } = stopping;
   const indent = options.output === "json" ? undefined : 2;
-  const access = accessOf(context, options);
+  const access = accessSettingsOf(context, options);
   const caller = await context.openMethods(serversOf(context, options), access, service);
   try {
     const end = await caller.call({ ...call, signal }, (answer) =>

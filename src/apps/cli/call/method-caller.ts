@@ -13,7 +13,7 @@ export interface MethodCall {
   readonly signal: AbortSignal;
 }
 
-export interface CallEnd {
+export interface CallStatus {
   /** The name of a gRPC status: `OK`, `NOT_FOUND`, ... */
   readonly status: string;
   readonly message: string;
@@ -26,6 +26,6 @@ export interface MethodCaller {
    * @throws MeshError when nothing was sent: INVALID_ARGUMENT for an unknown method or field,
    *   UNIMPLEMENTED for a service without reflection.
    */
-  call(call: MethodCall, onAnswer: (message: unknown) => void): Promise<CallEnd>;
+  call(call: MethodCall, onAnswer: (message: unknown) => void): Promise<CallStatus>;
   close(): Promise<void>;
 }

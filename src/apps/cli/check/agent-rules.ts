@@ -2,8 +2,8 @@ import { describeCertificateExpiry } from "../../../diagnosis/gateway-rules.ts";
 import { findingIf, NEAR_LIMIT, type RuleViolation } from "../../../diagnosis/rule.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { portOf } from "../../../shared/core/host-port.ts";
-import { NO_ROUTE } from "../../../shared/core/problem-phrases.ts";
-import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
+import { NO_ROUTE_PHRASE } from "../../../shared/core/problem-phrases.ts";
+import type { AgentAdminFacts, CheckRule, LocalAgentFacts } from "./facts.ts";
 
 /** The minimum number of refused retries for their ratio to be meaningful. */
 const MIN_REFUSED = 10;
@@ -13,18 +13,18 @@ const REFUSED_SHARE = 0.1;
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
-function isShortOfFiles({ openFiles: { count, limit } }: AgentPages): boolean {
+function isShortOfFiles({ openFiles: { count, limit } }: AgentAdminFacts): boolean {
   return limit > 0 && count > limit * NEAR_LIMIT;
 }
 
 function fixOfWaiting(whyNotReady: string): string {
-  return whyNotReady.includes(NO_ROUTE)
+  return whyNotReady.includes(NO_ROUTE_PHRASE)
     ? "weir apply -f ROUTE_FILE    # or correct the gateway's --route"
     : "weir register SERVICE HOST:PORT    # register the services that the agent is waiting for, or remove them from its subscribe setting";
 }
 
 function ofAgent(
-  find: (pages: AgentPages, agent: LocalAgentFacts) => readonly RuleViolation[],
+  find: (pages: AgentAdminFacts, agent: LocalAgentFacts) => readonly RuleViolation[],
 ): CheckRule["find"] {
   return ({ agent }) => agent?.pages && find(agent.pages, agent);
 }

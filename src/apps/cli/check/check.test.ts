@@ -1,7 +1,11 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { anAlarm } from "../../../../test/support/check/alarm-faults.ts";
-import { aCluster } from "../../../../test/support/check/cluster.ts";
-import { aListing, anAgent, policiesInNats } from "../../../../test/support/check/facts.ts";
+import { aClusterSummary } from "../../../../test/support/check/cluster.ts";
+import {
+  aNatsStoreState,
+  anAgent,
+  anInstanceListing,
+} from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 
@@ -14,7 +18,7 @@ beforeEach(() => {
   cli = new FakeCli();
   cli.api.state = { ...cli.api.state, softwareVersion: "1.2.3", wallMs: cli.clock.wallMs() };
   cli.api.agents = [anAgent({ softwareVersion: "1.2.3" })];
-  cli.api.instances = [aListing({ id: "a" }), aListing({ id: "b" })];
+  cli.api.instances = [anInstanceListing({ id: "a" }), anInstanceListing({ id: "b" })];
   cli.api.services = [
     {
       namespace: "default",
@@ -73,10 +77,13 @@ describe("in a cluster", () => {
   const varz = (of: object) => ({ status: 200, body: JSON.stringify({ server_id: "N", ...of }) });
 
   beforeEach(() => {
-    const [self, other] = aCluster().members.map((one) => ({ ...one, softwareVersion: "1.2.3" }));
+    const [self, other] = aClusterSummary().members.map((one) => ({
+      ...one,
+      softwareVersion: "1.2.3",
+    }));
     if (self === undefined || other === undefined) throw new Error("there are two");
-    cli.api.cluster = aCluster({ members: [self, other] });
-    cli.api.state = { ...cli.api.state, policyStore: policiesInNats() };
+    cli.api.cluster = aClusterSummary({ members: [self, other] });
+    cli.api.state = { ...cli.api.state, policyStore: aNatsStoreState() };
   });
 
   test("the check report lists the replicas and the NATS server", async () => {

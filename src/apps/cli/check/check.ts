@@ -12,16 +12,16 @@ import { parseDuration } from "../../../shared/core/duration-text.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { CONTROL_PLANE_NAME } from "../../../shared/core/trust.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { DEFAULT_AGENT } from "../ask-agent.ts";
+import { DEFAULT_AGENT_ADMIN } from "../ask-agent.ts";
 import {
-  accessOf,
+  accessSettingsOf,
+  addClientOptions,
   type ConnectionOptions,
   DEFAULT_SERVER,
   namespaceOf,
   parseHostPort,
   serversOf,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
@@ -67,11 +67,11 @@ export function defineCheck(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .addOption(
       new Option(
         "--agent <host:port>",
-        `admin address of the agent to check (default: ${DEFAULT_AGENT}, if an agent is listening there)`,
+        `admin address of the agent to check (default: ${DEFAULT_AGENT_ADMIN}, if an agent is listening there)`,
       ).argParser(parseHostPort),
     )
     .addOption(
@@ -164,7 +164,7 @@ async function replicaToCheck(context: CliContext, options: CheckOptions): Promi
 
 async function questionOf(context: CliContext, options: CheckOptions): Promise<CheckScope> {
   const address = await replicaToCheck(context, options);
-  const given = accessOf(context, options);
+  const given = accessSettingsOf(context, options);
   let isIdentityUnusable = false;
   // The error is ignored here, because connecting raises it again and the rules then report it.
   const access = await context.withIdentity([address], given).catch((error: unknown) => {
@@ -192,7 +192,7 @@ async function questionOf(context: CliContext, options: CheckOptions): Promise<C
     adminAddress: options.admin,
     natsMonitors: options.natsMonitor ?? [],
     agent: {
-      address: options.agent ?? options.foundAgent ?? DEFAULT_AGENT,
+      address: options.agent ?? options.foundAgent ?? DEFAULT_AGENT_ADMIN,
       isAsked: options.agent !== undefined,
     },
   };

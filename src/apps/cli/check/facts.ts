@@ -87,12 +87,12 @@ export interface LocalAgentFacts {
   readonly isAsked: boolean;
   readonly port: PortAnswer;
   /** The data from the agent's admin pages; `undefined` if no agent responds. */
-  readonly pages: AgentPages | undefined;
+  readonly pages: AgentAdminFacts | undefined;
   /** Whether the admin port responded with 401, so that no pages could be read. */
   readonly asksForToken: boolean;
 }
 
-export interface AgentPages {
+export interface AgentAdminFacts {
   readonly id: string;
   readonly version: string;
   readonly isReady: boolean;

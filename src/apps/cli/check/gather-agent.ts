@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { CheckProbe } from "../../../diagnosis/check-probe.ts";
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
-import type { AgentPages, LocalAgentFacts } from "./facts.ts";
+import type { AgentAdminFacts, LocalAgentFacts } from "./facts.ts";
 
 /** Schemas for the admin pages of any agent version. Missing fields get neutral defaults. */
 const PROGRAMS = z.object({ programs: z.array(z.object({ admin: z.string().optional() })) });
@@ -70,7 +70,7 @@ async function gatherPages(
   probe: CheckProbe,
   address: string,
   { id, version }: z.infer<typeof VERSION>,
-): Promise<AgentPages> {
+): Promise<AgentAdminFacts> {
   const [ready, endpoints, instances, config, metrics] = await Promise.all([
     probe.page(address, "/ready"),
     read(probe, address, "/endpoints", ENDPOINTS),
@@ -100,7 +100,7 @@ async function listenerOf(
   probe: CheckProbe,
   adminAddress: string,
   listen: unknown,
-): Promise<AgentPages["listener"]> {
+): Promise<AgentAdminFacts["listener"]> {
   if (typeof listen !== "string" || listen.endsWith(":0")) return undefined;
   const host = withoutPort(adminAddress);
   // A wildcard listen address is probed at the admin port's host.
@@ -127,7 +127,7 @@ function parse<T>(page: { status: number; body: string }, schema: z.ZodType<T>):
   }
 }
 
-function certificatesOf(metrics: string): AgentPages["certificates"] {
+function certificatesOf(metrics: string): AgentAdminFacts["certificates"] {
   const sample = /^weir_agent_certificate_expiry_timestamp_seconds\{id="file:(.*)"\} (\S+)$/gm;
   return Array.from(metrics.matchAll(sample), ([, file = "", seconds]) => ({
     file,
@@ -135,7 +135,7 @@ function certificatesOf(metrics: string): AgentPages["certificates"] {
   }));
 }
 
-function openFilesOf(metrics: string): AgentPages["openFiles"] {
+function openFilesOf(metrics: string): AgentAdminFacts["openFiles"] {
   return {
     count: Number(/^process_open_fds (\d+)$/m.exec(metrics)?.[1] ?? 0),
     limit: Number(/^process_max_fds (\d+)$/m.exec(metrics)?.[1] ?? 0),
@@ -143,7 +143,7 @@ function openFilesOf(metrics: string): AgentPages["openFiles"] {
 }
 
 /** Reads the retry counts of each service from the agent's Prometheus metrics. */
-function retriesOf(metrics: string): AgentPages["retries"] {
+function retriesOf(metrics: string): AgentAdminFacts["retries"] {
   const made = countsOf(metrics, "weir_agent_retries_total");
   const refused = countsOf(metrics, "weir_agent_retries_refused_total");
   return [...refused].map(([service, count]) => ({

@@ -3,7 +3,7 @@ import { type KubernetesObject, objectKey } from "../../../shared/kubernetes/cor
 import {
   AGENT_CONTAINER,
   AGENT_LABEL,
-  POD,
+  POD_KIND,
 } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import { type KubernetesRight, neededRights } from "../../kubernetes/core/needed-rights.ts";
@@ -48,7 +48,7 @@ export async function gatherKubernetes(
 }
 
 async function gatherAccounts(api: KubernetesApi): Promise<KubernetesAccountFacts[]> {
-  const pods = await api.list<PodObject>(POD, { labelSelector: OWN_PODS });
+  const pods = await api.list<PodObject>(POD_KIND, { labelSelector: OWN_PODS });
   const accounts = new Map<string, KubernetesAccountFacts>();
   for (const { metadata, spec } of pods.filter(isAlive)) {
     const { namespace = "" } = metadata;
@@ -86,8 +86,8 @@ async function isAllowed(
 
 async function gatherPods(api: KubernetesApi, namespace: string | undefined) {
   const [labelled, unlabelled] = await Promise.all([
-    api.list<PodObject>(POD, { namespace, labelSelector: `${AGENT_LABEL}=true` }),
-    api.list<KubernetesObject>(POD, {
+    api.list<PodObject>(POD_KIND, { namespace, labelSelector: `${AGENT_LABEL}=true` }),
+    api.list<KubernetesObject>(POD_KIND, {
       namespace,
       labelSelector: `!${AGENT_LABEL}`,
       isMetadataOnly: true,

@@ -14,7 +14,7 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import { clusterOf, unlessUnimplemented } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
-import { operatorPolicies } from "../policy/operator-policies.ts";
+import { fetchOperatorPolicies } from "../policy/operator-policies.ts";
 import type {
   AdminPortFacts,
   CheckFacts,
@@ -197,7 +197,7 @@ async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<
   };
   await Promise.all(Array.from({ length: LISTS_AT_ONCE }, worker));
   // Other rules report an unreadable policy store, so its error must not abort the service checks.
-  const decided = await operatorPolicies(api, namespace).catch((error: unknown) => {
+  const decided = await fetchOperatorPolicies(api, namespace).catch((error: unknown) => {
     if (error instanceof MeshError) return undefined;
     throw error;
   });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ACCESS_FAULTS } from "../../../../test/support/check/access-faults.ts";
-import { AGENTS_FAULTS } from "../../../../test/support/check/agents-faults.ts";
+import { AGENT_FAULT_CASES } from "../../../../test/support/check/agents-faults.ts";
 import { ALARM_FAULTS, anAlarm, withAlarms } from "../../../../test/support/check/alarm-faults.ts";
 import {
   type FactsChange,
@@ -9,14 +9,18 @@ import {
   withOrders,
   withServer,
 } from "../../../../test/support/check/changes.ts";
-import { aBus, aCluster, aMember } from "../../../../test/support/check/cluster.ts";
+import {
+  aBusSummary,
+  aClusterMember,
+  aClusterSummary,
+} from "../../../../test/support/check/cluster.ts";
 import { CLUSTER_FAULTS } from "../../../../test/support/check/cluster-faults.ts";
 import { CONNECTION_FAULTS } from "../../../../test/support/check/connection-faults.ts";
 import { healthyFacts } from "../../../../test/support/check/facts.ts";
 import { KUBERNETES_FAULTS } from "../../../../test/support/check/kubernetes-faults.ts";
 import { NATS_FAULTS } from "../../../../test/support/check/nats-faults.ts";
 import { SERVER_FAULTS } from "../../../../test/support/check/server-faults.ts";
-import { SERVICES_FAULTS } from "../../../../test/support/check/services-faults.ts";
+import { SERVICE_FAULT_CASES } from "../../../../test/support/check/services-faults.ts";
 import type { Finding } from "../../../api/finding.ts";
 import { evaluateDiagnosisRules } from "../../../diagnosis/rule.ts";
 import type { CheckFacts } from "./facts.ts";
@@ -28,8 +32,8 @@ const FAULTS = [
   ...SERVER_FAULTS,
   ...NATS_FAULTS,
   ...CLUSTER_FAULTS,
-  ...SERVICES_FAULTS,
-  ...AGENTS_FAULTS,
+  ...SERVICE_FAULT_CASES,
+  ...AGENT_FAULT_CASES,
   ...ALARM_FAULTS,
   ...ACCESS_FAULTS,
   ...KUBERNETES_FAULTS,
@@ -73,12 +77,15 @@ describe("a fault triggers no other rule", () => {
     // The draining endpoint is the last usable endpoint because the other is unhealthy.
     "last-endpoint-draining": ["instance-unhealthy"],
   };
-  test.each(FAULTS)("the fault fixture for the rule $id triggers no unrelated rule: $says", ({ id, change }) => {
-    const others = findings(change)
-      .map((finding) => finding.id)
-      .filter((other) => other !== id && !SEVERAL[id]?.includes(other));
-    expect(others).toEqual([]);
-  });
+  test.each(FAULTS)(
+    "the fault fixture for the rule $id triggers no unrelated rule: $says",
+    ({ id, change }) => {
+      const others = findings(change)
+        .map((finding) => finding.id)
+        .filter((other) => other !== id && !SEVERAL[id]?.includes(other));
+      expect(others).toEqual([]);
+    },
+  );
 });
 
 test("a diagnosis rule that lacks its input data is reported as not checked", () => {
@@ -108,9 +115,11 @@ test("a slow observer is not reported as a stale agent", () => {
 });
 
 test("while NATS is unreachable, `weir check` does not also report peers as silent", () => {
-  const silent = aMember({ id: "x", address: "x:1", state: "suspect", silentMs: 7_000 });
-  const lost = aBus({ isConnected: false, lastProblemKind: "unreachable" });
-  const found = findings(withCluster({ members: [...aCluster().members, silent], bus: lost }));
+  const silent = aClusterMember({ id: "x", address: "x:1", state: "suspect", silentMs: 7_000 });
+  const lost = aBusSummary({ isConnected: false, lastProblemKind: "unreachable" });
+  const found = findings(
+    withCluster({ members: [...aClusterSummary().members, silent], bus: lost }),
+  );
   expect(found.map(({ id }) => id)).toEqual(["nats-unreachable"]);
 });
 
@@ -130,12 +139,12 @@ test.each([
 );
 
 test("a problem reported by both an alarm and a rule is listed once", () => {
-  const dead = aMember({ id: "x", address: "x:1", state: "dead" });
+  const dead = aClusterMember({ id: "x", address: "x:1", state: "dead" });
   const fired = withAlarms({
     alarms: [anAlarm({ rule: "member-dead", subject: "server x", isFiring: true })],
   });
   const found = findings((well) =>
-    fired(withCluster({ members: [...aCluster().members, dead] })(well)),
+    fired(withCluster({ members: [...aClusterSummary().members, dead] })(well)),
   );
   expect(found.filter(({ id }) => id === "member-dead")).toMatchObject([{ severity: "error" }]);
 });
@@ -144,7 +153,9 @@ test("`weir check` lists a specific finding instead of the general alarm with th
   const fired = withAlarms({
     alarms: [anAlarm({ rule: "nats-unreachable", subject: "server one", isFiring: true })],
   });
-  const refused = withCluster({ bus: aBus({ isConnected: false, lastProblemKind: "auth" }) });
+  const refused = withCluster({
+    bus: aBusSummary({ isConnected: false, lastProblemKind: "auth" }),
+  });
   expect(findings((well) => fired(refused(well))).map(({ id }) => id)).toEqual(["nats-auth"]);
 });
 

@@ -1,11 +1,17 @@
-import { allOptions, namesOf, needsServerCompletion, takesValue, type VerbModel } from "./model.ts";
+import {
+  distinctOptions,
+  namesOf,
+  needsServerCompletion,
+  takesValue,
+  type VerbModel,
+} from "./model.ts";
 
 /**
  * Completion for bash 4 and newer; does not need the bash-completion package. It splits the line itself,
  * because bash ends a word at the colon of an address.
  */
 export function bashCompletion(verbs: readonly VerbModel[]): string {
-  const options = allOptions(verbs);
+  const options = distinctOptions(verbs);
   const ofKind = (kind: string): string[] => namesOf(options.filter(({ value }) => value === kind));
   const choices = options
     .filter(({ value }) => value === "choices")

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aListing } from "../../../../test/support/check/facts.ts";
+import { anInstanceListing } from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 
@@ -13,7 +13,10 @@ beforeEach(() => {
     { namespace: "default", name: "orders", ...service },
     { namespace: "shop", name: "cart", ...service },
   ];
-  cli.api.instances = [aListing({ id: "o-1" }), aListing({ id: "127.0.0.1:8081" })];
+  cli.api.instances = [
+    anInstanceListing({ id: "o-1" }),
+    anInstanceListing({ id: "127.0.0.1:8081" }),
+  ];
 });
 
 describe("completion of names from the control plane", () => {
@@ -64,7 +67,7 @@ describe("completion of names from the control plane", () => {
   });
 
   test("completion omits names that a shell would execute or split", async () => {
-    cli.api.instances = [aListing({ id: "$(reboot)" }), aListing({ id: "good" })];
+    cli.api.instances = [anInstanceListing({ id: "$(reboot)" }), anInstanceListing({ id: "good" })];
     await cli.run("__complete -- drain orders");
     expect(cli.out).toBe("good\n");
   });

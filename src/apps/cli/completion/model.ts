@@ -61,7 +61,7 @@ function operandOf(argument: Argument): VerbModel["operands"][number] {
   return name === "service" || name === "instance" ? name : "other";
 }
 
-export function allOptions(verbs: readonly VerbModel[]): OptionModel[] {
+export function distinctOptions(verbs: readonly VerbModel[]): OptionModel[] {
   const byName = new Map<string, OptionModel>();
   for (const { options } of verbs) {
     for (const option of options) byName.set(option.names[0] ?? "", option);

@@ -1,8 +1,14 @@
-import { allOptions, namesOf, needsServerCompletion, takesValue, type VerbModel } from "./model.ts";
+import {
+  distinctOptions,
+  namesOf,
+  needsServerCompletion,
+  takesValue,
+  type VerbModel,
+} from "./model.ts";
 
 /** Generates the completion script for zsh 5, with descriptions of subcommands and options. */
 export function zshCompletion(verbs: readonly VerbModel[]): string {
-  const options = allOptions(verbs);
+  const options = distinctOptions(verbs);
   const ofKind = (kind: string): string =>
     namesOf(options.filter(({ value }) => value === kind)).join("|");
   const choices = options

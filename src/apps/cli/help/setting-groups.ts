@@ -3,10 +3,10 @@ import type { DeclaredSetting } from "../../../shared/config/setting.ts";
 /** Setting names by group, both in display order. A name that ends in `*` is a prefix. */
 type Groups = Readonly<Record<string, readonly string[]>>;
 
-export const COMMON = "Common";
+export const COMMON_GROUP = "Common";
 
 /** The group of settings that only Weir itself passes. Help and completion omit these settings. */
-export const INTERNAL = "Internal";
+export const INTERNAL_GROUP = "Internal";
 
 const SECURITY: Groups = {
   "Control plane authentication": [
@@ -51,7 +51,7 @@ const REGISTRIES: Groups = {
 
 const GROUPS = {
   server: {
-    [COMMON]: ["listen", "admin", "stateDir", "join", "alarms", "logFormat"],
+    [COMMON_GROUP]: ["listen", "admin", "stateDir", "join", "alarms", "logFormat"],
     Cluster: ["replicaId", "advertise", "cluster", "settleAfter", "retention"],
     NATS: ["nats", "natsProgram", "policyCopies", "nats*"],
     Security: ["requireCa", "tls.*", "tokenFile", "insecure"],
@@ -59,7 +59,7 @@ const GROUPS = {
     Kubernetes: ["kube*", "joinTokenFile"],
   },
   agent: {
-    [COMMON]: [
+    [COMMON_GROUP]: [
       "service",
       "port",
       "health",
@@ -94,10 +94,10 @@ const GROUPS = {
     ],
     Routing: ["capture*", "routes", "routeHosts", "tcp", "trustForwardedFor"],
     ...PROXY,
-    [INTERNAL]: ["sidecar.*"],
+    [INTERNAL_GROUP]: ["sidecar.*"],
   },
   gateway: {
-    [COMMON]: ["route", "http", "https", "controlPlane", "join", "namespace", "stateDir"],
+    [COMMON_GROUP]: ["route", "http", "https", "controlPlane", "join", "namespace", "stateDir"],
     HTTPS: ["httpsCert", "httpsKey", "certificates", "acme*", "redirect*"],
     Listener: [
       "listeners",
@@ -112,14 +112,22 @@ const GROUPS = {
     ...PROXY,
   },
   kubernetes: {
-    [COMMON]: ["controlPlane", "join", "kubeconfig", "context", "admin", "stateDir", "logFormat"],
+    [COMMON_GROUP]: [
+      "controlPlane",
+      "join",
+      "kubeconfig",
+      "context",
+      "admin",
+      "stateDir",
+      "logFormat",
+    ],
     "Service sync": ["exportServices", "clusterName"],
     "Sidecar injection": ["image", "podControlPlane", "webhook*", "agent*"],
     "Gateway API": ["gateway*"],
     ...SECURITY,
   },
   dev: {
-    [COMMON]: ["listen", "admin", "server*", "stateDir", "settleAfter", "logFormat"],
+    [COMMON_GROUP]: ["listen", "admin", "server*", "stateDir", "settleAfter", "logFormat"],
     ...REGISTRIES,
     Security: ["tokenFile", "insecure"],
   },

@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { parseDuration } from "../../../shared/core/duration-text.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
-import type { CaFiles } from "./local-identity.ts";
+import type { CaSettings } from "./local-identity.ts";
 
 export interface CaOptions {
   readonly caCert?: string;
@@ -10,7 +10,7 @@ export interface CaOptions {
   readonly certificateTtl?: number;
 }
 
-export function withCaOptions(command: Command): Command {
+export function addCaOptions(command: Command): Command {
   return command
     .option(
       "--ca-cert <file>",
@@ -33,7 +33,7 @@ export function parseLifetimeMs(text: string): number {
 }
 
 /** @throws UsageError, or MeshError for an unreadable file */
-export async function caFilesOf(context: CliContext, options: CaOptions): Promise<CaFiles> {
+export async function caFilesOf(context: CliContext, options: CaOptions): Promise<CaSettings> {
   const { caCert, caKey, certificateTtl: leafLifeMs } = options;
   if (caCert === undefined && caKey === undefined) return { own: undefined, leafLifeMs };
   if (caCert === undefined || caKey === undefined)

@@ -1,11 +1,11 @@
 import { type Command, Option } from "commander";
 import type { GetAuthorityResponse, RootView } from "../../../gen/weir/v1/identity.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
-import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
-import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";
+import { addCaOptions, type CaOptions, caFilesOf } from "./ca-options.ts";
 
 const STEPS = ["issuers", "finish", "compromised"] as const;
 
@@ -23,7 +23,7 @@ const DONE: Readonly<Record<string, string>> = {
 };
 
 export function defineCa(command: Command, context: CliContext): void {
-  withConnection(
+  addClientOptions(
     command
       .command("status")
       .description("show the root certificates and which replicas have them"),
@@ -39,8 +39,8 @@ export function defineCa(command: Command, context: CliContext): void {
   });
   const only = (step: string, text: string) =>
     new Option(`--${step}`, text).conflicts(STEPS.filter((other) => other !== step));
-  withConnection(
-    withCaOptions(
+  addClientOptions(
+    addCaOptions(
       command
         .command("rotate")
         .description("replace the root certificate without interrupting traffic"),

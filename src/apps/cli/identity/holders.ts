@@ -2,13 +2,13 @@ import type { Command } from "commander";
 import type { HolderView } from "../../../gen/weir/v1/identity.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
-import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { type Column, table } from "../table.ts";
 
 export function defineHolders(command: Command, context: CliContext): void {
-  withConnection(command).action(async (options: ConnectionOptions) => {
+  addClientOptions(command).action(async (options: ConnectionOptions) => {
     const { terminal } = context;
     const listed = await withApi(context, options, (api) => api.identity.listHolders({}));
     if (options.output === "json") return printJson(context, listed);

@@ -3,16 +3,16 @@ import { type Command, Option } from "commander";
 import { readJoinToken } from "../../../identity/core/token-text.ts";
 import { isName } from "../../../shared/core/names.ts";
 import { isIdSegment, isTrustDomain } from "../../../shared/core/spiffe-id.ts";
-import { echo } from "../../../shared/core/text.ts";
-import { DEFAULT_CLUSTER_STATE, DEFAULT_IDENTITY } from "../../../shared/core/trust.ts";
+import { quoteUntrusted } from "../../../shared/core/text.ts";
+import { DEFAULT_IDENTITY, DEFAULT_STATE_DIR } from "../../../shared/core/trust.ts";
 import { adaptCommandsToInstall } from "../as-installed.ts";
-import { type AccessOptions, parseServers, serversOf, withOutput } from "../connection.ts";
+import { type AccessOptions, addOutputOption, parseServers, serversOf } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
-import { SERVER_UNIT_STATE } from "../systemd/core/unit-text.ts";
+import { SERVER_UNIT_STATE_DIR } from "../systemd/core/unit-text.ts";
 import { printable } from "../table.ts";
-import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";
+import { addCaOptions, type CaOptions, caFilesOf } from "./ca-options.ts";
 import type {
   InitResult,
   JoinOptions,
@@ -84,11 +84,11 @@ export function defineInit(command: Command, context: CliContext): void {
     "name of the first operator (administrator) identity",
     "admin",
   );
-  withCaOptions(command.optionsGroup("Certificate authority options:")).option(
+  addCaOptions(command.optionsGroup("Certificate authority options:")).option(
     "--trust-domain <name>",
     "SPIFFE trust domain, which is the host part of every identity (default: weir)",
   );
-  withOutput(command).action(async (options: InitOptions) => {
+  addOutputOption(command).action(async (options: InitOptions) => {
     const { stateDir, trustDomain = "weir", name } = options;
     const local = await context.localIdentity();
     const cluster = clusterOf(options);
@@ -157,14 +157,14 @@ function clusterOf({ cluster, advertise, alone }: InitOptions): NewClusterOption
   if (cluster === undefined) return undefined;
   if (cluster !== true && !isName(cluster))
     throw new UsageError(
-      `${echo(cluster)} is no name for a cluster: use small letters, digits and -`,
+      `${quoteUntrusted(cluster)} is no name for a cluster: use small letters, digits and -`,
     );
   return { name: cluster === true ? undefined : cluster, advertise, isAlone: alone === true };
 }
 
 function clusterOption({ env }: CliContext): Option {
-  const stateDir = env["WEIR_STATE_DIR"] || DEFAULT_CLUSTER_STATE;
-  const help = `create a cluster whose replicas run their own NATS servers; --state-dir then defaults to WEIR_STATE_DIR or ${DEFAULT_CLUSTER_STATE}`;
+  const stateDir = env["WEIR_STATE_DIR"] || DEFAULT_STATE_DIR;
+  const help = `create a cluster whose replicas run their own NATS servers; --state-dir then defaults to WEIR_STATE_DIR or ${DEFAULT_STATE_DIR}`;
   return new Option("--cluster [name]", help).implies({ stateDir });
 }
 
@@ -172,12 +172,12 @@ function checkInit(options: InitOptions, isInitialised: boolean): void {
   const { trustDomain, permissive, caCert, caKey, certificateTtl, stateDir, name } = options;
   if (trustDomain !== undefined && !isTrustDomain(trustDomain))
     throw new UsageError(
-      `${echo(trustDomain)} is no trust domain: use small letters, digits and . _ -`,
+      `${quoteUntrusted(trustDomain)} is no trust domain: use small letters, digits and . _ -`,
     );
   if (options.alone && !isInitialised)
     throw new UsageError(`${stateDir} holds no CA; --alone needs the --state-dir of a replica`);
   if (!isIdSegment(name))
-    throw new UsageError(`${echo(name)} is no name: use letters, digits and . _ -`);
+    throw new UsageError(`${quoteUntrusted(name)} is no name: use letters, digits and . _ -`);
   if (
     isInitialised &&
     (trustDomain ?? permissive ?? caCert ?? caKey ?? certificateTtl) !== undefined
@@ -203,13 +203,13 @@ function initLines(made: InitResult, stateDir: string, folder: string): string[]
     "",
     `No backup holds ${stateDir}/replica-key.pem, and none opens without it: keep a copy.`,
   ];
-  const isUnit = resolve(stateDir) === SERVER_UNIT_STATE;
+  const isUnit = resolve(stateDir) === SERVER_UNIT_STATE_DIR;
   if (cluster !== undefined && isUnit) return [...head, ...unitLines(cluster.token)];
   if (cluster !== undefined) {
     return [
       ...head,
       "Next, start this replica:",
-      `  weir server${stateDir === DEFAULT_CLUSTER_STATE ? "" : ` --state-dir ${stateDir}`}`,
+      `  weir server${stateDir === DEFAULT_STATE_DIR ? "" : ` --state-dir ${stateDir}`}`,
       "and within an hour, on two more machines:",
       `  weir server --join ${cluster.token}`,
     ];

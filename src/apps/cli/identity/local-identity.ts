@@ -1,6 +1,6 @@
 import type { SecurityMode } from "../../../shared/core/trust.ts";
 
-export interface CaFiles {
+export interface CaSettings {
   /** The user's own CA certificate and key, in PEM. */
   readonly own: { readonly cert: string; readonly key: string } | undefined;
   readonly leafLifeMs: number | undefined;
@@ -57,14 +57,14 @@ export interface LocalIdentity {
   /** Creates a CA if none exists, and an operator identity in `operator.folder`. */
   init(
     stateDir: string,
-    params: CaFiles & { readonly trustDomain: string; readonly mode: SecurityMode },
+    params: CaSettings & { readonly trustDomain: string; readonly mode: SecurityMode },
     operator: { readonly name: string; readonly folder: string } | undefined,
     cluster?: NewClusterOptions,
   ): Promise<InitResult>;
   /** Stores the replica's address in the identity in `folder`. @returns false for an identity of another CA */
   followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
   /** @returns notes for the operator */
-  rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;
+  rotate(stateDir: string, rotation: CaSettings & { readonly step: string }): Promise<string[]>;
   /** Lists the credentials that the CA in a state directory accepts, one per line. Needs no private key. */
   accepted(stateDir: string): Promise<string[]>;
   /** @returns the SPIFFE IDs */

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { RevokeResponse } from "../../../gen/weir/v1/identity.ts";
-import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
@@ -12,7 +12,7 @@ interface RevokeOptions extends ConnectionOptions {
 }
 
 export function defineRevoke(command: Command, context: CliContext): void {
-  withConnection(
+  addClientOptions(
     command.description(
       "revoke the credentials of a person, service or machine, or all credentials obtained with a token",
     ),

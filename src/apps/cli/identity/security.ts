@@ -2,7 +2,7 @@ import { Argument, type Command } from "commander";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { SECURITY_MODES, type SecurityMode } from "../../../shared/core/trust.ts";
 import { strictObstacles } from "../access/strict-obstacles.ts";
-import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { printJson } from "../output.ts";
@@ -18,7 +18,7 @@ export function defineSecurity(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .addArgument(
       new Argument("[mode]", "security mode to set; omit to show the current mode").choices(
         SECURITY_MODES,

@@ -5,11 +5,11 @@ import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { ROLES } from "../../../shared/core/spiffe-id.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   serversOf,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
@@ -28,7 +28,7 @@ interface CreateOptions extends ConnectionOptions {
 }
 
 export function defineToken(command: Command, context: CliContext): void {
-  withConnection(
+  addClientOptions(
     command
       .command("create")
       .description("create a token and print it; the token cannot be shown again"),
@@ -57,7 +57,7 @@ export function defineToken(command: Command, context: CliContext): void {
       "create a bearer token, which browsers, Prometheus and clients of other registries send with each request",
     )
     .action((options: CreateOptions) => create(context, options));
-  withConnection(
+  addClientOptions(
     command.command("list").description("list the tokens that have not expired"),
   ).action(async (options: ConnectionOptions) => {
     const { tokens } = await withApi(context, options, (api) => api.identity.getAuthority({}));
@@ -66,7 +66,7 @@ export function defineToken(command: Command, context: CliContext): void {
       context.terminal.say("no tokens; make one with: weir token create --service orders");
     else context.terminal.out(table(columns(context), tokens, context.terminal.hasColours));
   });
-  withConnection(
+  addClientOptions(
     command
       .command("delete")
       .description(

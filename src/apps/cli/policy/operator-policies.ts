@@ -13,7 +13,7 @@ export interface OperatorPolicies {
 const NONE_TO_SHOW: ReadonlySet<MeshErrorCode> = new Set(["UNIMPLEMENTED", "PERMISSION_DENIED"]);
 
 /** @param namespace empty for every namespace */
-export async function operatorPolicies(
+export async function fetchOperatorPolicies(
   api: ControlPlaneApi,
   namespace: string,
 ): Promise<OperatorPolicies> {

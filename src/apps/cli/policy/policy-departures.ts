@@ -1,6 +1,6 @@
 import {
   balancingDeviationsOf,
-  ENVOY_HASHES_SINCE,
+  ENVOY_HASH_MIN_MINOR,
 } from "../../../discovery/core/xds/client-balancing.ts";
 import type { XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
 
@@ -20,7 +20,7 @@ export function xdsLimitationNotes(balancing: string): string[] {
     for (const text of textsOf(kind)) languages.set(text, [...(languages.get(text) ?? []), name]);
   }
   const envoy = textsOf("envoy");
-  const older = textsOf("envoy", ENVOY_HASHES_SINCE - 1).filter((text) => !envoy.includes(text));
+  const older = textsOf("envoy", ENVOY_HASH_MIN_MINOR - 1).filter((text) => !envoy.includes(text));
   return [
     ...[...languages].map(([text, names]) =>
       names.length === LIBRARIES.length
@@ -28,6 +28,6 @@ export function xdsLimitationNotes(balancing: string): string[] {
         : `in gRPC for ${names.join(", ")}, ${text}`,
     ),
     ...envoy.map((text) => `in Envoy, ${text}`),
-    ...older.map((text) => `in Envoy before 1.${ENVOY_HASHES_SINCE}, ${text}`),
+    ...older.map((text) => `in Envoy before 1.${ENVOY_HASH_MIN_MINOR}, ${text}`),
   ];
 }

@@ -4,7 +4,7 @@ import type { ServicePolicy } from "../../../routing/core/service-policy.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { ETAG_OF_NONE, splitResourceKey } from "../../../shared/core/resource.ts";
 import { isPlainPolicy, type Revision } from "../../control-plane/resources/core/revision.ts";
-import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
@@ -24,7 +24,7 @@ interface Imported {
 }
 
 export function addPolicyImport(policy: Command, context: CliContext): void {
-  withConnection(policy.command("import"))
+  addClientOptions(policy.command("import"))
     .description("copy the policies and other resources from another server's state directory")
     .argument("<path>", "path of the `policies` file in the other server's state directory")
     .option("--dry-run", "validate the resources on the server without importing them")

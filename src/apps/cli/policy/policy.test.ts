@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import { aListing } from "../../../../test/support/cli/fake-policy-api.ts";
+import { aStoredPolicy } from "../../../../test/support/cli/fake-policy-api.ts";
 
 let cli: FakeCli;
 const orders = { namespace: "default", service: "orders", balancing: "peak_ewma" };
@@ -52,7 +52,7 @@ describe("weir policy apply", () => {
   );
 
   test("`weir policy apply` accepts the output of `weir policy get`, including its etag", async () => {
-    cli.api.policies.present = [aListing(orders)];
+    cli.api.policies.present = [aStoredPolicy(orders)];
     await cli.run("policy get orders -o json");
     cli.files.set("p.json", cli.out);
     expect(await cli.run("policy apply -f p.json --dry-run")).toBe(0);
@@ -90,7 +90,10 @@ describe("weir policy apply", () => {
 test("`weir policy list` and `history` print a table or JSON", async () => {
   expect(await cli.run("policy list")).toBe(0);
   expect(cli.said).toContain("no policies");
-  cli.api.policies.present = [aListing(orders), aListing(orders, { etag: "", revision: 6n })];
+  cli.api.policies.present = [
+    aStoredPolicy(orders),
+    aStoredPolicy(orders, { etag: "", revision: 6n }),
+  ];
   await cli.run("policy list");
   expect(cli.out).toMatch(/default +orders +peak_ewma +7 +2023-11-14T22:13:20.000Z +ann/);
   await cli.run("policy history orders");
@@ -114,7 +117,7 @@ test("`weir policy delete` and `rollback` print the result", async () => {
 
 test("`weir policy import` never replaces an existing policy", async () => {
   cli.kept = [orders, { ...orders, service: "carts" }];
-  cli.api.policies.present = [aListing(orders)];
+  cli.api.policies.present = [aStoredPolicy(orders)];
   expect(await cli.run("policy import state/policies")).toBe(0);
   expect(cli.out).toContain("imported 1 policy from state/policies");
   expect(cli.said).toContain("default/orders has a policy already");

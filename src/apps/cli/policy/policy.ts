@@ -2,11 +2,11 @@ import { type Command, InvalidArgumentError } from "commander";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
@@ -59,7 +59,7 @@ function addApply(policy: Command, context: CliContext): void {
 }
 
 function addReading(policy: Command, context: CliContext): void {
-  withConnection(policy.command("list"))
+  addClientOptions(policy.command("list"))
     .description("list the policies in all namespaces, or in the namespace given by --namespace")
     .action(async (options: ConnectionOptions) => {
       const namespace = namespaceOf(context, options) ?? "";
@@ -118,11 +118,11 @@ function addRollback(policy: Command, context: CliContext): void {
 
 function withService(command: Command, hasConnection = true): Command {
   const named = command.argument("<service>", "service name, or NAMESPACE/NAME");
-  return hasConnection ? withConnection(named) : named;
+  return hasConnection ? addClientOptions(named) : named;
 }
 
 function withChange(command: Command): Command {
-  return withConnection(command)
+  return addClientOptions(command)
     .option(
       "--etag <etag>",
       "make the change only if the policy still has this etag (version tag); `none` requires that no policy exists yet",

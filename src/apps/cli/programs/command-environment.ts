@@ -7,7 +7,7 @@ import {
   proxyVariables,
 } from "../../../shared/core/proxy-variables.ts";
 import type { CliContext } from "../context.ts";
-import { type AgentAddresses, scheme } from "./program-lines.ts";
+import { type AgentAddresses, urlScheme } from "./program-lines.ts";
 
 type Environment = CliContext["env"];
 
@@ -33,7 +33,7 @@ export function commandEnvironment(
   const address = agent.listenAddress
     .replace(/^0\.0\.0\.0:/, "127.0.0.1:")
     .replace(/^\[::\]:/, "[::1]:");
-  const url = `${scheme(agent)}://${address}`;
+  const url = `${urlScheme(agent)}://${address}`;
   const { WEIR_JOIN: _secret, NOTIFY_SOCKET, ...others } = env;
   // Hide NOTIFY_SOCKET unless a watchdog needs it. With the socket, the command could become the systemd unit's main
   // process and stop without a drain.

@@ -7,19 +7,19 @@ import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import {
-  agentLines,
-  controllerLines,
-  demoLines,
-  devLines,
-  gatewayLines,
-  haproxyLines,
-  machineLines,
-  migrationLines,
-  mirrorLines,
-  serverLines,
+  agentBanner,
+  controllerBanner,
+  demoBanner,
+  devBanner,
+  gatewayBanner,
+  haproxyBanner,
+  machineBanner,
+  migrationBanner,
+  mirrorBanner,
+  serverBanner,
 } from "./program-lines.ts";
 import type { ConfiguredProgram, Flags, Programs, Setting } from "./programs.ts";
-import { type OwnProcess, withCommand } from "./run-command.ts";
+import { agentWithCommand, type OwnProcess } from "./run-command.ts";
 
 export interface ProgramOptions {
   readonly context: CliContext;
@@ -66,7 +66,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
         const { runServer } = await import("../../control-plane/main.ts");
         const server = await runServer(settings, context.version, signal);
         return {
-          lines: serverLines(server),
+          lines: serverBanner(server),
           whyNotReady: () => server.whyNotReady(),
           stop: () => server.stop(),
           ended: server.ended.then(() => EXIT.permanent),
@@ -88,7 +88,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
         const { runDev } = await import("../../dev/main.ts");
         const dev = await runDev(config, context.version, signal);
         return {
-          lines: devLines(dev),
+          lines: devBanner(dev),
           stop: () => dev.stop(),
           reload: async () => dev.reload(devConfigFrom(inputOf(flags))),
         };
@@ -99,7 +99,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     mirror: (config) => loadableMirror(config, context),
     migrate: (config) => loadableMigration(config, context),
     planMigration: async (config) =>
-      (await import("../../mirror/main.ts")).planOfMigration(
+      (await import("../../mirror/main.ts")).runMigrationPlan(
         await withLoadedIdentity(config, context.withIdentity),
       ),
   };
@@ -142,7 +142,7 @@ function loadableAgent(
       command,
     });
     const running = {
-      lines: agentLines(agent, hasCommand || config.role === "sidecar"),
+      lines: agentBanner(agent, hasCommand || config.role === "sidecar"),
       whyNotReady: () => agent.whyNotReady(),
       stop: () => agent.stop(),
       reload: async () => agent.reload(read()),
@@ -155,7 +155,7 @@ function loadableAgent(
     async (signal) => (await startAgent(signal)).running,
   );
   if (!hasCommand) return alone;
-  return { ...alone, ...withCommand({ context, own, config, command, startAgent }) };
+  return { ...alone, ...agentWithCommand({ context, own, config, command, startAgent }) };
 }
 
 function loadableMachine(
@@ -170,7 +170,7 @@ function loadableMachine(
     const { runMachine } = await import("../../agent/machine/main.ts");
     const machine = await runMachine(config, version, { movesDefaultPorts: true, signal });
     return {
-      lines: machineLines(machine),
+      lines: machineBanner(machine),
       whyNotReady: () => machine.whyNotReady(),
       stop: () => machine.stop(),
       reload: async () => machine.reload(read),
@@ -192,7 +192,7 @@ async function loadableGateway(
     const { runGateway } = await import("../../agent/gateway/main.ts");
     const gateway = await runGateway(config, context.version, { movesDefaultPorts: true, signal });
     return {
-      lines: gatewayLines(gateway),
+      lines: gatewayBanner(gateway),
       whyNotReady: () => gateway.whyNotReady(),
       stop: () => gateway.stop(),
       reload: async () => gateway.reload(read()),
@@ -207,7 +207,7 @@ async function loadableController(input: Input, context: CliContext): Promise<Co
     const { runController } = await import("../../kubernetes/main.ts");
     const { agentSettingsProblem: whyUnusable } = await import("../inject/agent-settings.ts");
     const controller = await runController(config, context.version, whyUnusable, signal);
-    return { lines: controllerLines(controller), stop: () => controller.stop() };
+    return { lines: controllerBanner(controller), stop: () => controller.stop() };
   });
 }
 
@@ -223,7 +223,7 @@ async function loadableDemo({ version, terminal }: CliContext): Promise<Configur
     const { runDemo } = await import("../../demo/main.ts");
     const demo = await runDemo(version, terminal.out);
     return {
-      lines: demoLines(),
+      lines: demoBanner(),
       stop: () => demo.stop(),
       ended: demo.ended.then((failed) => (failed === 0 ? EXIT.ok : EXIT.failed)),
     };
@@ -238,7 +238,7 @@ async function loadableHaproxy(
     const { runHaproxy } = await import("../../haproxy/main.ts");
     const access = await withIdentity(settings.controlPlane, settings.access);
     const stop = await runHaproxy({ ...settings, access }, version);
-    return { lines: haproxyLines(settings), stop: async () => stop() };
+    return { lines: haproxyBanner(settings), stop: async () => stop() };
   });
 }
 
@@ -249,7 +249,7 @@ async function loadableMirror(
   return toConfiguredProgram([], {}, async () => {
     const { runMirror } = await import("../../mirror/main.ts");
     const mirror = await runMirror(await withLoadedIdentity(config, withIdentity), version);
-    const running = { lines: mirrorLines(config), stop: () => mirror.stop() };
+    const running = { lines: mirrorBanner(config), stop: () => mirror.stop() };
     if (!config.isRemoval) return running;
     return { ...running, ended: mirror.removed().then(() => EXIT.ok) };
   });
@@ -262,7 +262,7 @@ async function loadableMigration(
   return toConfiguredProgram([], {}, async () => {
     const { runMigration } = await import("../../mirror/main.ts");
     const migration = await runMigration(await withLoadedIdentity(config, withIdentity), version);
-    const running = { lines: migrationLines(config), stop: () => migration.stop() };
+    const running = { lines: migrationBanner(config), stop: () => migration.stop() };
     if (!config.isRemoval) return running;
     return { ...running, ended: migration.removed().then(() => EXIT.ok) };
   });

@@ -31,7 +31,7 @@ export interface Process {
  * @param command the command's process id, which is also its session id unless it shares the agent's terminal
  * @param isRunning whether the command is still running under that process id
  */
-export function processesOf(command: number, mark: string, isRunning: boolean): Process[] {
+export function findProcessTree(command: number, mark: string, isRunning: boolean): Process[] {
   const all = process.platform === "linux" ? linuxProcesses(mark) : listProcessesWithPs();
   const belongs = ({ pid, session, isMarked }: Process): boolean =>
     session === command || isMarked || (isRunning && pid === command);

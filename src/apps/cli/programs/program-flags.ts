@@ -3,7 +3,7 @@ import { z } from "zod";
 import { logShape } from "../../../shared/config/log-fields.ts";
 import { type DeclaredSetting, settingsOf } from "../../../shared/config/setting.ts";
 import { GENERAL_OPTIONS } from "../connection.ts";
-import { COMMON, groupSettings, INTERNAL } from "../help/setting-groups.ts";
+import { COMMON_GROUP, groupSettings, INTERNAL_GROUP } from "../help/setting-groups.ts";
 
 /** The settings schemas of each program, imported on demand. */
 export const PROGRAM_SCHEMAS = {
@@ -22,15 +22,15 @@ export async function loadProgramFlags(name: ProgramName): Promise<(command: Com
   return (command) => {
     for (const [title, settings] of groupSettings(name, schemas.flatMap(settingsOf))) {
       const options = settings.flatMap(optionsOf);
-      if (title === COMMON) options.push(...configOptions(name));
+      if (title === COMMON_GROUP) options.push(...configOptions(name));
       for (const option of options)
-        command.addOption(option.helpGroup(`${title} options:`).hideHelp(title === INTERNAL));
+        command.addOption(option.helpGroup(`${title} options:`).hideHelp(title === INTERNAL_GROUP));
     }
     return command;
   };
 }
 
-export function withLogFlags(command: Command): Command {
+export function addLogFlags(command: Command): Command {
   for (const option of settingsOf(z.object(logShape)).flatMap(optionsOf))
     command.addOption(option.helpGroup(GENERAL_OPTIONS));
   return command;

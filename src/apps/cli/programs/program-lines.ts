@@ -16,16 +16,16 @@ export interface AgentAddresses {
   readonly isTls: boolean;
 }
 
-export function scheme({ isTls }: { readonly isTls: boolean }): "http" | "https" {
+export function urlScheme({ isTls }: { readonly isTls: boolean }): "http" | "https" {
   return isTls ? "https" : "http";
 }
 
-export function serverLines(addresses: ServerAddresses): string[] {
+export function serverBanner(addresses: ServerAddresses): string[] {
   const { grpcAddress, adminAddress, isTls } = addresses;
   return [
     `gRPC API          ${grpcAddress}`,
-    `health, metrics   ${scheme(addresses)}://${adminAddress}`,
-    `dashboard         ${scheme(addresses)}://${adminAddress}/`,
+    `health, metrics   ${urlScheme(addresses)}://${adminAddress}`,
+    `dashboard         ${urlScheme(addresses)}://${adminAddress}/`,
     ...compatListenerLines(addresses).map(([title, url]) => `${title.padEnd(18)}${url}`),
     "",
     "Try next, in another terminal:",
@@ -51,7 +51,7 @@ function firstSteps(grpcAddress: string, isTls: boolean): string[] {
 }
 
 /** @param hasCommand whether the agent wraps a command; if so, no next steps are suggested */
-export function agentLines(
+export function agentBanner(
   addresses: AgentAddresses & {
     readonly movedPorts: {
       readonly listen: string | undefined;
@@ -62,8 +62,8 @@ export function agentLines(
 ): string[] {
   const moved = (from: string | undefined): string =>
     from ? `   (another program uses ${from})` : "";
-  const listen = `${scheme(addresses)}://${addresses.listenAddress}`;
-  const admin = `${scheme(addresses)}://${addresses.adminAddress}`;
+  const listen = `${urlScheme(addresses)}://${addresses.listenAddress}`;
+  const admin = `${urlScheme(addresses)}://${addresses.adminAddress}`;
   const curl = addresses.isTls ? "curl --cacert CA_FILE" : "curl";
   const ports = [
     `requests to services   ${listen}${moved(addresses.movedPorts.listen)}`,
@@ -79,7 +79,7 @@ export function agentLines(
   ];
 }
 
-export function machineLines(machine: {
+export function machineBanner(machine: {
   readonly adminAddress: string;
   readonly isTls: boolean;
   programs(): readonly { readonly service: string; readonly listen: string }[];
@@ -94,16 +94,16 @@ export function machineLines(machine: {
   ];
 }
 
-export function gatewayLines(
+export function gatewayBanner(
   gateway: Omit<AgentAddresses, "listenAddress"> & { readonly publicUrls: readonly string[] },
 ): string[] {
   return [
     ...gateway.publicUrls.map((url) => `public requests        ${url}`),
-    `readiness, metrics     ${scheme(gateway)}://${gateway.adminAddress}`,
+    `readiness, metrics     ${urlScheme(gateway)}://${gateway.adminAddress}`,
   ];
 }
 
-export function haproxyLines(settings: {
+export function haproxyBanner(settings: {
   readonly backends: readonly { readonly service: string; readonly backend: string }[];
   readonly sockets: readonly string[];
 }): string[] {
@@ -114,14 +114,14 @@ export function haproxyLines(settings: {
   );
 }
 
-export function demoLines(): string[] {
+export function demoBanner(): string[] {
   return [
     "Starting a control plane and an agent on free ports. The demo takes a minute; Ctrl-C ends it.",
   ];
 }
 
 /** Includes commands that users can paste to send a first balanced request. */
-export function devLines(dev: {
+export function devBanner(dev: {
   readonly server: ServerAddresses;
   readonly agent: AgentAddresses;
 }): string[] {
@@ -131,21 +131,21 @@ export function devLines(dev: {
   const flag = serverFlag(grpcAddress);
   return [
     "Weir is up.",
-    `  control plane   ${grpcAddress} (gRPC), ${scheme(server)}://${server.adminAddress} (dashboard, health, metrics)`,
+    `  control plane   ${grpcAddress} (gRPC), ${urlScheme(server)}://${server.adminAddress} (dashboard, health, metrics)`,
     ...compatListenerLines(server).map(([title, url]) => `  ${title.padEnd(16)}${url}`),
-    `  agent           ${scheme(agent)}://${agent.listenAddress} (requests), ${scheme(agent)}://${agent.adminAddress} (readiness, metrics)`,
+    `  agent           ${urlScheme(agent)}://${agent.listenAddress} (requests), ${urlScheme(agent)}://${agent.adminAddress} (readiness, metrics)`,
     "",
     "Try next, in another terminal, in this folder:",
     `  npx weir agent --service hello --port 8081${plane} -- \\`,
     '    node -e \'require("http").createServer((_, r) => r.end("hello from 8081\\n")).listen(8081)\' &',
     `  npx weir endpoints hello --wait 1${flag}`,
-    `  curl -H 'Host: hello.weir' ${scheme(agent)}://${agent.listenAddress}/`,
+    `  curl -H 'Host: hello.weir' ${urlScheme(agent)}://${agent.listenAddress}/`,
   ];
 }
 
 function compatListenerLines(server: ServerAddresses): (readonly [title: string, url: string])[] {
   const { dns, consul, eureka, nacos, nacosHttp } = server.compatListeners;
-  const url = (address: string) => `${scheme(server)}://${address}`;
+  const url = (address: string) => `${urlScheme(server)}://${address}`;
   return [
     ...(dns === undefined ? [] : [["DNS", dns] as const]),
     ...(consul === undefined ? [] : [["Consul API", url(consul)] as const]),
@@ -169,21 +169,21 @@ function serverFlag(grpcAddress: string): string {
   return local === DEFAULT_GRPC ? "" : ` --server ${local}`;
 }
 
-export function mirrorLines({ pairs, direction, registry }: MirrorConfig): string[] {
+export function mirrorBanner({ pairs, direction, registry }: MirrorConfig): string[] {
   const arrow = { to: "->", from: "<-", both: "<->" }[direction];
   return pairs.map(
     ({ namespace, service, path }) => `${namespace}/${service} ${arrow} ${registry} ${path}`,
   );
 }
 
-export function controllerLines(of: {
+export function controllerBanner(of: {
   readonly server: string;
   readonly adminUrl: string;
 }): string[] {
   return [`Kubernetes             ${of.server}`, `readiness, metrics     ${of.adminUrl}`];
 }
 
-export function migrationLines({ servers, from, isRemoval }: MigrationConfig): string[] {
+export function migrationBanner({ servers, from, isRemoval }: MigrationConfig): string[] {
   const server = servers.join(", ");
   if (isRemoval) return [`removing what was copied between ${from.url} and ${server}`];
   return [

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { policiesInNats } from "../../../../test/support/check/facts.ts";
+import { aNatsStoreState } from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import { aListing as aPolicy } from "../../../../test/support/cli/fake-policy-api.ts";
+import { aStoredPolicy as aPolicy } from "../../../../test/support/cli/fake-policy-api.ts";
 import type { InstanceListing } from "../../../api/control-plane-api.ts";
 import { NO_LOCALITY } from "../../../shared/core/instance.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
@@ -267,7 +267,11 @@ test.each([
 describe("health", () => {
   test("a lost NATS connection is reported, but does not fail the health check", async () => {
     const problem = "policies cannot be changed now";
-    const policyStore = policiesInNats({ problem, isWritable: false, problemKind: "disconnected" });
+    const policyStore = aNatsStoreState({
+      problem,
+      isWritable: false,
+      problemKind: "disconnected",
+    });
     cli.api.state = { ...cli.api.state, policyStore, degraded: [problem] };
     expect(await cli.run("health")).toBe(0);
     expect(cli.out).toContain(`degraded: ${problem}`);

@@ -79,7 +79,10 @@ async function findServer(context: CliContext, command: Command): Promise<void> 
 async function adviseServer(context: CliContext, command: Command, error: unknown): Promise<void> {
   const isUnreachable = error instanceof MeshError && error.code === "UNREACHABLE";
   if (!isUnreachable || error.detail.info?.["address"] !== DEFAULT_SERVER) return;
-  const found = await (await import("../local-agents.ts")).serverOfAgents(context, command.opts());
+  const found = await (await import("../local-agents.ts")).findAgentsServer(
+    context,
+    command.opts(),
+  );
   if (found === undefined) return;
   context.terminal.say(
     `the agent at ${found.agent} has another control plane; to use it, add --server ${found.server}`,

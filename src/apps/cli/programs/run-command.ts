@@ -36,7 +36,7 @@ export interface RunCommandOptions {
  * the mesh, stops the program, and then exits with the program's exit code. The program can use the agent until the
  * program exits.
  */
-export function withCommand(options: RunCommandOptions): Omit<ConfiguredProgram, "settings"> {
+export function agentWithCommand(options: RunCommandOptions): Omit<ConfiguredProgram, "settings"> {
   const { context, own, config, command } = options;
   const terminal = terminalUse(config, own);
   const stopSignals = stopSignalsOf(config.stopSignals, terminal);

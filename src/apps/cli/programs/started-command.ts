@@ -9,8 +9,8 @@ import type { CliContext } from "../context.ts";
 import {
   COMMAND_MARK,
   childrenOfShells,
+  findProcessTree,
   type Process,
-  processesOf,
   rootProcesses,
 } from "./process-tree.ts";
 
@@ -147,7 +147,7 @@ export class StartedCommand {
 
   #processes(): Process[] {
     const { pid } = this.#child;
-    return pid === undefined ? [] : processesOf(pid, this.#mark, !this.hasEnded);
+    return pid === undefined ? [] : findProcessTree(pid, this.#mark, !this.hasEnded);
   }
 
   #killAll(why: string): void {

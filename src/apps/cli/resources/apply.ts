@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { ResourceChange } from "../../../gen/weir/v1/resource.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
@@ -10,13 +10,13 @@ import { parseRevision } from "../policy/policy.ts";
 import { printable, styled } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import {
+  addChangeOptions,
   type ChangeOptions,
-  labelOf,
-  outcomeOf,
+  changeOutcome,
   parseResourceArguments,
   readDesiredResources,
   reportResourceChanges,
-  withChangeOptions,
+  resourceLabel,
 } from "./changes.ts";
 import { type DesiredResource, withLineNumbers } from "./documents.ts";
 import { specDifferences } from "./spec-differences.ts";
@@ -42,7 +42,7 @@ export function defineApply(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withChangeOptions(command)
+  addChangeOptions(command)
     .requiredOption(FILE_FLAG, FILE_HELP, collect)
     .action((options: ChangeOptions & FileOptions) =>
       withApi(context, options, async (api) => {
@@ -65,7 +65,7 @@ export function defineDiff(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .requiredOption(FILE_FLAG, FILE_HELP, collect)
     .action(async (options: ConnectionOptions & FileOptions) => {
       const all = await withApi(context, options, async (api) =>
@@ -76,14 +76,14 @@ export function defineDiff(
           true,
         ),
       );
-      const changes = all.filter((change) => outcomeOf(change) !== "unchanged");
+      const changes = all.filter((change) => changeOutcome(change) !== "unchanged");
       if (changes.length > 0) verdict.exitCode = EXIT.failed;
       if (options.output === "table")
         for (const change of changes) printDifferences(context, change);
       else {
         const resources = changes.map((change) => ({
           ...change.resource?.name,
-          outcome: outcomeOf(change),
+          outcome: changeOutcome(change),
           differences: specDifferences(change.formerSpec, change.resource?.spec ?? ""),
         }));
         printJson(context, { resources });
@@ -97,7 +97,7 @@ export function defineDelete(
   verdict: CommandExitStatus,
 ): void {
   type Options = ChangeOptions & Partial<FileOptions> & { readonly etag?: string };
-  withChangeOptions(command)
+  addChangeOptions(command)
     .argument("[kind]", "resource kind, for example Policy")
     .argument("[service]", "service name, or NAMESPACE/NAME")
     .option(
@@ -143,7 +143,7 @@ export function defineRollback(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withChangeOptions(command)
+  addChangeOptions(command)
     .argument("<kind>", "resource kind, for example Policy")
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .argument("<revision>", "revision number, as listed by `weir get --history`", parseRevision)
@@ -228,7 +228,7 @@ async function applyAll(
 function printDifferences({ terminal }: CliContext, change: ResourceChange): void {
   const line = (colour: "red" | "green", text: string): void =>
     terminal.out(`${terminal.hasColours ? styled(colour, printable(text)) : printable(text)}\n`);
-  terminal.out(`${labelOf(change.resource)}${change.formerSpec === "" ? " (new)" : ""}\n`);
+  terminal.out(`${resourceLabel(change.resource)}${change.formerSpec === "" ? " (new)" : ""}\n`);
   for (const { field, from, to } of specDifferences(
     change.formerSpec,
     change.resource?.spec ?? "",

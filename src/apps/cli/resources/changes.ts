@@ -6,10 +6,10 @@ import { formatCountOf } from "../../../shared/core/counted.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../../shared/core/names.ts";
 import type { ResourceName } from "../../../shared/core/resource.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   parseServiceArgument,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { parseDeadline } from "../drain.ts";
@@ -43,12 +43,12 @@ const PENDING_COLUMNS: readonly Column<Pending>[] = [
   { title: "DETAIL", text: ({ detail }) => detail },
 ];
 
-export function withChangeOptions(command: Command): Command {
+export function addChangeOptions(command: Command): Command {
   const deadline = new Option(
     "--deadline <duration>",
     "maximum time to wait for the agents, up to 10m; implies --wait",
   );
-  return withConnection(command)
+  return addClientOptions(command)
     .option("--dry-run", "validate the change on the server without applying it")
     .addOption(
       new Option("--wait", "wait until every agent has received the change").conflicts("dryRun"),
@@ -84,12 +84,12 @@ export async function readDesiredResources(
 }
 
 /** Formats a resource name, such as `Policy default/orders`. */
-export function labelOf(resource: Pick<Resource, "name"> | undefined): string {
+export function resourceLabel(resource: Pick<Resource, "name"> | undefined): string {
   const { kind = "", namespace = "", name = "" } = resource?.name ?? {};
   return printable(`${kind} ${serviceKey(namespace, name)}`);
 }
 
-export function outcomeOf({ resource, formerSpec }: ResourceChange): string {
+export function changeOutcome({ resource, formerSpec }: ResourceChange): string {
   if (resource?.spec === formerSpec) return "unchanged";
   if (formerSpec === "") return "created";
   return resource?.spec === "" ? "deleted" : "changed";
@@ -106,7 +106,7 @@ export async function reportResourceChanges(
   const isJson = options.output === "json";
   for (const change of isJson ? [] : changes) {
     const suffix = options.dryRun ? "dry run" : `revision ${change.resource?.revision}`;
-    terminal.out(`${labelOf(change.resource)} ${outcomeOf(change)} (${suffix})\n`);
+    terminal.out(`${resourceLabel(change.resource)} ${changeOutcome(change)} (${suffix})\n`);
   }
   const stored = changes.flatMap(({ resource }) => resource ?? []);
   const warnings = [
@@ -119,7 +119,7 @@ export async function reportResourceChanges(
   if (isJson) {
     const resources = changes.map((change) => {
       const { name, revision = 0n, etag } = change.resource ?? {};
-      return { ...name, outcome: outcomeOf(change), revision: Number(revision), etag };
+      return { ...name, outcome: changeOutcome(change), revision: Number(revision), etag };
     });
     printJson(context, { dryRun: options.dryRun ?? false, resources, warnings, ...waited });
   } else if (waited?.pending.length) {
@@ -153,7 +153,7 @@ async function waitFor(
       );
       result.agentCount = Math.max(result.agentCount, agentCount);
       for (const { agentId, detail } of pending)
-        result.pending.push({ resource: labelOf(resource), agentId, detail });
+        result.pending.push({ resource: resourceLabel(resource), agentId, detail });
     }
   };
   await Promise.all(Array.from({ length: WAITS_AT_ONCE }, work));

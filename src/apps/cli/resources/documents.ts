@@ -6,13 +6,13 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import {
   keyOfName,
   MAX_RESOURCES,
-  MAX_TOTAL_BYTES,
+  MAX_TOTAL_SPEC_BYTES,
   type ResourceName,
 } from "../../../shared/core/resource.ts";
-import { echo, utf8Length } from "../../../shared/core/text.ts";
+import { quoteUntrusted, utf8Length } from "../../../shared/core/text.ts";
 
 /** The total size limit for one command's files. YAML is larger than the stored JSON. */
-export const MAX_FILES_MIB = (2 * MAX_TOTAL_BYTES) / 2 ** 20;
+export const MAX_FILES_MIB = (2 * MAX_TOTAL_SPEC_BYTES) / 2 ** 20;
 
 /** A resource as users write it, or as `weir get` prints it; fields set by the server are ignored. */
 const document = z.strictObject({
@@ -78,8 +78,8 @@ export function parseResources(
     }),
   );
   const bytes = wanted.reduce((sum, { spec }) => sum + utf8Length(spec), 0);
-  if (wanted.length <= MAX_RESOURCES && bytes <= MAX_TOTAL_BYTES) return wanted;
-  const limits = `${MAX_RESOURCES} resources and ${MAX_TOTAL_BYTES / 2 ** 20} MiB`;
+  if (wanted.length <= MAX_RESOURCES && bytes <= MAX_TOTAL_SPEC_BYTES) return wanted;
+  const limits = `${MAX_RESOURCES} resources and ${MAX_TOTAL_SPEC_BYTES / 2 ** 20} MiB`;
   const message = `the files hold ${wanted.length} resources of ${bytes} bytes; the limits are ${limits}`;
   throw new MeshError("LIMIT_REACHED", message);
 }
@@ -96,7 +96,7 @@ function whyForeign(content: unknown): string | undefined {
   const then = apiVersion.startsWith("gateway.networking.k8s.io/")
     ? ", and `weir kubernetes` translates it (docs/tasks/gateway-api.md)"
     : "";
-  return `is a manifest of Kubernetes (${echo(kind)}), not a resource of Weir; apply it with kubectl${then}`;
+  return `is a manifest of Kubernetes (${quoteUntrusted(kind)}), not a resource of Weir; apply it with kubectl${then}`;
 }
 
 /** Converts a JSON Schema to Zod. Drops `propertyNames`, which would hide the value type of a map. */

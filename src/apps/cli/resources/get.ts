@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { Resource, ResourceName } from "../../../gen/weir/v1/resource.ts";
 import {
+  addClientOptions,
+  addControlPlaneOptions,
   type ConnectionOptions,
   namespaceOf,
   withApi,
-  withConnection,
-  withControlPlane,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
@@ -39,7 +39,7 @@ const COLUMNS: readonly Column<Resource>[] = [
 type GetOptions = ConnectionOptions & { readonly history?: boolean };
 
 export function defineGet(command: Command, context: CliContext): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument("[kind]", "resource kind, for example Policy (default: all kinds)")
     .argument(
       "[service]",
@@ -65,7 +65,7 @@ export function defineGet(command: Command, context: CliContext): void {
 }
 
 export function defineSchema(command: Command, context: CliContext): void {
-  withControlPlane(command).action(async (options: ConnectionOptions) => {
+  addControlPlaneOptions(command).action(async (options: ConnectionOptions) => {
     const { kinds } = await withApi(context, options, (api) => api.resources.listResourceKinds({}));
     context.terminal.out(`${JSON.stringify(fileSchema(kinds), undefined, 2)}\n`);
   });

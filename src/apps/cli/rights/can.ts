@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import {
+  addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
@@ -16,7 +16,7 @@ interface CanOptions extends ConnectionOptions {
 }
 
 export function defineCan(command: Command, context: CliContext, verdict: CommandExitStatus): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument(
       "<verb>",
       "action to check: watch, list, inspect, tap, register, deregister, drain, policy, admin or identity",

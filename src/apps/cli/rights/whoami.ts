@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
-import { type ConnectionOptions, withApi, withConnection } from "../connection.ts";
+import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 
 export function defineWhoami(command: Command, context: CliContext): void {
-  withConnection(command).action(async (options: ConnectionOptions) => {
+  addClientOptions(command).action(async (options: ConnectionOptions) => {
     const caller = await withApi(context, options, (api) => api.rights.getCaller({}));
     if (options.output === "json") return printJson(context, caller);
     for (const [title, lines] of rowsOf(caller)) {

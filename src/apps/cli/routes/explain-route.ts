@@ -12,7 +12,7 @@ export interface RequestOptions {
   readonly client?: string;
 }
 
-export function withRequestFlags(command: Command): Command {
+export function addRequestFlags(command: Command): Command {
   return command
     .option(
       "--path <path>",
@@ -30,7 +30,7 @@ export function withRequestFlags(command: Command): Command {
     .option("--from <service>", "name of the service that sends the request");
 }
 
-export function hasRequest({ method, path, header, from }: RequestOptions): boolean {
+export function hasRequestFlags({ method, path, header, from }: RequestOptions): boolean {
   return (method ?? path ?? header ?? from) !== undefined;
 }
 
@@ -43,7 +43,7 @@ export function fetchRouteExplanation(
   const { method = "", path = "", header, from: caller = "", client: clientAddress = "" } = options;
   const request = { ...name, method, path, headers: new Map(header), caller, clientAddress };
   const response = api.routes.explainRoute(request);
-  return hasRequest(options) ? response : response.catch(ignoreUnavailableRoutes);
+  return hasRequestFlags(options) ? response : response.catch(ignoreUnavailableRoutes);
 }
 
 /** The endpoints can still be explained without routes. */

@@ -6,11 +6,11 @@ import type { Metadata } from "../../../shared/core/instance.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf, UsageError } from "../exit-code.ts";
@@ -177,7 +177,7 @@ function withWait(command: Command): Command {
     "--deadline <duration>",
     "maximum time to wait for the rollout; implies --wait (default: no limit)",
   );
-  return withConnection(command)
+  return addClientOptions(command)
     .option(
       "--wait",
       "show progress until the rollout finishes; the exit code is 1 after a rollback and 7 if a step stalls",

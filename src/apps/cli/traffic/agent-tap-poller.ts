@@ -2,7 +2,7 @@ import { z } from "zod";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { countedBetween } from "../../../telemetry/core/tap/counter-sums.ts";
+import { countersBetween } from "../../../telemetry/core/tap/counter-sums.ts";
 import {
   NOTHING_TAPPED,
   TAP_COUNT_INTERVAL_MS,
@@ -109,7 +109,7 @@ export class AgentTapPoller {
     const after = await this.#ask("/traffic", COUNTERS);
     this.#counters = after;
     if (after.atMs > before.atMs)
-      return { services: countedBetween(before, after), latencyBoundsMs: after.latencyBoundsMs };
+      return { services: countersBetween(before, after), latencyBoundsMs: after.latencyBoundsMs };
     // The agent restarted and reset its counters, so measure again.
     if (mayRepeat) return this.#count(false);
     throw new MeshError("UNREACHABLE", "the agent was restarted just now: try again");

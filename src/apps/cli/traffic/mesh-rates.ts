@@ -50,7 +50,7 @@ export function serviceMeshDetail(detail: TrafficDetail) {
   };
 }
 
-export type Outcomes = ReturnType<typeof outcomes>;
+export type RequestOutcomes = ReturnType<typeof outcomes>;
 
 /**
  * Request outcomes as seen by callers. @returns `null` without requests in the last hour, or if the server counts only
@@ -63,7 +63,7 @@ function outcomes(stats: MeasuredService["requests"]) {
 }
 
 /** Replaces a row's attempt rates with request rates, if known. A client error counts as a success. */
-export function withRequestRates<Row extends { readonly requests: Outcomes }>(row: Row) {
+export function withRequestRates<Row extends { readonly requests: RequestOutcomes }>(row: Row) {
   if (row.requests === null) return row;
   const { perSecond: requestsPerSecond, p50Ms, p95Ms, p99Ms } = row.requests;
   const successRate = requestsPerSecond === 0 ? null : 1 - unansweredShare(row.requests);

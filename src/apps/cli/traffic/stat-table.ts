@@ -3,7 +3,7 @@ import { resultText } from "../../../shared/core/request-outcome.ts";
 import { type Column, table } from "../table.ts";
 import { connectionTables } from "./connection-table.ts";
 import {
-  type Outcomes,
+  type RequestOutcomes,
   type ServiceMeshDetail,
   type ServiceMeshRates,
   withRequestRates,
@@ -18,13 +18,13 @@ interface Row extends TrafficRates {
   readonly instances: string;
   readonly retriesPerSecond?: number;
   readonly ejectedBy?: number;
-  readonly requests?: Outcomes;
+  readonly requests?: RequestOutcomes;
 }
 
 /** The number of error causes that fit on one line. */
 const MAX_CAUSES = 2;
 
-const ERRORS: Column<{ readonly requests?: Outcomes }> = {
+const ERRORS: Column<{ readonly requests?: RequestOutcomes }> = {
   title: "ERRORS",
   text: ({ requests }) =>
     (requests?.causes ?? [])

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import {
+  addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   parseServiceArgument,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
@@ -40,7 +40,7 @@ export function defineStat(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withConnection(command)
+  addClientOptions(command)
     .argument(
       "[service]",
       "service to break down by instance, operation and caller, as NAME or NAMESPACE/NAME",

@@ -8,8 +8,8 @@ import {
   type TapQuery,
   tapBatchWithGap,
 } from "../../../telemetry/core/tap/tap.ts";
-import { DEFAULT_AGENT, withAgentOption } from "../ask-agent.ts";
-import { type ConnectionOptions, withConnection } from "../connection.ts";
+import { DEFAULT_AGENT_ADMIN, withAgentOption } from "../ask-agent.ts";
+import { addClientOptions, type ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { localAgents } from "../local-agents.ts";
 import { AgentTapPoller, type PolledTapBatch } from "./agent-tap-poller.ts";
@@ -22,13 +22,13 @@ export interface TapPollOptions extends ConnectionOptions {
 
 export type NextBatch = () => Promise<PolledTapBatch>;
 
-export function withAgentChoice(command: Command): Command {
+export function addAgentOptions(command: Command): Command {
   const id = new Option(
     "--agent-id <id>",
     "show only traffic from the agent with this ID, as listed by `weir agents`",
   );
   return withAgentOption(
-    withConnection(command),
+    addClientOptions(command),
     "query the agent at this admin address instead of the control plane",
   ).addOption(id.conflicts("agent"));
 }
@@ -91,7 +91,7 @@ async function localBatches(
   const { tokenFile: _, ...anonymous } = options;
   const env = { ...context.env, WEIR_TOKEN: undefined, WEIR_TOKEN_FILE: undefined };
   const agents = addresses.map((address) =>
-    address === DEFAULT_AGENT
+    address === DEFAULT_AGENT_ADMIN
       ? new AgentTapPoller(context, options, query, address)
       : new AgentTapPoller({ ...context, env }, anonymous, query, address),
   );

@@ -1,6 +1,6 @@
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
-import { TAP_ENDS_AFTER_MS, type TapBatch } from "../../../telemetry/core/tap/tap.ts";
+import { TAP_IDLE_TIMEOUT_MS, type TapBatch } from "../../../telemetry/core/tap/tap.ts";
 
 /** The number of agent ids that fit on one line. */
 const MAX_NAMED = 5;
@@ -23,7 +23,7 @@ export class TapNotices {
       ...(last === undefined ? [this.#heading(batch)] : []),
       ...batch.gaps.map(({ message }) => message).filter((message) => !said.has(message)),
       ...(last === undefined ? [] : changes(last.batch, batch)),
-      ...(pauseMs > TAP_ENDS_AFTER_MS
+      ...(pauseMs > TAP_IDLE_TIMEOUT_MS
         ? [`requests of the last ${formatDuration(pauseMs)} may be missing: the tap had ended`]
         : []),
       ...(batch.leftOut > 0

@@ -8,7 +8,7 @@ import { printJsonLine } from "../output.ts";
 import { printable, styled } from "../table.ts";
 import { repeatUntilStopped } from "../until-stopped.ts";
 import type { CommandExitStatus } from "../verdict.ts";
-import { type TapPollOptions, withAgentChoice, withBatches } from "./tap-batches.ts";
+import { addAgentOptions, type TapPollOptions, withBatches } from "./tap-batches.ts";
 import { TapNotices } from "./tap-notices.ts";
 import { latencyText } from "./traffic-table.ts";
 
@@ -19,7 +19,7 @@ interface TapOptions extends TapPollOptions {
 }
 
 export function defineTap(command: Command, context: CliContext, verdict: CommandExitStatus): void {
-  withAgentChoice(command)
+  addAgentOptions(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
     .option(
       "--failed",

@@ -11,9 +11,9 @@ import { repeatUntilStopped } from "../until-stopped.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import type { PolledTapBatch } from "./agent-tap-poller.ts";
 import {
+  addAgentOptions,
   type NextBatch,
   type TapPollOptions,
-  withAgentChoice,
   withBatches,
 } from "./tap-batches.ts";
 import { trafficRates } from "./traffic-rates.ts";
@@ -27,7 +27,7 @@ interface TopOptions extends TapPollOptions {
 }
 
 export function defineTop(command: Command, context: CliContext, verdict: CommandExitStatus): void {
-  withAgentChoice(command)
+  addAgentOptions(command)
     .argument(
       "[service]",
       "service name, or NAMESPACE/NAME (default: all services known to the agents)",

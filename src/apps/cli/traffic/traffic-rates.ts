@@ -32,7 +32,7 @@ export interface ServiceRates extends TrafficRates {
   readonly endpoints: readonly EndpointRates[];
 }
 
-/** Busiest first. @param counted the result of `countedBetween` */
+/** Busiest first. @param counted the result of `countersBetween` */
 export function trafficRates(
   counted: readonly ServiceCounters[],
   bounds: readonly number[] = LATENCY_BOUNDS_MS,

@@ -1,5 +1,5 @@
 import type { ControlPlaneAccessSettings } from "../../../client/control-plane-access.ts";
-import { IDENTITY_SOURCE, WORKLOAD_FILES } from "../../../discovery/core/xds/workload.ts";
+import { CERT_PROVIDER_NAME, WORKLOAD_FILES } from "../../../discovery/core/xds/workload.ts";
 import { splitHostPort } from "../../../shared/core/host-port.ts";
 
 export interface XdsBootstrap {
@@ -47,8 +47,8 @@ export function grpcIdentityBootstrap(folder: string, id: string): object {
   };
   return {
     ...grpcBootstrap({ servers, access: {}, id }),
-    node: { id, cluster: IDENTITY_SOURCE, locality: {} },
-    certificate_providers: { [IDENTITY_SOURCE]: { plugin_name: "file_watcher", config } },
+    node: { id, cluster: CERT_PROVIDER_NAME, locality: {} },
+    certificate_providers: { [CERT_PROVIDER_NAME]: { plugin_name: "file_watcher", config } },
   };
 }
 
@@ -122,9 +122,12 @@ export function envoyIdentityBootstrap(folder: string, id: string, listeners?: s
     grpcCluster(name, "STATIC", [{ pipe: { path: `${folder}/${file}` } }]);
   return {
     ...envoyBootstrap({ servers: [], access: {}, id, token: "", listeners }),
-    node: { id, cluster: IDENTITY_SOURCE },
+    node: { id, cluster: CERT_PROVIDER_NAME },
     static_resources: {
-      clusters: [atSocket(WEIR, WORKLOAD_FILES.xds), atSocket(IDENTITY_SOURCE, WORKLOAD_FILES.api)],
+      clusters: [
+        atSocket(WEIR, WORKLOAD_FILES.xds),
+        atSocket(CERT_PROVIDER_NAME, WORKLOAD_FILES.api),
+      ],
     },
   };
 }

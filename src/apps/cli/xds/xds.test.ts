@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { aCluster, aMember } from "../../../../test/support/check/cluster.ts";
+import { aClusterMember, aClusterSummary } from "../../../../test/support/check/cluster.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 
@@ -12,9 +12,9 @@ beforeEach(() => {
 const printed = (): unknown => JSON.parse(cli.out);
 
 test("`weir xds bootstrap` lists all replicas, the queried replica first", async () => {
-  const [self] = aCluster().members;
-  const others = ["10.0.0.2:7400", ""].map((address) => aMember({ id: address, address }));
-  cli.api.cluster = aCluster({ members: [...(self ? [self] : []), ...others] });
+  const [self] = aClusterSummary().members;
+  const others = ["10.0.0.2:7400", ""].map((address) => aClusterMember({ id: address, address }));
+  cli.api.cluster = aClusterSummary({ members: [...(self ? [self] : []), ...others] });
   expect(await cli.run("xds bootstrap --server cp:7400 --id web")).toBe(0);
   const credentials = { channel_creds: [{ type: "insecure" }] };
   expect(printed()).toMatchObject({

@@ -4,11 +4,11 @@ import { WORKLOAD_FILES } from "../../../discovery/core/xds/workload.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { clusterOf } from "../cluster-of.ts";
 import {
-  accessOf,
+  accessSettingsOf,
+  addClientOptions,
   type ConnectionOptions,
   serversOf,
   withApi,
-  withConnection,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
@@ -29,7 +29,7 @@ interface BootstrapOptions extends ConnectionOptions {
 }
 
 export function defineXds(xds: Command, context: CliContext): void {
-  withConnection(xds.command("bootstrap"))
+  addClientOptions(xds.command("bootstrap"))
     .description(
       "print the xDS bootstrap file (GRPC_XDS_BOOTSTRAP) that connects a gRPC application to the control plane",
     )
@@ -48,7 +48,7 @@ export function defineXds(xds: Command, context: CliContext): void {
       const { id = "" } = options;
       if (options.workload !== undefined)
         return print(context, await withIdentity(context, resolve(options.workload), options));
-      const access = accessOf(context, options);
+      const access = accessSettingsOf(context, options);
       const bootstrap = { servers: await replicas(context, options), access, id };
       if (options.envoy === true) {
         if (access.ca === SYSTEM_CA) {
@@ -116,7 +116,7 @@ async function replicas(
 
 async function tokenOf(
   context: CliContext,
-  { token, tokenFile }: ReturnType<typeof accessOf>,
+  { token, tokenFile }: ReturnType<typeof accessSettingsOf>,
 ): Promise<string> {
   return token ?? (tokenFile === undefined ? "" : (await context.readText(tokenFile)).trim());
 }

@@ -18,7 +18,7 @@ import { TrafficAccess } from "./traffic-access.ts";
 import { WatchAccess } from "./watch-access.ts";
 
 /** The core services that protocol handlers may call. Each call first checks its caller's rights. */
-export interface GuardedPorts {
+export interface GuardedServices {
   readonly registry: RegistryService;
   readonly watches: WatchService;
   readonly resources: ResourceService;
@@ -39,7 +39,7 @@ export interface AccessOptions {
   readonly weights: Weights;
 }
 
-export function openAccess(guard: Guard, options: AccessOptions): GuardedPorts {
+export function openAccess(guard: Guard, options: AccessOptions): GuardedServices {
   return {
     guard,
     registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),

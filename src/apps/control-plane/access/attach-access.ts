@@ -1,10 +1,10 @@
 import type { AttachSession, HealthReport } from "../../../api/registry-service.ts";
-import type { OpenSession } from "../../../registry/attach-sessions.ts";
-import type { AttachSink, EndResult } from "../../../registry/attach-sink.ts";
+import type { OpenAttachSession } from "../../../registry/attach-sessions.ts";
+import type { AttachSink, DeregisterResult } from "../../../registry/attach-sink.ts";
 import type { RegisterInput } from "../../../registry/core/admission.ts";
 import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { LeaseKey } from "../../../registry/core/registry.ts";
-import { limitBatch } from "../../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../../shared/core/batch-limit.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Guard } from "../rights/guard.ts";
@@ -14,11 +14,11 @@ export class AttachAccess implements AttachSession {
   readonly id: string;
   readonly #guard: Guard;
   readonly #caller: Principal;
-  readonly #session: OpenSession;
+  readonly #session: OpenAttachSession;
   readonly #release: () => void;
   readonly #isLocal: boolean;
 
-  constructor(guard: Guard, caller: Principal, sink: AttachSink, open: () => OpenSession) {
+  constructor(guard: Guard, caller: Principal, sink: AttachSink, open: () => OpenAttachSession) {
     this.#guard = guard;
     this.#caller = caller;
     this.#isLocal = sink.isLocal === true;
@@ -32,7 +32,7 @@ export class AttachAccess implements AttachSession {
     batch: readonly Item[],
     read: (item: Item, index: number) => RegisterInput,
   ): (InstanceRecord | MeshError)[] {
-    limitBatch(batch.length, "register.registrations");
+    checkBatchLimit(batch.length, "register.registrations");
     const register = (input: RegisterInput): InstanceRecord => {
       if (!this.#isLocal) this.#guard.rights.charge(this.#caller);
       return this.#session.register(input);
@@ -59,14 +59,14 @@ export class AttachAccess implements AttachSession {
   }
 
   setHealth(reports: readonly HealthReport[]): void {
-    limitBatch(reports.length, "health.reports");
+    checkBatchLimit(reports.length, "health.reports");
     for (const { lease } of reports) this.#guard.allowInstance(this.#caller, "register", lease);
     for (const { lease, health } of reports) this.#session.setHealth(lease, health);
     this.#session.flush();
   }
 
-  async deregister(leases: readonly LeaseKey[]): Promise<EndResult[]> {
-    limitBatch(leases.length, "deregister.leases");
+  async deregister(leases: readonly LeaseKey[]): Promise<DeregisterResult[]> {
+    checkBatchLimit(leases.length, "deregister.leases");
     for (const lease of leases) this.#guard.allowInstance(this.#caller, "deregister", lease);
     return this.#session.deregister(leases);
   }

@@ -16,7 +16,7 @@ import type { InstanceRecord, RegisteredService } from "../../../registry/core/r
 import type { LeaseKey, LeaseResult } from "../../../registry/core/registry.ts";
 import { notSynced } from "../../../registry/find-record.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
-import { limitBatch } from "../../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../../shared/core/batch-limit.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { Address, Metadata } from "../../../shared/core/instance.ts";
 import type { InstanceId, ServiceKey } from "../../../shared/core/names.ts";
@@ -106,7 +106,7 @@ export class RegistryAccess implements RegistryService {
   }
 
   renew(caller: Principal, leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]> {
-    limitBatch(leases.length, "leases");
+    checkBatchLimit(leases.length, "leases");
     for (const lease of leases) this.#guard.allowInstance(caller, "register", lease);
     return this.#replica.renew(leases);
   }

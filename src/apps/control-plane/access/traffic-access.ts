@@ -2,7 +2,7 @@ import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
 import type { TrafficService } from "../../../api/traffic-service.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
-import { EVERYTHING } from "../../../registry/page.ts";
+import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
@@ -44,7 +44,9 @@ export class TrafficAccess implements TrafficService {
   detail(caller: Principal, key: ServiceKey): TrafficDetail {
     this.#guard.allow(caller, "list", key);
     const isRouted = this.#routedOnly("").includes(key);
-    const records = isRouted ? [] : this.#replica.listInstances(key, NO_METADATA, EVERYTHING).items;
+    const records = isRouted
+      ? []
+      : this.#replica.listInstances(key, NO_METADATA, ALL_ITEMS_PAGE).items;
     const stats = this.#traffic.of(key);
     const nowMs = this.#traffic.clock.nowMs();
     const byId = new Map(stats?.endpoints(nowMs).map((one) => [one.id, one]));

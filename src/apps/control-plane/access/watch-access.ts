@@ -1,4 +1,8 @@
-import type { InFlightReport, ListApplied, ResourceAck } from "../../../discovery/core/update.ts";
+import type {
+  EndpointListAck,
+  InFlightReport,
+  ResourceAck,
+} from "../../../discovery/core/update.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type {
   SubscriptionRequest,
@@ -8,10 +12,10 @@ import type {
   WatchSink,
 } from "../../../discovery/watch-service.ts";
 import type { LimitDemand } from "../../../routing/core/limits/limit-spec.ts";
-import { limitBatch } from "../../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../../shared/core/batch-limit.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
 import { isInstanceId, type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
-import { echo } from "../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { ReplicaAddress } from "../../../shared/grpc/client/destination.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
@@ -42,12 +46,12 @@ export class WatchAccess implements WatchService {
 
   open(caller: Principal, hello: Omit<WatchHello, "peer">, sink: WatchSink): WatchSession {
     if (!isInstanceId(hello.agentId)) {
-      const description = `${echo(hello.agentId)} is not an agent id: 1..128 of letters, digits and . _ : @ -`;
+      const description = `${quoteUntrusted(hello.agentId)} is not an agent id: 1..128 of letters, digits and . _ : @ -`;
       throw invalidArgument([{ field: "hello.agent_id", description }]);
     }
     const { runId = "" } = hello;
     if (runId !== "" && (runId.length > MAX_RUN_ID_LENGTH || !isInstanceId(runId))) {
-      const description = `${echo(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
+      const description = `${quoteUntrusted(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
       throw invalidArgument([{ field: "hello.run_id", description }]);
     }
     this.#guard.checkResources();
@@ -86,7 +90,7 @@ class GuardedWatch implements WatchSession {
    * request.
    */
   subscribe(requests: readonly SubscriptionRequest[]): readonly SubscriptionRequest[] {
-    limitBatch(requests.length, "subscribe.subscriptions");
+    checkBatchLimit(requests.length, "subscribe.subscriptions");
     const allowed = requests.filter((request) => {
       const refusal = this.#decisions.refusal(serviceKey(request.namespace, request.service));
       if (refusal === undefined) return true;
@@ -117,7 +121,7 @@ class GuardedWatch implements WatchSession {
     this.#session.reportInFlight(reports);
   }
 
-  applied(applied: ListApplied): void {
+  applied(applied: EndpointListAck): void {
     this.#session.applied(applied);
   }
 
@@ -126,7 +130,7 @@ class GuardedWatch implements WatchSession {
    * services that the agent may register.
    */
   reportTraffic(traffic: readonly ServiceTraffic[]): void {
-    limitBatch(traffic.length, "traffic.services");
+    checkBatchLimit(traffic.length, "traffic.services");
     const allowed = traffic.filter(({ namespace, service, isServed }) => {
       const key = serviceKey(namespace, service);
       const refusal = this.#guard.refusal(this.#caller, isServed ? "register" : "watch", key);

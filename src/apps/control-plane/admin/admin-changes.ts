@@ -11,7 +11,7 @@ import {
   type RegistrationId,
   serviceKey,
 } from "../../../shared/core/names.ts";
-import { echo } from "../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { AdminChange, AdminChanges } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
@@ -26,7 +26,7 @@ const UNCONDITIONAL_CHANGE = { etag: "", isValidateOnly: false, requestId: "" };
  * `/drain`, `/undrain` and `/evict` also need `instance`; an optional `registration` restricts the change to that
  * registration. `/weight` needs `instance` and `weight` (`null` resets the weight).
  */
-export function adminChanges({
+export function adminPostRoutes({
   registry,
   policies,
   weights,
@@ -80,10 +80,11 @@ function done(body: unknown): HttpAnswer {
 function leaseIn(fields: Fields): LeaseKey {
   const { namespace, service } = serviceIn(fields);
   const instance = textIn(fields, "instance");
-  if (!isInstanceId(instance)) throw wrong("instance", `${echo(instance)} is not an instance id`);
+  if (!isInstanceId(instance))
+    throw wrong("instance", `${quoteUntrusted(instance)} is not an instance id`);
   const registration = textIn(fields, "registration");
   if (registration !== "" && !isInstanceId(registration)) {
-    throw wrong("registration", `${echo(registration)} is not a registration id`);
+    throw wrong("registration", `${quoteUntrusted(registration)} is not a registration id`);
   }
   return {
     service: serviceKey(namespace, service),
@@ -94,9 +95,10 @@ function leaseIn(fields: Fields): LeaseKey {
 
 function serviceIn(fields: Fields): { readonly namespace: string; readonly service: string } {
   const namespace = textIn(fields, "namespace") || DEFAULT_NAMESPACE;
-  if (!isName(namespace)) throw wrong("namespace", `${echo(namespace)} is not a name`);
+  if (!isName(namespace)) throw wrong("namespace", `${quoteUntrusted(namespace)} is not a name`);
   const service = textIn(fields, "service");
-  if (!isName(service)) throw wrong("service", `${echo(service)} is not the name of a service`);
+  if (!isName(service))
+    throw wrong("service", `${quoteUntrusted(service)} is not the name of a service`);
   return { namespace, service };
 }
 

@@ -2,7 +2,7 @@ import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { AlarmReport } from "../../../api/alarms.ts";
 import type { PolicyService } from "../../../api/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../api/registry-service.ts";
-import { EVERYTHING } from "../../../registry/page.ts";
+import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
 import { type Instance, NO_METADATA } from "../../../shared/core/instance.ts";
 import { METRICS_CONTENT_TYPE } from "../../../shared/core/metrics-text.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
@@ -96,7 +96,7 @@ export function adminPages(
     }),
     "/services": ({ caller }) => ({
       status: 200,
-      body: registry.listServices(caller, "", EVERYTHING).items.map((service) => ({
+      body: registry.listServices(caller, "", ALL_ITEMS_PAGE).items.map((service) => ({
         namespace: service.namespace,
         name: service.name,
         instances: service.records.size,
@@ -109,7 +109,7 @@ export function adminPages(
     "/traffic": (request) => {
       const { caller, query } = request;
       if (!query.has("service")) {
-        return trafficPage(plane.traffic, registry.listServices(caller, "", EVERYTHING).items);
+        return trafficPage(plane.traffic, registry.listServices(caller, "", ALL_ITEMS_PAGE).items);
       }
       const key = serviceFromQuery(request);
       registry.resolve(caller, key);
@@ -117,7 +117,7 @@ export function adminPages(
     },
     "/prometheus/targets": targetsPage(plane),
     "/trends": ({ caller }) => {
-      return trendsPage(store, clock, registry.listServices(caller, "", EVERYTHING).items);
+      return trendsPage(store, clock, registry.listServices(caller, "", ALL_ITEMS_PAGE).items);
     },
     ...plane.features.pages,
     "/policy": (request) => policyPage(policies, request.caller, serviceFromQuery(request)),
@@ -142,7 +142,7 @@ export function adminPages(
     },
     "/agents": ({ caller }) => ({
       status: 200,
-      body: admin.agents(caller, EVERYTHING).items satisfies AdminPages["agents"],
+      body: admin.agents(caller, ALL_ITEMS_PAGE).items satisfies AdminPages["agents"],
     }),
   };
 }
@@ -154,7 +154,7 @@ function targetsPage(plane: PageParts): AdminRoutes[string] {
     // Prometheus drops all targets on an empty list, but keeps its targets on an error.
     if (!admin.status(caller).isSettled) return NOT_SETTLED_RESPONSE;
     const instances = await scraped.find(registry.catalog(caller, ""), SCRAPE_METADATA_KEY);
-    const agents = admin.agents(caller, EVERYTHING).items;
+    const agents = admin.agents(caller, ALL_ITEMS_PAGE).items;
     const scraping = {
       hasIdentity: query.get("tls") === "mesh",
       meshMode: plane.rights.rules?.mode,
@@ -170,7 +170,12 @@ function withoutNative({ native: _, ...instance }: Instance): Omit<Instance, "na
 
 function instancesPage(registry: RegistryService, request: AdminRequest): HttpAnswer {
   const { caller } = request;
-  const page = registry.listInstances(caller, serviceFromQuery(request), NO_METADATA, EVERYTHING);
+  const page = registry.listInstances(
+    caller,
+    serviceFromQuery(request),
+    NO_METADATA,
+    ALL_ITEMS_PAGE,
+  );
   const body: AdminPages["instances?"] = page.items.map((record) => ({
     ...withoutNative(record.instance),
     state: record.endpoint.state,

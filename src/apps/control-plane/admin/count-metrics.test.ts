@@ -5,7 +5,7 @@ import {
   TestAgent,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../start.ts";
 import { serverMetrics } from "./metrics.ts";
 
@@ -38,7 +38,7 @@ test("expired leases are counted by reason, and all reasons are listed before an
     const address = { kind: "ip", value: `10.0.0.${id.slice(1)}` } as const;
     plane.replica.register(aRegisterInput({ id, address }));
   }
-  const renew = () => void plane.replica.renew(ids.slice(1).map((id) => aLease(id)));
+  const renew = () => void plane.replica.renew(ids.slice(1).map((id) => aLeaseKey(id)));
   for (let s = 0; s < 16; s++) {
     renew();
     clock.advance(1_000);
@@ -49,7 +49,7 @@ test("expired leases are counted by reason, and all reasons are listed before an
     '{reason="replaced"} 0',
   ]);
   const { registry } = plane.replica;
-  const record = registry.find(aLease("i1"));
+  const record = registry.find(aLeaseKey("i1"));
   if (record === undefined) throw new Error("it is gone");
   registry.regroup(record, registry.unowned.group);
   registry.unowned.refused(record);

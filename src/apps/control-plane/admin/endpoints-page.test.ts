@@ -4,7 +4,7 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 import { WaitingQueries } from "../waiting-queries.ts";
@@ -52,7 +52,7 @@ test("an /endpoints request with the current version blocks until the next versi
   });
   await new Promise((resolve) => setImmediate(resolve));
   expect(next).toBeUndefined();
-  await plane.replica.deregister(aLease("a"));
+  await plane.replica.deregister(aLeaseKey("a"));
   await waiting;
   expect(next?.endpoints).toEqual([]);
   expect(next?.version).not.toBe(first.version);

@@ -8,7 +8,7 @@ import {
   type Rule,
   type RuleViolation,
 } from "../../../diagnosis/rule.ts";
-import { Pace } from "../reads/pace.ts";
+import { TurnPacer } from "../reads/pace.ts";
 import { type MeshFactsSource, meshFacts } from "./mesh-facts.ts";
 
 /** How long findings are cached, because computing them reads every instance. */
@@ -24,7 +24,7 @@ export function findingsPage(
   let last: { readonly atMs: number; readonly findings: Promise<readonly Finding[]> } | undefined;
   const check = async () => {
     const facts = meshFacts(plane, alarms());
-    const pace = new Pace();
+    const pace = new TurnPacer();
     for (const service of facts.services) {
       // Evaluates the expensive getters in advance, yielding to the event loop, so that the rules run quickly.
       await pace.each(

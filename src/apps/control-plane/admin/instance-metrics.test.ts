@@ -4,7 +4,7 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { serverMetrics } from "./metrics.ts";
 
 test("instances are counted by service and state, and an emptied service reports 0 healthy instances", async () => {
@@ -18,7 +18,7 @@ test("instances are counted by service and state, and an emptied service reports
   plane.replica.register(aRegisterInput({ id: "b" }));
   plane.replica.register(aRegisterInput({ id: "c", service: "cart" }));
   expect(samples("weir_registry_instances")).toEqual(['{state="healthy"} 3']);
-  for (const id of ["a", "b"]) await plane.replica.deregister(aLease(id));
+  for (const id of ["a", "b"]) await plane.replica.deregister(aLeaseKey(id));
   expect(samples("weir_registry_instances")).toEqual(['{state="healthy"} 1']);
   expect(samples("weir_service_instances")).toEqual([
     '{service="default/orders",state="healthy"} 0',

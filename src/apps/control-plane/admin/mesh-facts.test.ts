@@ -5,7 +5,7 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import { ALARM_RULES } from "../alarms/alarm-rules.ts";
@@ -58,7 +58,7 @@ test("a service's failure count persists while it is idle, and is reset by succe
       },
     ];
     plane.traffic.reported(
-      aReport({
+      aTrafficReport({
         namespace: "default",
         service: "orders",
         source: "",

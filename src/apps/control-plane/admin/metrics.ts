@@ -1,5 +1,5 @@
 import type { ServerResources, ServerStatus } from "../../../api/registry-service.ts";
-import { ACK_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
+import { ACK_BUCKET_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import { MetricsText, type Sample } from "../../../shared/core/metrics-text.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
@@ -47,7 +47,7 @@ export function serverMetrics(
   text.histogram(
     "weir_watch_ack_seconds",
     "Time from an update to its acknowledgement by an agent.",
-    ACK_BOUNDS_MS.map((ms) => ms / 1_000),
+    ACK_BUCKET_BOUNDS_MS.map((ms) => ms / 1_000),
     [{ counts: watches.ackTimes.counts, sum: watches.ackTimes.sumMs / 1_000 }],
   );
   text.gauge("weir_attach_sessions", "Open Attach sessions.", one(status.sessionCount));

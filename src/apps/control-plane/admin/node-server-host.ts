@@ -5,7 +5,7 @@ import type { ListenerState, ProcessState, StateDirectoryState } from "../../../
 import type { ServerHost } from "../../../api/server-host.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { FinishedCallCount } from "../../../shared/grpc/server/finished-calls.ts";
-import type { Admission } from "../../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../../shared/listener/admission.ts";
 import { countOpenFiles, openFilesLimit } from "../../../shared/process/open-files.ts";
 import type { ServerCertificates } from "../../../shared/tls/certificates.ts";
 
@@ -18,7 +18,7 @@ const LAG_WINDOW_MS = 10_000;
 const NO_DIRECTORY: StateDirectoryState = { path: "", freeBytes: 0, totalBytes: 0, problem: "" };
 
 export interface ServerDiagnosticSources {
-  readonly admission?: Admission;
+  readonly admission?: ProgramAdmission;
   readonly finishedCalls?: () => readonly FinishedCallCount[];
   readonly dnsAnswers?: ReadonlyMap<string, number>;
   readonly certificates?: ServerCertificates | undefined;

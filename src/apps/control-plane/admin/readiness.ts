@@ -6,7 +6,7 @@ import type {
 import { WAIT_FOR_BUS_MS } from "../../../replication/cluster.ts";
 import { describeIncompatibleReplica } from "../../../replication/core/incompatible-replicas.ts";
 import {
-  degradedBy,
+  degradedIfProblem,
   type ReadinessCheck,
   readinessCheck,
 } from "../../../shared/core/readiness-check.ts";
@@ -71,11 +71,14 @@ export class Readiness {
     const frozen = status.frozen.map(({ scope, reason }) => `${scope}: ${reason}`).join("; ");
     return [
       ...this.gates(facts),
-      degradedBy("settled", status.isSettled ? "" : whyUnsettled(cluster)),
+      degradedIfProblem("settled", status.isSettled ? "" : whyUnsettled(cluster)),
       busCheck(cluster),
-      degradedBy("disk", stateDirectory.problem || diskProblems(status, resources).join("; ")),
-      degradedBy("policies", policyStore.problem),
-      degradedBy("expiry", frozen),
+      degradedIfProblem(
+        "disk",
+        stateDirectory.problem || diskProblems(status, resources).join("; "),
+      ),
+      degradedIfProblem("policies", policyStore.problem),
+      degradedIfProblem("expiry", frozen),
     ];
   }
 

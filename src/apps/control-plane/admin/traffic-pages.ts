@@ -3,7 +3,7 @@ import type {
   HistoryRow,
   RequestsRow,
   ServiceRow,
-  Stats,
+  StatsJson,
   TrafficStatsRow,
 } from "../../../api/admin-pages.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
@@ -133,10 +133,10 @@ function minuteOf(steps: readonly TrafficPoint[]): [perSecond: number, failedSha
   return [roundForJson(sum / steps.length) ?? 0, roundForJson(sum === 0 ? 0 : failed / sum) ?? 0];
 }
 
-function asJson<Of extends { [Name in keyof Of]: number | undefined }>(stats: Of): Stats<Of> {
+function asJson<Of extends { [Name in keyof Of]: number | undefined }>(stats: Of): StatsJson<Of> {
   return Object.fromEntries(
     Object.entries<number | undefined>(stats).map(([name, value]) => [name, roundForJson(value)]),
-  ) as Stats<Of>;
+  ) as StatsJson<Of>;
 }
 
 function requestsAsJson(stats: RequestStats | undefined): RequestsRow | undefined {

@@ -5,7 +5,7 @@ import type {
   ServiceMeasures,
 } from "../../../diagnosis/facts.ts";
 import { cliServiceName } from "../../../diagnosis/service-rules.ts";
-import { rulesOf } from "../../../discovery/view-rules.ts";
+import { compiledRulesOf } from "../../../discovery/view-rules.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
@@ -92,7 +92,7 @@ export class AlarmCollector {
     find: (rules: ServiceRules) => readonly string[],
   ): NonNullable<MeshFacts["failingRoutes"]> {
     return this.#plane.discovery.views().flatMap((view) => {
-      const { rules } = rulesOf(view);
+      const { rules } = compiledRulesOf(view);
       if (rules === undefined) return [];
       const problems = find(rules);
       const { namespace, service: name } = splitServiceKey(view.key);

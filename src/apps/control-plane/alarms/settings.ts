@@ -1,5 +1,10 @@
 import { z } from "zod";
-import { address, duration, flag, words } from "../../../shared/config/fields.ts";
+import {
+  addressField,
+  boundedDuration,
+  flagField,
+  wordsField,
+} from "../../../shared/config/fields.ts";
 import { parseSettings } from "../../../shared/config/parse-settings.ts";
 import { filePath } from "../../../shared/config/security-fields.ts";
 import type { SettingsFile } from "../../../shared/config/settings-file.ts";
@@ -14,7 +19,7 @@ const url = z.string().refine(isWebUrl, { error: "is not an address; write https
 const severity = oneOf(["warning", "error"]);
 
 const MAX_MS = 86_400_000;
-const time = duration({ minMs: 0, maxMs: MAX_MS });
+const time = boundedDuration({ minMs: 0, maxMs: MAX_MS });
 
 const THRESHOLDS = {
   percent: z.number().min(0).max(100),
@@ -22,7 +27,7 @@ const THRESHOLDS = {
   days: z.number().min(0),
 };
 
-export const schema = z.object({
+export const alarmSettingsSchema = z.object({
   /** How long the first alarm is delayed, so that related alarms are grouped into one message. */
   groupWait: time.default(10_000),
   /** An alarm ends when its problem was not found for this long. */
@@ -42,13 +47,13 @@ export const schema = z.object({
   email: z
     .strictObject({
       /** The SMTP server. Port 465 uses implicit TLS; other ports use STARTTLS if the server offers it. */
-      server: address,
+      server: addressField,
       from: z.string().min(3),
-      to: words.pipe(z.array(z.string().min(3)).min(1)),
+      to: wordsField.pipe(z.array(z.string().min(3)).min(1)),
       user: z.string().optional(),
       passwordFile: filePath.optional(),
       /** Defaults to true if a password is set. */
-      requireTls: flag.optional(),
+      requireTls: flagField.optional(),
       /** The CA certificate file, for a mail server with a private CA. */
       ca: filePath.optional(),
       /** The name in the mail server's certificate, if it differs from the server's address. */
@@ -87,7 +92,7 @@ export const schema = z.object({
     .prefault({}),
 });
 
-type Parsed = z.infer<typeof schema>;
+type Parsed = z.infer<typeof alarmSettingsSchema>;
 
 export interface AlarmSettings extends Omit<Parsed, "rules"> {
   /** The overrides by rule id. */
@@ -96,7 +101,7 @@ export interface AlarmSettings extends Omit<Parsed, "rules"> {
 
 /** @throws MeshError INVALID_ARGUMENT that lists every invalid setting with its line */
 export function parseAlarmSettings(file: SettingsFile): AlarmSettings {
-  const { settings } = parseSettings<Parsed>(schema, { flags: {}, env: {}, file });
+  const { settings } = parseSettings<Parsed>(alarmSettingsSchema, { flags: {}, env: {}, file });
   const rules = Object.entries(settings.rules).flatMap(([id, rule]) =>
     rule === undefined ? [] : [[id, ruleSettings(rule)]],
   );
@@ -106,9 +111,9 @@ export function parseAlarmSettings(file: SettingsFile): AlarmSettings {
 /** Returns the schema of one rule's setting: `off`, or an object of overrides. */
 function ruleField({ limitName }: (typeof ALARM_RULES)[number]) {
   const fields = z.strictObject({
-    off: flag.default(false),
+    off: flagField.default(false),
     for: time.optional(),
-    except: words.optional(),
+    except: wordsField.optional(),
     ...(limitName && { [limitName]: THRESHOLDS[limitName].optional() }),
   });
   const read = (value: unknown) => (value === "off" || value === false ? { off: true } : value);

@@ -1,4 +1,4 @@
-import type { Contact } from "../../../registry/contact.ts";
+import type { PeerContact } from "../../../registry/contact.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { RegistryApi } from "./http/registry-http.ts";
 
@@ -9,7 +9,7 @@ import type { RegistryApi } from "./http/registry-http.ts";
  */
 export function closeConnectionsWhileCutOff(
   api: RegistryApi,
-  contact: Pick<Contact, "isCutOff">,
+  contact: Pick<PeerContact, "isCutOff">,
   failed: (error: unknown) => HttpAnswer,
 ): RegistryApi {
   const closing = (answer: HttpAnswer): HttpAnswer =>

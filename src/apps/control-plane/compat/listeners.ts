@@ -10,7 +10,7 @@ import type { Tally } from "../../../shared/core/tally.ts";
 import { CONSUL_FILE } from "../../../shared/files/formats.ts";
 import { startGrpcServer } from "../../../shared/grpc/server/server.ts";
 import { errorToHttpAnswer } from "../../../shared/http/http-caller.ts";
-import type { Admission } from "../../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../../shared/listener/admission.ts";
 import type { ListenerSecurity } from "../../../shared/listener/listener-security.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { grpcProber } from "../../../shared/probe/grpc-prober.ts";
@@ -39,7 +39,7 @@ interface CompatListener {
 interface CompatDependencies
   extends Pick<ConsulListenerOptions, "records" | "peers" | "replicas" | "contact"> {
   readonly registry: RegistryService;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   readonly security: ListenerSecurity;
   readonly log: Log;
   readonly softwareVersion: string;

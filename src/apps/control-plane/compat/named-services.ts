@@ -20,7 +20,7 @@ export function serviceFor(
   return holder !== undefined && isOfOtherName(holder) ? hashed : plain;
 }
 
-export interface NamedViews {
+export interface CandidateViews {
   /**
    * The views of the candidates that exist. Empty while the replica awaits its peers, because clients would accept an
    * incomplete list.
@@ -41,7 +41,7 @@ export async function viewsSince(
   candidates: ServiceKeyCandidates,
   known: number,
   signal: AbortSignal,
-): Promise<NamedViews> {
+): Promise<CandidateViews> {
   const keys = candidates.filter((key) => key !== undefined);
   const since = (key: ServiceKey, version: number, until: AbortSignal) =>
     registry.changedSince(caller, key, version, until).catch(unlessMissing);

@@ -4,7 +4,7 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import type { RegistrationId } from "../../../shared/core/names.ts";
 import { MeshEvents } from "./mesh-events.ts";
 
@@ -20,7 +20,7 @@ test("each change of an instance's state produces one event, and a renewal produ
   const next = "r2" as RegistrationId;
   clock.advance(10);
   replica.register(aRegisterInput({ id: "a", registrationId: next }));
-  await replica.deregister(aLease("a"));
+  await replica.deregister(aLeaseKey("a"));
   expect(said().reverse()).toEqual([
     ...["a joined", "b joined", "a unhealthy", "a healthy"],
     ...["a superseded", "a joined", "a deregistered"],

@@ -1,20 +1,20 @@
 import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
-import type { Contact } from "../../../registry/contact.ts";
+import type { PeerContact } from "../../../registry/contact.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { AdminRequest } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { TopicPeers } from "../topic.ts";
 import { GatewayNames, type GatewayNamesOptions } from "./gateway-names.ts";
-import { checkedReport, GatewayReports } from "./gateway-reports.ts";
+import { GatewayReports, validateReport } from "./gateway-reports.ts";
 import type { GatewayService } from "./gateway-service.ts";
 import { gatewayService } from "./io/gateway-server.ts";
 
 export interface GatewayParts extends Omit<GatewayNamesOptions, "peers"> {
   readonly guard: Guard;
   readonly cluster: TopicPeers | undefined;
-  readonly contact: Contact;
+  readonly contact: PeerContact;
   readonly discovery: Discovery;
 }
 
@@ -30,7 +30,7 @@ export const gateways = {
     };
     const api: GatewayService = {
       report(caller, given) {
-        const report = checkedReport(given);
+        const report = validateReport(given);
         guard.allow(caller, "watch", serviceKey(report.namespace, report.route));
         return reports.report(caller.name, report);
       },

@@ -6,7 +6,7 @@ import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import { GATEWAY_RULES } from "../../../diagnosis/gateway-rules.ts";
 import type { CertificateState, GatewayReport } from "../../../shared/core/gateway-report.ts";
 import { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
-import { checkedReport, GatewayReports } from "./gateway-reports.ts";
+import { GatewayReports, validateReport } from "./gateway-reports.ts";
 
 const EDGE = "spiffe://weir/ns/shop/svc/edge";
 const DAY_MS = 86_400_000;
@@ -56,9 +56,9 @@ test("gateway reports are limited in size and number, with a separate quota per 
   expect(() => a.report("anonymous", aReport("more"))).toThrow("64 gateways report as anonymous");
   expect(a.report("anonymous", aReport("r0")).notes).toHaveLength(63);
   expect(a.report(EDGE, aReport("more")).complete).toBe(true);
-  expect(() => checkedReport(aReport("r", { note: "x".repeat(262_145) }))).toThrow("note");
+  expect(() => validateReport(aReport("r", { note: "x".repeat(262_145) }))).toThrow("note");
   const never = { name: "file:a", validFromMs: 0, expiresAtMs: 1e300, problem: "" };
-  expect(() => checkedReport(aReport("r", { certificates: [never] }))).toThrow("expiresAtMs");
+  expect(() => validateReport(aReport("r", { certificates: [never] }))).toThrow("expiresAtMs");
 });
 
 test.each([

@@ -63,7 +63,7 @@ export interface GatewayReportsOptions {
 }
 
 /** @throws MeshError INVALID_ARGUMENT */
-export function checkedReport(report: GatewayReport): GatewayReport {
+export function validateReport(report: GatewayReport): GatewayReport {
   const { data, error } = reportSchema.safeParse(report);
   if (error === undefined) return data;
   throw invalidArgument(

@@ -1,4 +1,4 @@
-import type { GuardCount } from "./core/authority.ts";
+import type { AccessChangeCount } from "./core/authority.ts";
 
 /** The resource through which replicas share the CA state. Its content is untrusted until verified. */
 export interface AuthorityStore {
@@ -13,16 +13,16 @@ export interface AuthorityStore {
   /** Rewrites all other resources to sign them, because strict mode ignores unsigned writes from unjoined replicas. */
   signResources(): Promise<void>;
   /** Set when replicas share the store. */
-  readonly shared?: SharedGuards | undefined;
+  readonly shared?: SharedAccessRules | undefined;
 }
 
 /** The access-control resources (Access, BackendTls, Rights) in a store that other NATS clients may reach. */
-export interface SharedGuards {
+export interface SharedAccessRules {
   /** Whether this process has read the store since it started. */
   wasRead(): boolean;
   /** Whether this replica has the resources, from the store or its own disk. */
   hasCopy(): boolean;
-  count(): GuardCount;
+  count(): AccessChangeCount;
   /** Whether any known replica runs an earlier release that does not count access-control changes. */
   hasEarlierReplica(): boolean;
   /** Rewrites the access-control resources that lack a change count, once all replicas support counting. */

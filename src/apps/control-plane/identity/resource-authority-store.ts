@@ -9,7 +9,7 @@ import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 import type { ResourceStore, SharedStore } from "../resources/resource-store.ts";
 import type { Resources } from "../resources/resources.ts";
-import type { AuthorityStore, SharedGuards } from "./authority-store.ts";
+import type { AuthorityStore, SharedAccessRules } from "./authority-store.ts";
 import { AUTHORITY_KIND } from "./core/authority.ts";
 
 /** The resource kind of the CA state. Its content is validated by signature (`io/state/signed-authority.ts`). */
@@ -42,7 +42,7 @@ function sharedGuards(
   store: ResourceStore,
   shared: SharedStore,
   lacking: FindReplicasLacking,
-): SharedGuards {
+): SharedAccessRules {
   let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
   /** Counts access-control changes. Cached, because it runs every second and there may be thousands of resources. */
   const poll = (): typeof seen => {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { addresses, flag, words } from "../../../shared/config/fields.ts";
+import { addressesField, flagField, wordsField } from "../../../shared/config/fields.ts";
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
 import { filePath } from "../../../shared/config/security-fields.ts";
 import { setting } from "../../../shared/config/setting.ts";
@@ -13,7 +13,7 @@ const roleRule = z.string().regex(ROLE_RULE, {
 
 export const kubernetesShape = {
   kubernetesAccounts: setting(
-    flag.default(false),
+    flagField.default(false),
     "allow pods to join the mesh with their Kubernetes service account token",
   ),
   kubeconfig: setting(
@@ -24,7 +24,7 @@ export const kubernetesShape = {
     },
   ),
   kubernetesRoles: setting(
-    words.pipe(z.array(roleRule)).optional(),
+    wordsField.pipe(z.array(roleRule)).optional(),
     "<rules> assign Weir roles other than `service` to Kubernetes service accounts, as NAMESPACE/ACCOUNT=ROLE,...",
   ),
   kubernetesPinMap: setting(
@@ -40,7 +40,7 @@ export const kubernetesShape = {
     "<id> ID of the replica that creates the CA if the --kubernetes-pin-map ConfigMap has no CA fingerprint yet",
   ),
   kubernetesPeers: setting(
-    addresses.optional(),
+    addressesField.optional(),
     "<host:port,...> addresses of the replicas from which a new replica obtains the cluster's CA",
   ),
   joinTokenFile: setting(

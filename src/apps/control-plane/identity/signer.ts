@@ -31,19 +31,19 @@ export interface CaOrder extends Certificate {
 }
 
 /** A request to cross-sign the CA certificate `of` with the CA `by`. */
-export interface CrossOrder {
+export interface CrossSignOrder {
   readonly type: "cross";
   readonly by: SigningPair;
   readonly of: string;
 }
 
 /** A request that only validates `by` (a CA and its chain), and fails unless it may sign intermediate CAs. */
-export interface CheckOrder {
+export interface CaValidationOrder {
   readonly type: "check";
   readonly by: SigningPair;
 }
 
-export type CertificateOrder = LeafOrder | CaOrder | CrossOrder | CheckOrder;
+export type CertificateOrder = LeafOrder | CaOrder | CrossSignOrder | CaValidationOrder;
 
 /** @returns the certificate as PEM */
 export type Signer = (order: CertificateOrder) => Promise<string>;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { SUSPECT_AFTER_MS } from "../../../replication/core/membership.ts";
-import { type Demand, shareOf } from "../../../routing/core/limits/division.ts";
+import { type CombinedDemand, shareOf } from "../../../routing/core/limits/division.ts";
 import type {
   LimitDemand,
   LimitShare,
@@ -59,8 +59,8 @@ export class LimitDivider {
   readonly #specs = new Map<ServiceKey, LimitsSpec>();
   /** The latest demand report of each agent, keyed by its stream. */
   readonly #agents = new Map<object, Report<number>>();
-  readonly #sums = new Map<string, Demand>();
-  readonly #others = new Map<string, Report<Demand>>();
+  readonly #sums = new Map<string, CombinedDemand>();
+  readonly #others = new Map<string, Report<CombinedDemand>>();
   readonly #topic: Topic<Sums>;
   #hasSaidSums = false;
 
@@ -122,7 +122,7 @@ export class LimitDivider {
     return false;
   }
 
-  #allOf(id: string): Demand {
+  #allOf(id: string): CombinedDemand {
     let { total = 0, agentCount = 0 } = this.#sums.get(id) ?? {};
     for (const { values } of this.#others.values()) {
       total += values.get(id)?.total ?? 0;

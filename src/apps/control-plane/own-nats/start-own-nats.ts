@@ -20,7 +20,7 @@ import { isInitialised, ownNatsMemberIn } from "../identity/io/state/signed-auth
 import { foundingResources, refuseOwnResources } from "../resources/io/open-store.ts";
 import { hasRunInCluster } from "./io/cluster-history.ts";
 import { credentialsOf } from "./io/credentials.ts";
-import { noteAddress, sourceAddressToPeers } from "./io/own-address.ts";
+import { saveAddressIsLocal, sourceAddressToPeers } from "./io/own-address.ts";
 import { type SelfManagedReplica, startSelfManaged } from "./io/self-managed-replica.ts";
 import { contentOfFile } from "./io/stream-copy.ts";
 
@@ -123,7 +123,7 @@ function prepareFolder(stateDir: string, { shared }: ClusterCa): string {
     makeFolder(folder);
     // A join or a rebuild has just chosen the address, so replace the marker of the previous address.
     if (member !== undefined && !existsSync(join(folder, member.name)))
-      noteAddress(stateDir, systemNetwork.has(hostOf(member.address)));
+      saveAddressIsLocal(stateDir, systemNetwork.has(hostOf(member.address)));
   } catch (error) {
     throw storageFailed("create", folder, error);
   }

@@ -1,9 +1,9 @@
 import { z } from "zod";
-import { readBalancing } from "../../../balancing/core/balancing.ts";
+import { parseBalancing } from "../../../balancing/core/balancing.ts";
 import { POLICY_NAMES } from "../../../balancing/core/policy.ts";
 import { balancingText } from "../../../routing/schema/policy-document.ts";
 import { rolloutPolicyField } from "../../../routing/schema/rollout-schema.ts";
-import { duration } from "../../../shared/config/fields.ts";
+import { boundedDuration } from "../../../shared/config/fields.ts";
 import { durationText } from "../../../shared/core/duration-text.ts";
 import { POLICY_KIND } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
@@ -14,7 +14,7 @@ const balancing = z
   })
   .transform((value, context) => {
     const text = String(balancingText(value));
-    const read = readBalancing(text);
+    const read = parseBalancing(text);
     if ("policy" in read) return text;
     const path = read.parameter === "" ? [] : [read.parameter];
     context.addIssue({ code: "custom", path, message: read.description });
@@ -29,7 +29,7 @@ const weights = z
   .enum(["static", "auto"])
   .meta({ description: "With `auto`, the control plane adjusts weights to the instances' load." });
 
-const slowStart = duration({ minMs: 0, maxMs: 3_600_000 });
+const slowStart = boundedDuration({ minMs: 0, maxMs: 3_600_000 });
 
 const schema = z
   .strictObject({

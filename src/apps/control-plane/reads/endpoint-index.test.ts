@@ -7,7 +7,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { EndpointIndex, iterateServiceEndpoints } from "./endpoint-index.ts";
 import { jsonList } from "./long-text.ts";
-import { Pace, SharedRuns } from "./pace.ts";
+import { SharedRuns, TurnPacer } from "./pace.ts";
 
 const caller = { name: "test", peer: "test" };
 
@@ -93,14 +93,16 @@ test("jsonList yields to the event loop while it writes a long list", async () =
   setImmediate(() => {
     writtenAtTurn = written;
   });
-  const bytes = await jsonList(items, (item) => (++written > 0 ? [item] : []), new Pace());
+  const bytes = await jsonList(items, (item) => (++written > 0 ? [item] : []), new TurnPacer());
   expect(JSON.parse(String(bytes))).toEqual(items);
   expect(writtenAtTurn).toBe(500);
 });
 
 test("Pace.sorted sorts a long list correctly", async () => {
   const items = Array.from({ length: 9_001 }, seededRandom(5));
-  expect(await new Pace().sorted(items, (a, b) => a < b)).toEqual(items.toSorted((a, b) => a - b));
+  expect(await new TurnPacer().sorted(items, (a, b) => a < b)).toEqual(
+    items.toSorted((a, b) => a - b),
+  );
 });
 
 test("SharedRuns merges calls made during a run into one next run, which uses the last input", async () => {

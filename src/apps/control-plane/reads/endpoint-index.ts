@@ -2,7 +2,7 @@ import type { Catalog } from "../../../api/registry-service.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { IdMap } from "../../../shared/core/id-map.ts";
-import { Pace, SharedRuns } from "./pace.ts";
+import { SharedRuns, TurnPacer } from "./pace.ts";
 
 export interface ServiceEndpointEntry {
   readonly view: ServiceView;
@@ -42,11 +42,11 @@ export class EndpointIndex {
   async find(catalog: Catalog, term: string): Promise<ServiceEndpointEntry[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     const found = this.#byTerm.get(term) ?? new Set();
-    return found instanceof Set ? new Pace().sorted([...found], isBefore) : [found];
+    return found instanceof Set ? new TurnPacer().sorted([...found], isBefore) : [found];
   }
 
   async #update(catalog: Catalog): Promise<void> {
-    const pace = new Pace();
+    const pace = new TurnPacer();
     const views =
       catalog.changedSince(this.#version) ??
       new Set([...this.#services.keys(), ...catalog.services()]);
@@ -55,7 +55,7 @@ export class EndpointIndex {
   }
 
   /** Reindexes a service entry by entry, so that a concurrent reader misses no endpoint. */
-  async #updateService(view: ServiceView, pace: Pace): Promise<void> {
+  async #updateService(view: ServiceView, pace: TurnPacer): Promise<void> {
     const known = this.#services.get(view) ?? { version: -1, entries: new IdMap<Indexed>() };
     const { version, size } = view;
     if (known.version === version) return;

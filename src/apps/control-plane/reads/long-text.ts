@@ -1,4 +1,4 @@
-import type { Pace } from "./pace.ts";
+import type { TurnPacer } from "./pace.ts";
 
 const PIECE_CHARACTERS = 64 * 1_024;
 
@@ -23,7 +23,7 @@ export class LongText {
     for (const piece of other.#pieces) this.#pieces.push(piece);
   }
 
-  async bytes(pace: Pace): Promise<Buffer> {
+  async bytes(pace: TurnPacer): Promise<Buffer> {
     this.#flush();
     const all = Buffer.allocUnsafe(this.#pieces.reduce((size, { length }) => size + length, 0));
     let at = 0;
@@ -44,7 +44,7 @@ export class LongText {
 export function jsonList<Item>(
   items: Iterable<Item>,
   membersOf: (item: Item) => readonly unknown[],
-  pace: Pace,
+  pace: TurnPacer,
 ): Promise<Buffer> {
   return joined(
     "[]",
@@ -58,7 +58,7 @@ export function jsonList<Item>(
 export function jsonObject<Item>(
   items: Iterable<Item>,
   pairsOf: (item: Item) => readonly (readonly [string, unknown])[],
-  pace: Pace,
+  pace: TurnPacer,
 ): Promise<Buffer> {
   return joined(
     "{}",
@@ -72,7 +72,7 @@ async function joined<Item>(
   brackets: string,
   items: Iterable<Item>,
   textsOf: (item: Item) => readonly string[],
-  pace: Pace,
+  pace: TurnPacer,
 ): Promise<Buffer> {
   const text = new LongText();
   await pace.each(items, (item) => {

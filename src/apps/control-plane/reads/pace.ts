@@ -7,7 +7,7 @@ const ITEMS_A_TURN = 500;
 const SORTED_AT_ONCE = 4_000;
 
 /** Spreads a long task over event loop turns, so that heartbeats and changes are not blocked. A short task never yields. */
-export class Pace {
+export class TurnPacer {
   #left = ITEMS_A_TURN;
 
   /** @param cost the cost of one item, relative to a typical item */

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeLog } from "../../../../test/support/client/fake-streams.ts";
-import { policyOf } from "../../../../test/support/control-plane/policy-changes.ts";
+import { policyKeyOf } from "../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { KEEP_HISTORY_MS } from "./core/clearable.ts";
@@ -40,7 +40,7 @@ beforeEach(() => {
   log = new FakeLog();
   term = 7;
   policies.kept = ["a", "b"].map((service, index) => ({
-    key: policyOf(serviceKey("default", service)),
+    key: policyKeyOf(serviceKey("default", service)),
     spec: undefined,
     revision: index + 1,
     changedAtMs: clock.wallMs() - KEEP_HISTORY_MS,

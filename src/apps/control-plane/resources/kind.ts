@@ -28,10 +28,10 @@ export interface ResourceKind<Spec = unknown> {
   /** The command that manages this kind, if it is control plane state. `apply` then cannot overwrite a resource. */
   readonly writtenBy?: string;
   /** Returns an error if a change of another resource of the same service conflicts with the current `spec`. */
-  conflictWith?(spec: Spec, other: OtherResource): MeshError | undefined;
+  conflictWith?(spec: Spec, other: ChangedResource): MeshError | undefined;
 }
 
-export interface OtherResource {
+export interface ChangedResource {
   readonly service: ServiceKey;
   readonly kind: string;
   /** The spec, already validated against its kind's schema. */

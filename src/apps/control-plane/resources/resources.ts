@@ -6,14 +6,14 @@ import {
   ETAG_OF_NONE,
   keyOfName,
   MAX_RESOURCES,
-  MAX_TOTAL_BYTES,
+  MAX_TOTAL_SPEC_BYTES,
   type ResourceKey,
   resourceKey,
   serviceOfResource,
   splitResourceKey,
 } from "../../../shared/core/resource.ts";
-import { echo, utf8Length } from "../../../shared/core/text.ts";
-import { invalidArgument, type Violations, violation } from "../../../shared/core/violations.ts";
+import { quoteUntrusted, utf8Length } from "../../../shared/core/text.ts";
+import { addViolation, invalidArgument, type Violations } from "../../../shared/core/violations.ts";
 import {
   describeResourceKey,
   etagMismatch,
@@ -72,7 +72,7 @@ export class Resources {
     if (kind !== undefined) return kind;
     const names = this.kinds.map(({ name }) => name).join(", ");
     throw invalidArgument([
-      { field, description: `${echo(text)} is unknown; use one of ${names}` },
+      { field, description: `${quoteUntrusted(text)} is unknown; use one of ${names}` },
     ]);
   }
 
@@ -89,10 +89,10 @@ export class Resources {
       const key = keyOfName({ ...one, kind: kind.name });
       const spec = checkSpec(kind, one.spec);
       if (changes.has(key))
-        found = violation(found, place, `${describeResourceKey(key)} is given twice`);
+        found = addViolation(found, place, `${describeResourceKey(key)} is given twice`);
       if (typeof spec === "string") changes.set(key, { key, spec, etag: one.etag });
       for (const { field, description } of typeof spec === "string" ? [] : spec) {
-        found = violation(found, `${place}: ${field}`, description);
+        found = addViolation(found, `${place}: ${field}`, description);
       }
     }
     if (found !== undefined) throw invalidArgument(found);
@@ -244,8 +244,8 @@ export class Resources {
     if (after.count > Math.max(MAX_RESOURCES, history.usage.count)) {
       throw limitReached(`${after.count} resources are more than the limit of ${MAX_RESOURCES}`);
     }
-    if (after.bytes > Math.max(MAX_TOTAL_BYTES, history.usage.bytes)) {
-      const limit = `${MAX_TOTAL_BYTES / 2 ** 20} MiB`;
+    if (after.bytes > Math.max(MAX_TOTAL_SPEC_BYTES, history.usage.bytes)) {
+      const limit = `${MAX_TOTAL_SPEC_BYTES / 2 ** 20} MiB`;
       throw limitReached(`${after.bytes} bytes of resources are more than the limit of ${limit}`);
     }
   }

@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { closest } from "../../../shared/config/closest.ts";
+import { closestWord } from "../../../shared/config/closest.ts";
 import type { FieldViolation } from "../../../shared/core/mesh-error.ts";
 import { MAX_SPEC_BYTES } from "../../../shared/core/resource.ts";
-import { echo, utf8Length } from "../../../shared/core/text.ts";
+import { quoteUntrusted, utf8Length } from "../../../shared/core/text.ts";
 import { MAX_VIOLATIONS } from "../../../shared/core/violations.ts";
 import { canonicalJson, depthOf, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
@@ -44,10 +44,10 @@ function violationOf(kind: ResourceKind, issue: z.core.$ZodIssue): FieldViolatio
   const listed = fields.length === 0 ? "" : `; its fields are ${fields.join(", ")}`;
   if (issue.code !== "unrecognized_keys") return { field, description: issue.message + listed };
   const [key = ""] = issue.keys;
-  const meant = closest(key, fields);
+  const meant = closestWord(key, fields);
   const hint = meant === undefined ? listed : `; did you mean "${meant}"?`;
   const owner = issue.path.findLast((step) => typeof step === "string") ?? kind.name;
-  return { field, description: `${echo(key)} is not a field of ${owner}${hint}` };
+  return { field, description: `${quoteUntrusted(key)} is not a field of ${owner}${hint}` };
 }
 
 interface SchemaNode {

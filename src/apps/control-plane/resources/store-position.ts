@@ -9,7 +9,7 @@ export function storePositions({ shared, history }: ResourceStore): OriginPositi
 }
 
 /** Whether the replica has the resources that a client has seen. Revisions of different stores cannot be compared. */
-export function hasReached({ shared, history }: ResourceStore, seen: OriginPosition): boolean {
+export function hasSeenPosition({ shared, history }: ResourceStore, seen: OriginPosition): boolean {
   if (shared === undefined || seen.sequence === 0) return true;
   return shared.identity === seen.epoch ? history.lastRevision >= seen.sequence : shared.wasRead;
 }

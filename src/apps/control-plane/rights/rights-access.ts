@@ -1,6 +1,6 @@
 import { isName } from "../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
-import { echo } from "../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
@@ -75,19 +75,19 @@ function describe(
 function idIn({ rules }: Rights, text: string): string {
   const id = text.startsWith("spiffe://") ? text : idOfRuleName(rules?.trustDomain ?? "weir", text);
   if (parseSpiffeId(id) !== undefined || /^caller\/[!-~]{1,256}$/.test(text)) return id;
-  const description = `${echo(text)} is not an identity; write service/NAMESPACE/NAME, reader/NAME, operator/NAME, caller/NAME or a SPIFFE ID`;
+  const description = `${quoteUntrusted(text)} is not an identity; write service/NAMESPACE/NAME, reader/NAME, operator/NAME, caller/NAME or a SPIFFE ID`;
   throw invalidArgument([{ field: "identity", description }]);
 }
 
 function permissionRequestOf(verb: string, target: string): PermissionRequest {
   if (!VERBS.includes(verb)) {
-    const description = `${echo(verb)} is unknown; use one of ${VERBS.join(", ")}`;
+    const description = `${quoteUntrusted(verb)} is unknown; use one of ${VERBS.join(", ")}`;
     throw invalidArgument([{ field: "verb", description }]);
   }
   if (target === "*") return { verb, namespace: "*", service: "*" };
   const [namespace = "", service = "", ...rest] = target.split("/");
   if (isName(namespace) && (service === "*" || isName(service)) && rest.length === 0)
     return { verb, namespace, service };
-  const description = `${echo(target)} must be NAMESPACE/SERVICE, NAMESPACE/* or *`;
+  const description = `${quoteUntrusted(target)} must be NAMESPACE/SERVICE, NAMESPACE/* or *`;
   throw invalidArgument([{ field: "target", description }]);
 }

@@ -5,9 +5,9 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aCaller, aSecuredPlane } from "../../../../test/support/identity/rights.ts";
-import { aLease } from "../../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import { EVERYTHING } from "../../../registry/page.ts";
+import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
 import { decodeRecord, encodeRecord } from "../../../registry/store/registry-records.ts";
 import { entryFromWire, entryToWire } from "../../../replication/wire/state-entry.ts";
 import type { RegistrationId } from "../../../shared/core/names.ts";
@@ -85,7 +85,7 @@ test("a service does not see the rights that are stored in its namespace", async
   const { plane, apply } = aSecuredPlane("strict");
   await apply({});
   const list = (name: string) =>
-    plane.access.resources.list(aCaller(name), "", "default", EVERYTHING);
+    plane.access.resources.list(aCaller(name), "", "default", ALL_ITEMS_PAGE);
   expect(list("default/orders").items).toEqual([]);
   expect(list("reader/a").items).toHaveLength(1);
 });
@@ -98,12 +98,14 @@ test("an instance belongs to the identity that registered it", async () => {
   const other = { registrationId: "r2" as RegistrationId };
   const belongs = `it belongs to ${ORDERS}`;
   expect(() => register(plane, "reader/m", other)).toThrow(belongs);
-  expect(() => registry.renew(aCaller("reader/m"), [aLease("a")])).toThrow(belongs);
-  await expect(registry.deregister(aCaller("reader/m"), aLease("a"))).rejects.toThrow(belongs);
+  expect(() => registry.renew(aCaller("reader/m"), [aLeaseKey("a")])).toThrow(belongs);
+  await expect(registry.deregister(aCaller("reader/m"), aLeaseKey("a"))).rejects.toThrow(belongs);
   register(plane, "reader/m", { id: "m" });
-  await expect(registry.undrain(aCaller("default/orders"), aLease("m"))).rejects.toThrow("belongs");
+  await expect(registry.undrain(aCaller("default/orders"), aLeaseKey("m"))).rejects.toThrow(
+    "belongs",
+  );
   expect(register(plane, "default/orders", other).instance.registrationId).toBe("r2");
-  expect(await registry.deregister(aCaller("operator/a"), aLease("a"))).toBe("r2");
+  expect(await registry.deregister(aCaller("operator/a"), aLeaseKey("a"))).toBe("r2");
 });
 
 test("another replica knows an instance's owner, and counts the instance against the owner's quota", async () => {
@@ -178,14 +180,15 @@ test("the instance quota limits each identity separately", async () => {
   register(plane, "default/orders", { weight: 5 });
   expect(() => register(plane, "default/orders", { id: "b" })).toThrow("quota of instances: 1");
   register(plane, "default/cart", { service: "cart" });
-  await plane.access.registry.deregister(aCaller("default/orders"), aLease("a"));
+  await plane.access.registry.deregister(aCaller("default/orders"), aLeaseKey("a"));
   register(plane, "default/orders", { id: "b" });
 });
 
 test("the request quota allows a burst, and then enforces its rate", async () => {
   const { plane, apply, clock } = aSecuredPlane("strict");
   await apply({ quotas: [{ for: ["reader/*"], requestsPerSecond: 2 }] });
-  const list = (name: string) => plane.access.registry.listServices(aCaller(name), "", EVERYTHING);
+  const list = (name: string) =>
+    plane.access.registry.listServices(aCaller(name), "", ALL_ITEMS_PAGE);
   for (let i = 0; i < 4; i++) list("reader/a");
   expect(() => list("reader/a")).toThrow("quota of requestsPerSecond: 2");
   list("reader/b");
@@ -199,7 +202,7 @@ test("the audit log records changes and refusals, without request content or dup
   await apply({ grants: [{ to: ["caller/a-secret-name"], verbs: ["list"], on: ["*"] }] });
   register(plane, "default/orders");
   for (let i = 0; i < 3; i++) expect(() => register(plane, "default/cart")).toThrow();
-  await plane.access.registry.evict(aCaller("operator/a"), aLease("a"));
+  await plane.access.registry.evict(aCaller("operator/a"), aLeaseKey("a"));
   clock.advance(61_000);
   expect(audit).toMatchObject([
     { audit: "allowed", identity: "spiffe://weir/operator/a", action: "apply Rights default/main" },

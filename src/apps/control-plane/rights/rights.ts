@@ -19,7 +19,7 @@ import {
 } from "./core/refusal-text.ts";
 import type { PermissionRequest, RightsSpec } from "./core/rulebook.ts";
 import { type UnidentifiedCall, UnidentifiedCalls } from "./core/unidentified-calls.ts";
-import { type Profile, RulesInForce } from "./rules-in-force.ts";
+import { type CallerProfile, RulesInForce } from "./rules-in-force.ts";
 import { QuotaUsage, quotaExceededError } from "./usage.ts";
 
 /** Open streams are authorized again within this time after a change of mode or rules. */
@@ -285,7 +285,11 @@ export class Rights {
   }
 
   /** Returns the owner's ID. An agent that joined for several services owns an instance under its service's ID. */
-  #ownerName({ trustDomain }: RulesInForce, { id, services }: Profile, key: ServiceKey): string {
+  #ownerName(
+    { trustDomain }: RulesInForce,
+    { id, services }: CallerProfile,
+    key: ServiceKey,
+  ): string {
     return services.includes(key) ? serviceId(trustDomain, key) : id;
   }
 

@@ -7,7 +7,7 @@ import { idOfRuleName, type Subject, subjectOf } from "./core/subject.ts";
 /** The size of the cache of caller profiles, which exceeds the number of streams that a replica accepts. */
 const MAX_PROFILES = 50_000;
 
-export interface Profile extends Subject {
+export interface CallerProfile extends Subject {
   readonly quotas: Quotas;
   /** The hosts that the subject may register; `undefined` if no address rule matches the subject. */
   readonly addresses: { readonly patterns: string[]; readonly allows: HostTest } | undefined;
@@ -17,7 +17,7 @@ export class RulesInForce {
   readonly rulebook: Rulebook;
   readonly mode: SecurityMode;
   readonly trustDomain: string;
-  readonly #profiles = new Map<string, Profile>();
+  readonly #profiles = new Map<string, CallerProfile>();
   readonly #controllers: readonly string[];
 
   constructor(
@@ -31,7 +31,7 @@ export class RulesInForce {
     this.trustDomain = trustDomain;
   }
 
-  profileOf({ name, services, port }: Principal): Profile {
+  profileOf({ name, services, port }: Principal): CallerProfile {
     const isPlain = port === undefined && (services?.length ?? 0) < 2;
     const key = isPlain ? name : JSON.stringify([name, services, port]);
     const known = this.#profiles.get(key);

@@ -3,7 +3,7 @@ import { TestConsul } from "../../../../test/support/control-plane/consul-listen
 import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { XdsTestClient } from "../../../../test/support/control-plane/xds-client.ts";
 import { aCaller, aSecuredPlane } from "../../../../test/support/identity/rights.ts";
-import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { newestVersion } from "../../../discovery/change-waits.ts";
 import { NO_LOCALITY } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
@@ -159,8 +159,8 @@ test("an agent reports traffic as its own service only", () => {
   };
   const agent = watch(plane, "default/web", ORDERS);
   agent.session.reportTraffic([
-    aReport({ ...report, source: "default/cart" }),
-    aReport({ ...report, source: "", isServed: true }),
+    aTrafficReport({ ...report, source: "default/cart" }),
+    aTrafficReport({ ...report, source: "", isServed: true }),
   ]);
   clock.advance(1_000);
   expect(sums).toEqual(["default/web"]);

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 import { aRolloutService } from "../../../../test/support/control-plane/rolled-out-service.ts";
-import { aReport, latenciesOf } from "../../../../test/support/telemetry/traffic-reports.ts";
+import {
+  aTrafficReport,
+  equalLatencies,
+} from "../../../../test/support/telemetry/traffic-reports.ts";
 import {
   type ConnectionCounts,
   closedCount,
@@ -35,9 +38,9 @@ async function outcomeOf(
     const byId = service.spec()?.percent === 100 ? { v2: freshAlone } : { v1: old, v2: fresh };
     const endpoints = Object.entries(byId).map(([id, connections]) => {
       const succeeded = closedCount(connections);
-      return { id, connections, succeeded, ...latenciesOf(succeeded, 1) };
+      return { id, connections, succeeded, ...equalLatencies(succeeded, 1) };
     });
-    service.plane.traffic.reported(aReport({ endpoints }));
+    service.plane.traffic.reported(aTrafficReport({ endpoints }));
     await service.run(1);
   }
   const { state, detail } = await service.status();

@@ -3,18 +3,18 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { type InstanceSamples, OutageFilter } from "./core/outage-filter.ts";
 import { RecentUse } from "./core/recent-use.ts";
-import { type Absences, comparisonOf } from "./core/rollout.ts";
+import { compareStepTraffic, type VersionDowntimes } from "./core/rollout.ts";
 import { isRolloutFinished, type RolloutSpec } from "./core/rollout-spec.ts";
-import { samplesOf } from "./core/samples.ts";
+import { samplesByInstance } from "./core/samples.ts";
 import { StepTraffic } from "./core/step-traffic.ts";
 import {
   distinctVersions,
   hasHealthyInstance,
+  instancesInRole,
   isHealthy,
-  type Role,
+  type RolloutRole,
   roleOf,
   versionsOf,
-  withRole,
 } from "./core/versions.ts";
 
 /** Limits the remembered old versions, because a label may have a different value for each instance. */
@@ -33,7 +33,7 @@ export class FollowedRollout {
   deliveredRevision = 0;
   isAsking = false;
   /** Roles by instance id. Removed instances are kept for the step, because their reports arrive late. */
-  #roles = new Map<string, Role>();
+  #roles = new Map<string, RolloutRole>();
   /** The samples reported since the last poll. */
   #counted: InstanceSamples[] = [];
   readonly #ejected = new Set<string>();
@@ -41,7 +41,7 @@ export class FollowedRollout {
   #wasHealthy = false;
   #wasOldDown = false;
   #countsFromMs = Number.NEGATIVE_INFINITY;
-  #sinceMs: Record<keyof Absences, number>;
+  #sinceMs: Record<keyof VersionDowntimes, number>;
 
   constructor(spec: RolloutSpec, nowMs: number) {
     this.spec = spec;
@@ -64,10 +64,10 @@ export class FollowedRollout {
   }
 
   /** @param isComplete false while instances may exist that this replica does not list */
-  poll(endpoints: readonly Endpoint[], nowMs: number, isComplete = true): Absences {
+  poll(endpoints: readonly Endpoint[], nowMs: number, isComplete = true): VersionDowntimes {
     const { spec } = this;
     for (const { id, metadata } of endpoints) this.#roles.set(id, roleOf(spec, metadata));
-    const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", endpoints));
+    const present = versionsOf(Object.keys(spec.to), instancesInRole(spec, "old", endpoints));
     this.seen = distinctVersions([...this.seen, ...present]).slice(-MAX_SEEN);
     const [isFresh, isOld] = [
       hasHealthyInstance(spec, "fresh", endpoints),
@@ -79,7 +79,7 @@ export class FollowedRollout {
     }
     this.#wasOldDown = !isOld && (isComplete || this.#wasOldDown);
     this.#wasHealthy ||= isFresh || spec.step > 0;
-    const lasted = (name: keyof Absences, holds: boolean): number => {
+    const lasted = (name: keyof VersionDowntimes, holds: boolean): number => {
       if (!holds || !isComplete) this.#sinceMs[name] = nowMs;
       return nowMs - this.#sinceMs[name];
     };
@@ -96,7 +96,7 @@ export class FollowedRollout {
     if (isRolloutFinished(this.spec) || nowMs < this.#countsFromMs) return;
     for (const { id, ejectedBy } of traffic.endpoints) if (ejectedBy > 0) this.#ejected.add(id);
     const byId = new Map(traffic.endpoints.map(({ id, connections }) => [id, connections]));
-    for (const [id, samples] of samplesOf(traffic)) {
+    for (const [id, samples] of samplesByInstance(traffic)) {
       const version = this.#roles.get(id);
       const connections = byId.get(id);
       if ((samples.size > 0 || connections) && (version === "fresh" || version === "old"))
@@ -111,7 +111,7 @@ export class FollowedRollout {
 
   #commit(endpoints: readonly Endpoint[], nowMs: number): void {
     const { percent = 100 } = this.spec;
-    const old = withRole(this.spec, "old", endpoints).filter(isHealthy);
+    const old = instancesInRole(this.spec, "old", endpoints).filter(isHealthy);
     const isOldEjected = old.length > 0 && old.every(({ id }) => this.#ejected.has(id));
     const batch = { atMs: nowMs, counted: this.#counted, isOldEjected };
     this.#counted = [];
@@ -127,7 +127,7 @@ export class FollowedRollout {
   #alignPeriods(isFresh: boolean, nowMs: number): void {
     const { spec, traffic } = this;
     if (isFresh && !this.#wasHealthy) this.#countInto(traffic.next(nowMs));
-    else if (this.#wasOldDown && comparisonOf(spec, traffic, nowMs).verdict.kind !== "pass") {
+    else if (this.#wasOldDown && compareStepTraffic(spec, traffic, nowMs).verdict.kind !== "pass") {
       this.#countInto(traffic.restarted(nowMs));
       this.#countsFromMs = nowMs + LATE_REPORTS_MS;
     }

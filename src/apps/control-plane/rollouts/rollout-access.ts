@@ -1,8 +1,8 @@
 import type { Discovery } from "../../../discovery/discovery.ts";
-import { rulesOf } from "../../../discovery/view-rules.ts";
+import { compiledRulesOf } from "../../../discovery/view-rules.ts";
 import type { RolloutStatus } from "../../../gen/weir/v1/route.ts";
 import { hasLabels, labelsText } from "../../../routing/core/label-subset.ts";
-import { pinnedRules } from "../../../routing/core/pinned-versions.ts";
+import { describePinnedRules } from "../../../routing/core/pinned-versions.ts";
 import type { Labels } from "../../../routing/core/route-spec.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
@@ -14,7 +14,7 @@ import type { Guard } from "../rights/guard.ts";
 import { applyRolloutCommand } from "./core/commands.ts";
 import { isRolloutFinished, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
 import { type RolloutContext, toStartedRollout } from "./core/transitions.ts";
-import { versionsOf, withRole } from "./core/versions.ts";
+import { instancesInRole, versionsOf } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
 import type { RolloutService } from "./rollout-service.ts";
@@ -41,7 +41,7 @@ export function rolloutAccess(parts: Parts): RolloutService {
         checkPlan(parts, service, to);
         const plan = { to, ...settingsOf(given, rollouts.policies.get(service)) };
         const next = toStartedRollout(plan, former, context);
-        const hasOld = withRole(next, "old", context.members).length > 0;
+        const hasOld = instancesInRole(next, "old", context.members).length > 0;
         if (!hasOld && Object.keys(to).length > 0) throw onlyRetired(service);
         return next;
       });
@@ -107,12 +107,12 @@ function exceptionsOf(
   spec: RolloutSpec,
 ): string[] {
   const lines = discovery.views().flatMap((view) => {
-    const { rules } = rulesOf(view);
+    const { rules } = compiledRulesOf(view);
     const isNaming = view.key === service || rules?.others.includes(service);
     if (!rules || !isNaming || !guard.may(caller, "list", view.key)) return [];
-    return pinnedRules(view.key, rules.spec, service, spec);
+    return describePinnedRules(view.key, rules.spec, service, spec);
   });
-  const waiting = withRole(spec, "waiting", rollouts.endpointsOf(service));
+  const waiting = instancesInRole(spec, "waiting", rollouts.endpointsOf(service));
   const { label = "" } = rollouts.policies.get(service) ?? {};
   const versions = versionsOf([label], waiting).map(labelsText);
   return truncateStatusLines([

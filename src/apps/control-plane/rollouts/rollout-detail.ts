@@ -4,10 +4,10 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Verdict } from "./core/analysis.ts";
 import { isLongLived } from "./core/recent-use.ts";
 import { isRolloutFinished } from "./core/rollout-spec.ts";
-import { hasHealthyInstance, isHealthy, membersOf } from "./core/versions.ts";
+import { hasHealthyInstance, instancesWithLabels, isHealthy } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
 
-export interface DetailFacts {
+export interface ProgressFacts {
   readonly service: ServiceKey;
   readonly rollout: FollowedRollout;
   readonly verdict: Verdict;
@@ -16,7 +16,7 @@ export interface DetailFacts {
 }
 
 /** Describes what a rollout is waiting for, or why it has finished. */
-export function progressOf(facts: DetailFacts): string {
+export function describeProgress(facts: ProgressFacts): string {
   const { rollout, verdict, members, nowMs } = facts;
   const { spec } = rollout;
   if (isRolloutFinished(spec)) return spec.reason ?? "";
@@ -37,7 +37,7 @@ export function progressOf(facts: DetailFacts): string {
   return missingEvidenceOf(facts) + again;
 }
 
-function missingEvidenceOf({ service, rollout, verdict, members, nowMs }: DetailFacts): string {
+function missingEvidenceOf({ service, rollout, verdict, members, nowMs }: ProgressFacts): string {
   const { spec, traffic, use } = rollout;
   const hasStopped = traffic.time.hasStopped(nowMs);
   const leftMs = spec.stepTimeMs - (nowMs - traffic.sinceMs);
@@ -54,10 +54,10 @@ function missingEvidenceOf({ service, rollout, verdict, members, nowMs }: Detail
 }
 
 /** Returns one sentence for each retired version that is still in use. */
-export function retiredInUse({ rollout: { spec, use }, members, nowMs }: DetailFacts): string[] {
+export function retiredInUse({ rollout: { spec, use }, members, nowMs }: ProgressFacts): string[] {
   const versions = (spec.retired ?? []).map((labels) => ({
     labels,
-    own: membersOf(labels, members),
+    own: instancesWithLabels(labels, members),
   }));
   const retired = new Set(versions.flatMap(({ own }) => own));
   const isLastResort = !members.some((member) => isHealthy(member) && !retired.has(member));

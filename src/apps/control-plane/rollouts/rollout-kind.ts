@@ -5,8 +5,8 @@ import {
   errorIncreaseField,
   latencyRatioField,
   numberBetween,
-  STEP_TIME,
-  STEP_TIMEOUT,
+  STEP_TIME_RANGE,
+  STEP_TIMEOUT_RANGE,
   stepsField,
 } from "../../../routing/schema/rollout-schema.ts";
 import { labelsField, rolloutTrafficShape } from "../../../routing/schema/route-schema.ts";
@@ -20,8 +20,8 @@ const sample = z.strictObject({ requests: count, failed: count, latency: z.array
 const schema = z.strictObject({
   ...rolloutTrafficShape,
   steps: stepsField,
-  stepTimeMs: numberBetween(STEP_TIME.minMs, STEP_TIME.maxMs, " ms"),
-  stepTimeoutMs: numberBetween(STEP_TIMEOUT.minMs, STEP_TIMEOUT.maxMs, " ms"),
+  stepTimeMs: numberBetween(STEP_TIME_RANGE.minMs, STEP_TIME_RANGE.maxMs, " ms"),
+  stepTimeoutMs: numberBetween(STEP_TIMEOUT_RANGE.minMs, STEP_TIMEOUT_RANGE.maxMs, " ms"),
   errorIncrease: errorIncreaseField,
   latencyRatio: latencyRatioField,
   state: z.enum(ROLLOUT_STATES),

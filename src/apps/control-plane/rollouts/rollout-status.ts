@@ -5,13 +5,13 @@ import type {
 } from "../../../gen/weir/v1/route.ts";
 import { labelsText } from "../../../routing/core/label-subset.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
-import { comparisonOf, lacksEvidence } from "./core/rollout.ts";
+import { compareStepTraffic, lacksEvidence } from "./core/rollout.ts";
 import { isPromotedOrAdopted, isRolloutFinished } from "./core/rollout-spec.ts";
 import { NO_SAMPLE, quantileMs, type Sample, successesOf, totalOf } from "./core/sample.ts";
 import type { Comparison } from "./core/step-traffic.ts";
-import { hasHealthyInstance, withRole } from "./core/versions.ts";
+import { hasHealthyInstance, instancesInRole } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
-import { type DetailFacts, progressOf, retiredInUse } from "./rollout-detail.ts";
+import { describeProgress, type ProgressFacts, retiredInUse } from "./rollout-detail.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 const MAX_NAMED = 5;
@@ -28,7 +28,7 @@ export function statusOf(
   const members = rollouts.endpointsOf(service);
   const { spec, traffic } = rollout;
   const nowMs = clock.nowMs();
-  const comparison = comparisonOf(spec, traffic, nowMs);
+  const comparison = compareStepTraffic(spec, traffic, nowMs);
   const { verdict } = comparison;
   const facts = { service, rollout, verdict, members, nowMs };
   const isDue = spec.state === "observing" && nowMs - traffic.sinceMs >= spec.stepTimeMs;
@@ -47,9 +47,10 @@ export function statusOf(
     ...splitServiceKey(service),
     to: labelsText(spec.to),
     state,
-    detail: [overruled ?? progressOf(facts), ...truncateStatusLines(retiredInUse(facts))].join(
-      "; ",
-    ),
+    detail: [
+      overruled ?? describeProgress(facts),
+      ...truncateStatusLines(retiredInUse(facts)),
+    ].join("; "),
     steps: [...spec.steps],
     step: spec.step,
     percent,
@@ -88,12 +89,12 @@ export function truncateStatusLines(lines: readonly string[]): string[] {
 
 /** Returns the new version's real traffic share, given each version's health. A planned share of 0 is measured. */
 function servedPercentOf(
-  { rollout: { spec, use }, members, nowMs }: DetailFacts,
+  { rollout: { spec, use }, members, nowMs }: ProgressFacts,
   percent: number,
 ): number {
   if (!hasHealthyInstance(spec, "fresh", members)) return 0;
   if (!hasHealthyInstance(spec, "old", members)) return 100;
-  const ended = percent === 0 ? use.of(withRole(spec, "fresh", members), nowMs).ended : 0;
+  const ended = percent === 0 ? use.of(instancesInRole(spec, "fresh", members), nowMs).ended : 0;
   return ended === 0 ? percent : Math.ceil((100 * ended) / use.of(members, nowMs).ended);
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import {
-  ANN,
+  ANN_PRINCIPAL,
   aRolloutService,
   EQUAL_TRAFFIC,
 } from "../../../../test/support/control-plane/rolled-out-service.ts";
@@ -188,9 +188,11 @@ test("a saved Rollout resource cannot be applied, and its old revisions cannot b
   const name = { kind: "Rollout", namespace: "default", name: "orders" };
   const change = { etag: "", isValidateOnly: false, requestId: "" };
   const { resources } = service.plane.access;
-  await expect(resources.rollback(ANN, name, 1, change)).rejects.toThrow("only `weir rollout`");
+  await expect(resources.rollback(ANN_PRINCIPAL, name, 1, change)).rejects.toThrow(
+    "only `weir rollout`",
+  );
   expect(service.spec()?.state).toBe("aborted");
-  await resources.delete(ANN, name, change);
+  await resources.delete(ANN_PRINCIPAL, name, change);
   await service.apply("Rollout", saved);
   expect(service.spec()).toBeUndefined();
 });

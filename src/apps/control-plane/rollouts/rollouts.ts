@@ -1,6 +1,6 @@
 import type { PendingAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
-import { rulesOf } from "../../../discovery/view-rules.ts";
+import { compiledRulesOf } from "../../../discovery/view-rules.ts";
 import type { DrainWaits } from "../../../drains/drain-waits.ts";
 import { labelsText } from "../../../routing/core/label-subset.ts";
 import { explainRolloutOverride } from "../../../routing/core/pinned-versions.ts";
@@ -18,7 +18,11 @@ import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Traffic } from "../traffic/traffic.ts";
-import { isWaiting, nextRolloutUnderPolicy, type RolloutPolicy } from "./core/automatic.ts";
+import {
+  isWaitingForRollout,
+  nextRolloutUnderPolicy,
+  type RolloutPolicy,
+} from "./core/automatic.ts";
 import { advanceRollout } from "./core/rollout.ts";
 import { isRolloutFinished, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
 import { versionsOf } from "./core/versions.ts";
@@ -62,7 +66,7 @@ export class Rollouts {
     this.clock = clock;
     // Each replica withholds new versions locally, so they also wait while there is no leader.
     discovery.withholdWith((service, { metadata }) =>
-      isWaiting(this.followed.get(service)?.spec, this.policies.get(service), metadata),
+      isWaitingForRollout(this.followed.get(service)?.spec, this.policies.get(service), metadata),
     );
     delivery.follow(ROLLOUT, (service, spec) => this.#changed(service, spec));
     delivery.follow(POLICY, (service, spec) => this.#policyChanged(service, spec?.rollout));
@@ -94,7 +98,7 @@ export class Rollouts {
 
   whyOverruled(service: ServiceKey, to: Labels): string | undefined {
     const view = this.#options.discovery.find(service);
-    return view && explainRolloutOverride(service, rulesOf(view).rules?.spec ?? {}, { to });
+    return view && explainRolloutOverride(service, compiledRulesOf(view).rules?.spec ?? {}, { to });
   }
 
   storedOf(service: ServiceKey): Revision | undefined {

@@ -3,12 +3,12 @@ import { expect, test } from "vitest";
 import { aControlPlane } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import {
+  arbitraryLocations,
+  arbitraryMatches,
   compileRouteSpec,
   decisionFor,
   SAMPLE_REQUESTS,
   type SampleRequest,
-  someLocations,
-  someMatches,
 } from "../../../../test/support/mesh/generated-routes.ts";
 import { hasFilterFields, hasGuardFields } from "../../../routing/core/guarded-route.ts";
 import type { MatchSpec, RouteSpec } from "../../../routing/core/route-spec.ts";
@@ -38,7 +38,7 @@ function formOf(kind: string, route: RouteSpec): RouteSpec {
 test("whenever a request matches a guarded rule and is served without its guard, `weir apply` has warned", () => {
   const { routes } = aControlPlane(new FakeClock()).access;
   const rule = fc.record({
-    matches: someMatches,
+    matches: arbitraryMatches,
     networks: fc.constantFrom(undefined, networks, { allow: [] }),
   });
   let bypassCount = 0;
@@ -67,8 +67,8 @@ test("whenever a request matches a guarded rule and is served without its guard,
 });
 
 test("a guard applies regardless of which rule routes a request, and clients that cannot apply it fail the request", () => {
-  const someRules = fc.array(fc.record({ matches: someMatches }), { maxLength: 4 });
-  const property = fc.property(someLocations, someRules, (matches, specs) => {
+  const someRules = fc.array(fc.record({ matches: arbitraryMatches }), { maxLength: 4 });
+  const property = fc.property(arbitraryLocations, someRules, (matches, specs) => {
     const route = { guards: [{ matches, networks }], rules: specs };
     const [rules, earlier, earliest] = [
       compileRouteSpec(route),

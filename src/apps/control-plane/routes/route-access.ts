@@ -1,5 +1,5 @@
 import type { Discovery } from "../../../discovery/discovery.ts";
-import { rulesOf } from "../../../discovery/view-rules.ts";
+import { compiledRulesOf } from "../../../discovery/view-rules.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type {
   ExplainRouteRequest,
@@ -7,8 +7,8 @@ import type {
   RouteStep,
 } from "../../../gen/weir/v1/route.ts";
 import { type Decision, decideRoute, stickyKeyOf } from "../../../routing/core/decide.ts";
-import { pinnedRules } from "../../../routing/core/pinned-versions.ts";
-import { fieldOf, type RouteRequest } from "../../../routing/core/request-match.ts";
+import { describePinnedRules } from "../../../routing/core/pinned-versions.ts";
+import { headerOrCookieValue, type RouteRequest } from "../../../routing/core/request-match.ts";
 import { withoutQuery } from "../../../routing/core/request-target.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
@@ -26,19 +26,19 @@ import {
   scopesWithSpaces,
   unknownPlaceholders,
   unreachablePages,
-  unservedGuards,
+  unservedGuardHosts,
 } from "./core/gateway-review.ts";
 import {
-  type EndpointsOf,
+  type EndpointsLookup,
   emptyBackends,
-  extendedTimeouts,
   healthyCount,
   ignoredParts,
   ineffectiveFields,
   isTcpOnly,
   missingPorts,
   mistakenSyntax,
-  skippedByTcp,
+  overriddenTimeouts,
+  rulesIgnoredForTcp,
   unreachableRules,
   weakGuardWarnings,
 } from "./core/review.ts";
@@ -81,7 +81,7 @@ export function routeAccess(
         throw invalidArgument([{ field: "spec", description: `${rules}` }]);
       const viewOf = (key: ServiceKey) =>
         guard.may(caller, "list", key) ? discovery.find(key) : undefined;
-      const endpointsOf: EndpointsOf = (key) => {
+      const endpointsOf: EndpointsLookup = (key) => {
         const view = discovery.find(key);
         const isJudged = discovery.isSettled && guard.may(caller, "list", key);
         // Skip a backend service with its own routing rules, because it may work without instances.
@@ -92,23 +92,25 @@ export function routeAccess(
         ...ignoredParts(rules, xds.clientsOf(service)),
         ...[service, ...rules.others].flatMap((key) => {
           const view = viewOf(key);
-          const { rollout } = (view && rulesOf(view).rules) ?? {};
-          return rollout === undefined ? [] : pinnedRules(service, rules.spec, key, rollout);
+          const { rollout } = (view && compiledRulesOf(view).rules) ?? {};
+          return rollout === undefined
+            ? []
+            : describePinnedRules(service, rules.spec, key, rollout);
         }),
         ...mistakenSyntax(rules),
         ...weakGuardWarnings(rules, (key) => viewOf(key)?.endpoints(), endpointsOf),
         ...ineffectiveFields(rules, (key) => viewOf(key)?.endpoints()),
-        ...unservedGuards(rules, (key) => viewOf(key)?.endpoints()),
+        ...unservedGuardHosts(rules, (key) => viewOf(key)?.endpoints()),
         ...scopesWithSpaces(rules),
         ...unreachablePages(rules, SPEC_READERS),
         ...unknownPlaceholders(rules),
         ...unreachableRules(rules),
-        ...skippedByTcp(rules, endpointsOf),
+        ...rulesIgnoredForTcp(rules, endpointsOf),
         ...emptyBackends(rules, endpointsOf),
         ...missingPorts(rules, (key) => viewOf(key)?.endpoints()),
-        ...extendedTimeouts(rules, (key) => {
+        ...overriddenTimeouts(rules, (key) => {
           const view = viewOf(key);
-          return view && rulesOf(view).rules;
+          return view && compiledRulesOf(view).rules;
         }),
       ];
       const more =
@@ -144,14 +146,14 @@ function explainRouteRequest(
   const path = asked.path || "/";
   const find = (key: ServiceKey) => {
     const view = viewOf(key);
-    return view && rulesOf(view).rules;
+    return view && compiledRulesOf(view).rules;
   };
   const rules = find(service);
   if (rules === undefined) return { steps: [], path, redirect: "" };
   const endpointsOf = (key: ServiceKey) => viewOf(key)?.endpoints() ?? [];
   const stickyKey = (_: RouteRequest, field: string): string => {
     if (field === "path") return withoutQuery(path);
-    return field === "ip" ? asked.clientAddress : fieldOf(request, field);
+    return field === "ip" ? asked.clientAddress : headerOrCookieValue(request, field);
   };
   const decision = decideRoute(
     rules,
@@ -183,7 +185,7 @@ function explainRouteRequest(
 function stepOf(
   { rules, rule, backend: chosen, redirect, handling }: Decision,
   isSticky: boolean,
-  endpointsOf: EndpointsOf,
+  endpointsOf: EndpointsLookup,
 ): RouteStep {
   const { backends: all, failsWhenEmpty } = rule.split;
   const total = all.reduce((sum, { weight }) => sum + weight, 0);

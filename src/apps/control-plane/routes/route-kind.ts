@@ -12,7 +12,7 @@ import {
 } from "../../../routing/core/route-spec.ts";
 import { referencedGroupNumbers } from "../../../routing/core/rule-path.ts";
 import { routeSchema } from "../../../routing/schema/route-schema.ts";
-import { changeFault } from "../../../routing/schema/rule-parts.ts";
+import { headerChangeProblem } from "../../../routing/schema/rule-parts.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 export const ROUTE: ResourceKind<RouteSpec> = {
@@ -50,7 +50,9 @@ export const ROUTE: ResourceKind<RouteSpec> = {
  */
 function earlierForm(route: RouteSpec): string {
   return JSON.stringify(route, (key, value: unknown) =>
-    key === "remove" && Array.isArray(value) ? value.filter((name) => !changeFault(name)) : value,
+    key === "remove" && Array.isArray(value)
+      ? value.filter((name) => !headerChangeProblem(name))
+      : value,
   );
 }
 

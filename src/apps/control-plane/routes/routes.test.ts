@@ -9,7 +9,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { markedCodeBlocksIn } from "../../../../test/support/docs/text-fences.ts";
 import { sendOtherReleaseHeartbeats } from "../../../../test/support/replication/other-release.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import { guardlessRulesOf } from "../../../discovery/view-rules.ts";
+import { filterlessRulesOf } from "../../../discovery/view-rules.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { resourceKey } from "../../../shared/core/resource.ts";
 import { DEFAULT_PLAN } from "../rollouts/core/rollout-spec.ts";
@@ -177,7 +177,7 @@ test("agents also receive a guarded Route in a form that makes an earlier releas
 test("xDS clients receive a guard as a rule that returns 503, and the route explanation lists the guard", async () => {
   const { plane } = withOrders("v1");
   await apply(plane, { guards: [{ name: "office", networks: { allow: [] } }] });
-  expect(guardlessRulesOf(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
+  expect(filterlessRulesOf(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
     { name: "office", backends: [{ status: 503 }] },
   ]);
   const asked = { headers: new Map(), caller: "" } as never;

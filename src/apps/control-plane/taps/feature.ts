@@ -1,4 +1,4 @@
-import type { Contact } from "../../../registry/contact.ts";
+import type { PeerContact } from "../../../registry/contact.ts";
 import type { AdminRequest } from "../../../shared/http/admin-http.ts";
 import { mergeBatches } from "../../../telemetry/core/tap/merge-batches.ts";
 import type { TapBatch, TapQuery } from "../../../telemetry/core/tap/tap.ts";
@@ -13,7 +13,7 @@ import { tapPage } from "./tap-page.ts";
 
 export interface TapParts extends TapAccessOptions, OwnAgentsOptions {
   readonly admin: AdminViews;
-  readonly contact: Contact;
+  readonly contact: PeerContact;
   readonly cluster: TopicPeers | undefined;
 }
 

@@ -1,7 +1,7 @@
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { TAP_ENDS_AFTER_MS } from "../../../telemetry/core/tap/tap.ts";
+import { TAP_IDLE_TIMEOUT_MS } from "../../../telemetry/core/tap/tap.ts";
 
 /** At this limit, taps cause 8,000 messages a second, given 100 agents and two polls a second. */
 const MAX_TAPS = 20;
@@ -36,7 +36,7 @@ export class OpenTaps {
   ): Promise<T> {
     const nowMs = this.#clock.nowMs();
     for (const [id, { startedAtMs, isLooking }] of this.#open)
-      if (!isLooking && nowMs - startedAtMs > TAP_ENDS_AFTER_MS) this.#open.delete(id);
+      if (!isLooking && nowMs - startedAtMs > TAP_IDLE_TIMEOUT_MS) this.#open.delete(id);
     const known = this.#open.get(tapId);
     if (known?.isLooking) throw refusal("the last look of this tap has not ended: wait for it");
     if (known === undefined && this.#open.size >= MAX_TAPS)

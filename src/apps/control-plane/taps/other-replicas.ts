@@ -1,4 +1,4 @@
-import type { Contact } from "../../../registry/contact.ts";
+import type { PeerContact } from "../../../registry/contact.ts";
 import type { ClusterMember } from "../../../replication/cluster-status.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { BusMessage } from "../../../shared/nats/bus.ts";
@@ -21,7 +21,7 @@ const MAX_ANSWERING = 100;
 export interface TapPeerRelayOptions extends TopicPeers {
   readonly replicaId: string;
   readonly codec: TapCodec;
-  readonly contact: Contact;
+  readonly contact: PeerContact;
   readonly log: Log;
   readonly members: () => readonly ClusterMember[];
 }

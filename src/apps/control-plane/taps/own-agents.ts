@@ -6,8 +6,8 @@ import { formatCountOf } from "../../../shared/core/counted.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import { mergeBatches, truncateTappedTraffic } from "../../../telemetry/core/tap/merge-batches.ts";
 import {
-  MAX_REQUESTS,
-  MAX_ROWS,
+  MAX_TAP_REQUESTS,
+  MAX_TAP_ROWS,
   TAP_COUNT_INTERVAL_MS,
   type TapBatch,
   type TapQuery,
@@ -40,7 +40,7 @@ export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery):
   const able = concerned.filter((watcher) => watcher.can("tap"));
   const asked = able.slice(0, MAX_ASKED);
   const share = Math.max(1 / Math.max(1, asked.length), LEAST_SHARE);
-  const limit = Math.ceil((query.counts ? MAX_ROWS : MAX_REQUESTS) * share);
+  const limit = Math.ceil((query.counts ? MAX_TAP_ROWS : MAX_TAP_REQUESTS) * share);
   // Also poll agents that have not subscribed yet: they record their first request only if the tap is already open.
   const bystanders = chosen
     .filter((watcher) => watcher.can("tap") && !uses(query, watcher.hello, watcher.subscriptions))

@@ -1,7 +1,7 @@
 import { hash64 } from "../../../shared/core/hash.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { DEFAULT_NAMESPACE, isInstanceId, isName, serviceKey } from "../../../shared/core/names.ts";
-import { echo } from "../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Log } from "../../../shared/log/log.ts";
@@ -62,7 +62,10 @@ function validateTapQuery(query: TapQuery): TapQuery {
   ] as const;
   const violations = fields
     .filter(([, , isValid]) => !isValid)
-    .map(([field, value, , rule]) => ({ field, description: `${echo(value)} is not ${rule}` }));
+    .map(([field, value, , rule]) => ({
+      field,
+      description: `${quoteUntrusted(value)} is not ${rule}`,
+    }));
   if (violations.length > 0) throw invalidArgument(violations);
   return { ...query, namespace };
 }

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { aRegisterInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";
 
 const ORDERS = serviceKey("default", "orders");
 
-const REPORT = aReport({
+const REPORT = aTrafficReport({
   namespace: "default",
   service: "orders",
   source: "default/web",
@@ -51,7 +51,7 @@ test("calls to unknown services reach every replica's alarms, which list a limit
   await pair.pass(3_000);
   const names = ["orders", ...Array.from({ length: 99 }, (_, i) => `guess-${i}`)];
   const reports = names.map((service) =>
-    aReport({ service, source: "default/web", unavailable: 5 }),
+    aTrafficReport({ service, source: "default/web", unavailable: 5 }),
   );
   new TestAgent(one, "web", false).watch().session.reportTraffic(reports);
   await pair.pass(2_000);

@@ -3,7 +3,7 @@ import { sweepIntervalMs } from "../../../registry/core/retention.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeat } from "../../../shared/timing/repeat.ts";
-import { findsNoInstance } from "../../../telemetry/core/request-rows.ts";
+import { hasNoInstanceResult } from "../../../telemetry/core/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
 import {
   isToUnknownService,
@@ -123,7 +123,7 @@ export class Traffic {
   #noteMissed(sum: OutboundTraffic): void {
     const { namespace, service, hadInstances } = sum;
     const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));
-    if (isKnown && findsNoInstance(sum)) this.#registry.missed(namespace, service);
+    if (isKnown && hasNoInstanceResult(sum)) this.#registry.missed(namespace, service);
   }
 
   #record(sums: readonly ServiceTraffic[], isOwn: boolean): void {

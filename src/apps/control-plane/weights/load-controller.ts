@@ -8,7 +8,7 @@ import { repeat } from "../../../shared/timing/repeat.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { Topic } from "../topic.ts";
 import { type LoadFactor, nextFactors } from "./core/load-factors.ts";
-import { type Cost, RequestCosts, STALE_AFTER_MS } from "./core/request-costs.ts";
+import { type RequestCost, RequestCosts, STALE_AFTER_MS } from "./core/request-costs.ts";
 import {
   type FactorEntry,
   type FactorMessage,
@@ -101,7 +101,7 @@ export class LoadController {
     if (computes) this.#send(nowMs);
   }
 
-  #compute(key: ServiceKey, measured: ReadonlyMap<string, Cost>, nowMs: number): void {
+  #compute(key: ServiceKey, measured: ReadonlyMap<string, RequestCost>, nowMs: number): void {
     const records = this.#options.registry.services.get(key)?.records;
     const processOf = (id: string) => records?.get(id as InstanceId)?.instance.registrationId;
     const costs = new Map([...measured].filter(([id]) => processOf(id) !== undefined));

@@ -1,12 +1,12 @@
 import type { WeightChange, WeightService } from "../../../api/weight-service.ts";
-import { readBalancing } from "../../../balancing/core/balancing.ts";
+import { parseBalancing } from "../../../balancing/core/balancing.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
 import { checkMetadata } from "../../../shared/core/validate-metadata.ts";
 import { checkInstanceId } from "../../../shared/core/validate-names.ts";
-import { invalidArgument, type Violations, violation } from "../../../shared/core/violations.ts";
+import { addViolation, invalidArgument, type Violations } from "../../../shared/core/violations.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import { baseWeight, hasLabels } from "./core/effective-weight.ts";
@@ -58,15 +58,15 @@ export function weightAccess(
 function violationsOf({ instanceId, labels, weight = 0 }: WeightChange): Violations {
   let found = checkMetadata(undefined, "labels", labels);
   if ((instanceId === "") === (labels.size === 0))
-    found = violation(found, "instance_id", "give either an instance or labels");
+    found = addViolation(found, "instance_id", "give either an instance or labels");
   if (instanceId !== "") found = checkInstanceId(found, "instance_id", instanceId);
   // Schema parsing silently drops a `__proto__` key from a record.
   if (instanceId === "__proto__" || labels.has("__proto__"))
-    found = violation(found, "instance_id", "__proto__ cannot be given a weight");
+    found = addViolation(found, "instance_id", "__proto__ cannot be given a weight");
   const isWeight = Number.isInteger(weight) && weight >= 0 && weight <= MAX_WEIGHT;
   return isWeight
     ? found
-    : violation(found, "weight", `must be a whole number of 0..${MAX_WEIGHT}`);
+    : addViolation(found, "weight", `must be a whole number of 0..${MAX_WEIGHT}`);
 }
 
 /** @returns the spec with the change applied, or `undefined` if no entry is left */
@@ -88,7 +88,7 @@ function applyWeightChange(
 }
 
 function ignoresWeights(balancing = ""): boolean {
-  const read = readBalancing(balancing);
+  const read = parseBalancing(balancing);
   return "policy" in read && read.policy === "round_robin";
 }
 

@@ -6,7 +6,7 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 import type { WeightSettings } from "./core/effective-weight.ts";
@@ -46,7 +46,9 @@ function report({ traffic }: ControlPlane, latencyMs: Record<string, number>): v
     latencySumMs: 50 * ms,
   }));
   const names = { namespace: "default", service: "orders", source: "" };
-  traffic.reported(aReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed: true }));
+  traffic.reported(
+    aTrafficReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed: true }),
+  );
 }
 
 const V2 = { metadata: new Map([["version", "v2"]]) };

@@ -10,12 +10,12 @@ import { repeat } from "../../../shared/timing/repeat.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 import {
   baseWeight,
+  effectiveWeightOf,
   explainWeight,
   slowStartWeightScale,
   startFactor,
   type WeightParts,
   type WeightSettings,
-  weightOf,
 } from "./core/effective-weight.ts";
 import { MIN_REQUESTS, STALE_AFTER_MS } from "./core/request-costs.ts";
 import { LoadController, type LoadControllerOptions } from "./load-controller.ts";
@@ -116,7 +116,7 @@ export class Weights implements RegistryObserver {
     if (settings === undefined) return endpoint.weight;
     const parts = this.#partsOf(key, endpoint, settings);
     if (parts.startFactor < 1 || this.#scales.has(key)) this.#due.add(key);
-    return weightOf(parts);
+    return effectiveWeightOf(parts);
   }
 
   #partsOf(key: ServiceKey, endpoint: Endpoint, settings: WeightSettings): WeightParts {

@@ -2,7 +2,7 @@ import type { ServiceAgent } from "../../../discovery/core/drain-state/drain-bar
 import {
   AppliedVersions,
   CALLS_END_WITHIN_MS,
-  type EarlierCalls,
+  type EarlierCallsState,
 } from "../../../discovery/core/drain-state/quiet-client.ts";
 import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { Topic, TopicUpdate } from "./topic.ts";
@@ -115,7 +115,7 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
     return undefined;
   }
 
-  callsBefore(version: number): EarlierCalls {
+  callsBefore(version: number): EarlierCallsState {
     // The client never received an earlier version, so it has no earlier calls.
     if ((this.#firstVersion ?? -1) >= version) return "over";
     return callsOfBefore(this, this.sinceMs(version));
@@ -125,7 +125,7 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
 function callsOfBefore(
   { owner, topic }: XdsSubscription,
   sinceMs: number | undefined,
-): EarlierCalls {
+): EarlierCallsState {
   if (sinceMs === undefined) return "running";
   if (owner.wasIdleSince(topic.cluster, sinceMs)) return "over";
   return owner.nowMs() - sinceMs >= CALLS_END_WITHIN_MS ? "assumed-over" : "running";

@@ -1,16 +1,16 @@
 import type { HostAddresses } from "../../../client/host-addresses.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
-import { sharesOf, splitNamed } from "../../../discovery/core/split-shares.ts";
+import { splitNamed, splitSharesOf } from "../../../discovery/core/split-shares.ts";
 import { balancingFor } from "../../../discovery/core/xds/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
 import type { FollowedServices } from "../../../discovery/follower.ts";
-import { guardlessRulesOf, rulesOf } from "../../../discovery/view-rules.ts";
-import type { Traffic } from "../../../routing/core/port-choice.ts";
-import { selectsWithoutRollout } from "../../../routing/core/split.ts";
+import { compiledRulesOf, filterlessRulesOf } from "../../../discovery/view-rules.ts";
+import type { TrafficKind } from "../../../routing/core/port-choice.ts";
+import { isSelectedByRoute } from "../../../routing/core/split.ts";
 import {
   clusterName,
-  type NamedPort,
   parseResourceName,
+  type XdsResourceName,
 } from "../../../routing/core/xds-resource-name.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
 import type { Address, Protocol } from "../../../shared/core/instance.ts";
@@ -141,12 +141,12 @@ export class Topics {
     type: "listener" | "route" | "filter",
     name: string,
     view: ServiceView,
-    named: NamedPort,
+    named: XdsResourceName,
   ): Topic<XdsSubscription> {
-    const basis = (): string => `${policyTextOf(view)} ${rulesOf(view).revisions}`;
+    const basis = (): string => `${policyTextOf(view)} ${compiledRulesOf(view).revisions}`;
     const make = (client: XdsClientKind): TopicContent => {
       const { hashOn, session: field } = balancingFor(client, policyTextOf(view));
-      const rules = guardlessRulesOf(view);
+      const rules = filterlessRulesOf(view);
       const hasFaults = rules?.rules.some(({ spec }) => spec.fault !== undefined) === true;
       const session = field === undefined ? undefined : { service: view.key, field };
       const content =
@@ -164,7 +164,7 @@ export class Topics {
     return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
   }
 
-  #endpointsOf(name: string, view: ServiceView, named: NamedPort): Topic<XdsSubscription> {
+  #endpointsOf(name: string, view: ServiceView, named: XdsResourceName): Topic<XdsSubscription> {
     const type = "endpoints";
     const make = (client: XdsClientKind): TopicContent => {
       const { groups, ...state } = this.#assign(view, named, client);
@@ -227,7 +227,7 @@ export class Topics {
 
   #assign(
     view: ServiceView,
-    { port, split }: NamedPort,
+    { port, split }: XdsResourceName,
     client: XdsClientKind,
   ): Assignment & { readonly isProvisional: boolean } {
     const isProxy = isEnvoy(client);
@@ -238,7 +238,7 @@ export class Topics {
     const hosts = this.#options.hosts.use(view.key, names);
     const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
     const { policy, session, sessionDrainMs = 0 } = balancingFor(client, policyTextOf(view));
-    const rules = guardlessRulesOf(view);
+    const rules = filterlessRulesOf(view);
     const { sessions } = this.#options;
     const isReplaced =
       session === undefined
@@ -252,8 +252,8 @@ export class Topics {
       keepsSessions: session === undefined ? undefined : sessions.follow(view, sessionDrainMs),
       isReplaced: (endpoint) =>
         isReplaced?.(endpoint) === true &&
-        backends.some((backend) => selectsWithoutRollout(backend, endpoint.metadata)),
-      sharesOf: (usable) => rules && sharesOf(usable, rules, split),
+        backends.some((backend) => isSelectedByRoute(backend, endpoint.metadata)),
+      sharesOf: (usable) => rules && splitSharesOf(usable, rules, split),
       addressOf: (address) => addressFor(address, isProxy, hosts),
     });
     const isEmpty = assignment.groups.length === 0;
@@ -272,7 +272,7 @@ export class Topics {
 
 /** Returns the names of a service's clusters that a proxy receives through a wildcard subscription. */
 export function clusterNamesOf(view: ServiceView): string[] {
-  const rules = guardlessRulesOf(view);
+  const rules = filterlessRulesOf(view);
   return [clusterName({ key: view.key, port: undefined }), ...(rules ? splitClusters(rules) : [])];
 }
 
@@ -283,7 +283,7 @@ function policyTextOf({ defaults }: ServiceView): string {
 /** The update flags of a topic that never changes. */
 const FINAL = { keepsDraining: false, isProvisional: false };
 
-const TRAFFIC: Readonly<Record<Protocol, Traffic>> = {
+const TRAFFIC: Readonly<Record<Protocol, TrafficKind>> = {
   http1: "http",
   http2: "http",
   grpc: "grpc",

@@ -9,7 +9,7 @@ import {
   XdsTestClient,
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import type { DrainResult } from "../../../drains/drain-waits.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
@@ -34,7 +34,7 @@ function registerAs(id: number, more: Parameters<typeof aRegisterInput>[0] = {})
 
 /** Starts draining instance `i1` of `orders`. */
 function startDrain(): { readonly ends: string[]; readonly result: Promise<DrainResult> } {
-  const result = plane.replica.drain(aLease("i1"), 60_000, new AbortController().signal);
+  const result = plane.replica.drain(aLeaseKey("i1"), 60_000, new AbortController().signal);
   const ends: string[] = [];
   void result.then(({ outcome }) => ends.push(outcome));
   return { ends, result };
@@ -56,7 +56,7 @@ test("a drain waits until a proxy has acknowledged the endpoint's removal", asyn
 test("a drain waits 10 s after gRPC clients acknowledge it, and then reports the clients as assumed idle", async () => {
   register(1, 2);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
-  const drain = plane.replica.drain(aLease("i1"), 60_000, new AbortController().signal);
+  const drain = plane.replica.drain(aLeaseKey("i1"), 60_000, new AbortController().signal);
   const ends: string[] = [];
   void drain.then(({ outcome }) => ends.push(outcome));
   await new Promise(setImmediate);
@@ -101,7 +101,7 @@ test("a drain still waits for calls after the instance deregisters or a client u
   clock.advance(10);
   staying.ack("endpoints");
   leaving.request("endpoints", { names: [] });
-  await plane.replica.deregister(aLease("i1"));
+  await plane.replica.deregister(aLeaseKey("i1"));
   clock.advance(9_000);
   await null;
   expect(drain.ends).toEqual([]);
@@ -140,7 +140,7 @@ test("a drain ends sooner when a client reports no calls in flight", async () =>
     loads.reported([load]);
     clock.advance(2_000);
   };
-  const drain = plane.replica.drain(aLease("i1"), 60_000, new AbortController().signal);
+  const drain = plane.replica.drain(aLeaseKey("i1"), 60_000, new AbortController().signal);
   const ends: string[] = [];
   void drain.then(({ outcome }) => ends.push(outcome));
   await new Promise(setImmediate);
@@ -162,7 +162,7 @@ test("a drain waits 10 s for a client that closed its stream, and 30 s if the co
     [false, 30_000],
   ] as const) {
     new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints").close(isByClient);
-    const drain = plane.replica.drain(aLease("i1"), 60_000, new AbortController().signal);
+    const drain = plane.replica.drain(aLeaseKey("i1"), 60_000, new AbortController().signal);
     const ends: string[] = [];
     void drain.then(({ outcome }) => ends.push(outcome));
     await new Promise(setImmediate);
@@ -171,7 +171,7 @@ test("a drain waits 10 s for a client that closed its stream, and 30 s if the co
     expect(ends).toEqual([]);
     clock.advance(2_000);
     expect((await drain).outcome).toBe("safe");
-    await plane.replica.undrain(aLease("i1"));
+    await plane.replica.undrain(aLeaseKey("i1"));
     clock.advance(10);
   }
 });

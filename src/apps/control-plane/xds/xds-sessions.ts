@@ -10,7 +10,7 @@ import type { Trust } from "../../../shared/core/trust.ts";
 import type { NameResolver } from "../../../shared/network/name-resolver.ts";
 import type { StreamTurnover } from "../../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { inSlices } from "../../../shared/timing/in-slices.ts";
+import { runInSlices } from "../../../shared/timing/in-slices.ts";
 import { repeat } from "../../../shared/timing/repeat.ts";
 import { clientViews } from "./client-views.ts";
 import type { RoutedClient } from "./core/client-routes.ts";
@@ -164,7 +164,7 @@ export class XdsSessions implements Follower {
   }
 
   completed(): void {
-    inSlices(this.#clock, [...this.#streams.keys()], (stream) => stream.pump());
+    runInSlices(this.#clock, [...this.#streams.keys()], (stream) => stream.pump());
   }
 
   *agentsOf(service: ServiceKey): Iterable<ServiceAgent> {

@@ -9,7 +9,7 @@ import {
   XdsTestClient,
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aLease } from "../../../../test/support/registry/builders.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../start.ts";
 
 let clock: FakeClock;
@@ -62,7 +62,7 @@ test("a cluster stays when its last instance leaves", async () => {
   register(1);
   const client = new XdsTestClient(plane).ask("cluster", "default/orders").ack("cluster");
   client.ask("endpoints", "default/orders").ack("endpoints");
-  await plane.replica.deregister(aLease("i1"));
+  await plane.replica.deregister(aLeaseKey("i1"));
   clock.advance(10);
   expect(client.endpoints).toBe("");
   expect(client.resourcesOf("cluster")).toEqual(["default/orders"]);
@@ -115,7 +115,7 @@ test("a proxy receives endpoint changes individually, and a new list only when t
   proxy.ack("member");
   registerAs(2, { weight: 7, generation: 2 });
   proxy.ack("member");
-  await plane.replica.deregister(aLease("i1"));
+  await plane.replica.deregister(aLeaseKey("i1"));
   clock.advance(10);
   expect(proxy.resourcesOf("member").slice(1)).toEqual([
     "10.0.0.3:8080*100",

@@ -1,10 +1,10 @@
 import {
   type EndpointClass,
   endpointClass,
-  ORDINARY,
-  UNUSABLE,
+  ORDINARY_CLASS,
+  UNUSABLE_CLASS,
 } from "../../../balancing/core/endpoint-class.ts";
-import { type Share, sharesOf } from "../../../discovery/core/split-shares.ts";
+import { type SplitShare, splitSharesOf } from "../../../discovery/core/split-shares.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 
@@ -24,13 +24,13 @@ export function servingEndpoints(
   endpoints: readonly Endpoint[],
   rules?: ServiceRules,
 ): ServingEndpoint[] {
-  const shares = rules && sharesOf(endpoints, rules, undefined);
+  const shares = rules && splitSharesOf(endpoints, rules, undefined);
   if (shares !== undefined) return byShares(shares);
   const best = endpoints.reduce<EndpointClass>(
     (least, endpoint) => Math.min(least, endpointClass(endpoint)),
-    UNUSABLE,
+    UNUSABLE_CLASS,
   );
-  if (best === UNUSABLE) return [];
+  if (best === UNUSABLE_CLASS) return [];
   const serving = endpoints.filter((endpoint) => endpointClass(endpoint) === best);
   const largest = serving.reduce((most, { weight }) => Math.max(most, weight), MAX_WEIGHT);
   return serving.map((endpoint) => ({
@@ -40,8 +40,8 @@ export function servingEndpoints(
 }
 
 /** Converts traffic shares to HAProxy weights. Weights are integers, so a small share may omit some instances. */
-function byShares(shares: ReadonlyMap<Endpoint, Share>): ServingEndpoint[] {
-  const healthy = [...shares].filter(([endpoint]) => endpointClass(endpoint) === ORDINARY);
+function byShares(shares: ReadonlyMap<Endpoint, SplitShare>): ServingEndpoint[] {
+  const healthy = [...shares].filter(([endpoint]) => endpointClass(endpoint) === ORDINARY_CLASS);
   const largest = healthy.reduce((most, [, { weight }]) => Math.max(most, weight), 0);
   const groups = Map.groupBy(healthy, ([, { backend, priority }]) => `${priority} ${backend}`);
   return [...groups.values()].flatMap((group) => {

@@ -5,7 +5,7 @@ import type {
   KubernetesApi,
   ObjectFilter,
 } from "../../../shared/kubernetes/kubernetes-api-types.ts";
-import { KINDS } from "./core/kinds.ts";
+import { WATCHED_KINDS } from "./core/kinds.ts";
 import {
   type Cluster,
   type Gateway,
@@ -40,7 +40,7 @@ export class ClusterView {
       if (this.#classes.isListed) this.#read ??= this.#followRest();
       changed();
     };
-    this.#classes = this.#follow<GatewayClass>(KINDS.GatewayClass);
+    this.#classes = this.#follow<GatewayClass>(WATCHED_KINDS.GatewayClass);
   }
 
   get hasNoCrds(): boolean {
@@ -66,22 +66,29 @@ export class ClusterView {
   }
 
   #followRest(): () => Snapshot {
-    const gateways = this.#follow<Gateway>(KINDS.Gateway);
+    const gateways = this.#follow<Gateway>(WATCHED_KINDS.Gateway);
     const routes = ROUTE_KINDS.map((kind) =>
-      this.#follow<Route>(KINDS[kind], {}, (route) => ({ ...withoutManagedFields(route), kind })),
+      this.#follow<Route>(WATCHED_KINDS[kind], {}, (route) => ({
+        ...withoutManagedFields(route),
+        kind,
+      })),
     );
-    const grants = this.#follow<ReferenceGrant>(KINDS.ReferenceGrant);
-    const services = this.#follow<Service>(KINDS.Service, {}, keptService).objects;
-    const namespaces = this.#follow(KINDS.Namespace, {}, ({ metadata: { name, labels = {} } }) => ({
-      metadata: { name, labels },
-    })).objects;
+    const grants = this.#follow<ReferenceGrant>(WATCHED_KINDS.ReferenceGrant);
+    const services = this.#follow<Service>(WATCHED_KINDS.Service, {}, keptService).objects;
+    const namespaces = this.#follow(
+      WATCHED_KINDS.Namespace,
+      {},
+      ({ metadata: { name, labels = {} } }) => ({
+        metadata: { name, labels },
+      }),
+    ).objects;
     const secrets = this.#follow<Secret>(
-      KINDS.Secret,
+      WATCHED_KINDS.Secret,
       { fieldSelector: "type=kubernetes.io/tls" },
       ({ metadata: { name, namespace }, data = {} }) => ({ metadata: { name, namespace }, data }),
     ).objects;
     const made = (kind: WorkloadKind) =>
-      this.#follow(KINDS[kind], { labelSelector: WORKLOAD_LABEL }).objects;
+      this.#follow(WATCHED_KINDS[kind], { labelSelector: WORKLOAD_LABEL }).objects;
     const workloads = {
       Service: services,
       ServiceAccount: made("ServiceAccount"),

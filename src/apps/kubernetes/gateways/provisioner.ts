@@ -3,7 +3,7 @@ import { type KubernetesObject, objectKey } from "../../../shared/kubernetes/cor
 import type { ControllerDependencies } from "../controller-part.ts";
 import type { Snapshot } from "./cluster-view.ts";
 import type { GatewayPlan } from "./core/attachment.ts";
-import { KINDS } from "./core/kinds.ts";
+import { WATCHED_KINDS } from "./core/kinds.ts";
 import { workloadName } from "./core/names.ts";
 import { type Deployment, keyOf, type Service } from "./core/objects.ts";
 import type { ProvisionedWorkload } from "./core/status.ts";
@@ -61,7 +61,7 @@ export class Provisioner {
       const object = wanted[kind];
       actual[kind] = object === undefined ? known : await this.#ensure(kind, object, known);
       if (kind === "Secret" && object === undefined && known !== undefined)
-        await this.#deps.kubernetes.remove(KINDS.Secret, known.metadata);
+        await this.#deps.kubernetes.remove(WATCHED_KINDS.Secret, known.metadata);
     }
     const service = actual.Service as Service | undefined;
     return { deployment: actual.Deployment as Deployment | undefined, service, problem: undefined };
@@ -76,7 +76,7 @@ export class Provisioner {
       for (const kind of WORKLOAD_KINDS) {
         const { metadata } = workloads[kind].get(key) ?? {};
         if (metadata && ownerOf(metadata, controllerName) && !metadata.deletionTimestamp)
-          await this.#deps.kubernetes.remove(KINDS[kind], metadata);
+          await this.#deps.kubernetes.remove(WATCHED_KINDS[kind], metadata);
       }
     }
   }
@@ -84,7 +84,7 @@ export class Provisioner {
   async #ensure(kind: WorkloadKind, wanted: WorkloadObject, known: KubernetesObject | undefined) {
     if (containsDeepSubset(known, wanted)) return known;
     const { kubernetes, log } = this.#deps;
-    const live = await kubernetes.get<Deployment>(KINDS[kind], wanted.metadata);
+    const live = await kubernetes.get<Deployment>(WATCHED_KINDS[kind], wanted.metadata);
     if (live !== undefined && ownerOf(live.metadata, this.#settings.controllerName) === undefined) {
       const message = `the ${kind} ${keyOf(wanted)} was not made for a Gateway; delete it, or rename the Gateway`;
       throw new MeshError("INVALID_ARGUMENT", message);
@@ -94,7 +94,7 @@ export class Provisioner {
       return live;
     const { resourceVersion } = live?.metadata ?? {};
     const replicas = live?.spec?.replicas ?? this.#settings.replicas;
-    const written = await kubernetes.apply<KubernetesObject>(KINDS[kind], {
+    const written = await kubernetes.apply<KubernetesObject>(WATCHED_KINDS[kind], {
       ...wanted,
       ...(kind === "Deployment" && { spec: { ...wanted.spec, replicas } }),
       metadata: { ...wanted.metadata, ...(resourceVersion && { resourceVersion }) },

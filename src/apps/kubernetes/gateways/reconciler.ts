@@ -3,14 +3,14 @@ import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { KubernetesKind, KubernetesObject } from "../../../shared/kubernetes/core/object.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
-import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
+import { API_SERVER_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import type { Snapshot } from "./cluster-view.ts";
 import type { GatewayPlan } from "./core/attachment.ts";
-import { KINDS } from "./core/kinds.ts";
+import { WATCHED_KINDS } from "./core/kinds.ts";
 import { portRoute, workloadName } from "./core/names.ts";
 import { keyOf, type Problem } from "./core/objects.ts";
 import { classStatus, gatewayStatus, routeStatus } from "./core/status.ts";
-import { foreignRouteProblem, type Translation, translate } from "./core/translate.ts";
+import { routeConflictProblem, type Translation, translateCluster } from "./core/translate.ts";
 import { Provisioner, type ProvisionerSettings } from "./provisioner.ts";
 import { checkRule, readRoutes, writeRoutes } from "./weir-routes.ts";
 
@@ -41,10 +41,10 @@ export class Reconciler {
   ): Promise<{ translation: Translation; failures: unknown[] }> {
     const { controllerName, clusterName, need } = this.#settings;
     const { checkCertificate } = this.#deps;
-    const uid = snapshot.services.get(API_SERVICE)?.metadata.uid;
+    const uid = snapshot.services.get(API_SERVER_SERVICE)?.metadata.uid;
     const managedBy = `${controllerName} in ${clusterNameOf(clusterName, uid)}`;
     const stored = await readRoutes(weir, managedBy);
-    const translation = translate(snapshot, {
+    const translation = translateCluster(snapshot, {
       controllerName,
       managedBy,
       checkCertificate,
@@ -56,13 +56,13 @@ export class Reconciler {
     const problemOf = (key: string): Problem | undefined => {
       const message = refused.get(key);
       if (message !== undefined) return { reason: "Pending", message };
-      return stored.foreign.has(key) ? foreignRouteProblem(key) : undefined;
+      return stored.foreign.has(key) ? routeConflictProblem(key) : undefined;
     };
     const now = new Date(this.#deps.clock.wallMs()).toISOString().replace(/\.\d+/, "");
     const failures: unknown[] = [...refused.values()];
     const tasks = [
       ...translation.classes.map(
-        (one) => () => this.#report(KINDS.GatewayClass, one, classStatus(one, now)),
+        (one) => () => this.#report(WATCHED_KINDS.GatewayClass, one, classStatus(one, now)),
       ),
       ...translation.gateways.map((plan) => () => this.#serve(plan, snapshot, problemOf, now)),
       ...[...translation.verdicts].map(([route, verdicts]) => () => {
@@ -73,7 +73,7 @@ export class Reconciler {
             : one;
         });
         const status = routeStatus(route, told, controllerName, now);
-        return this.#report(KINDS[route.kind], route, status);
+        return this.#report(WATCHED_KINDS[route.kind], route, status);
       }),
       () => this.#provisioner.removeAbandoned(snapshot),
     ].values();
@@ -106,7 +106,7 @@ export class Reconciler {
             problem: { reason: "NoResources", message: failure.message },
           }
         : { ...failure, problem: routes.find((one) => one !== undefined) };
-    await this.#report(KINDS.Gateway, gateway, gatewayStatus(plan, provisioned, now));
+    await this.#report(WATCHED_KINDS.Gateway, gateway, gatewayStatus(plan, provisioned, now));
     if (failure instanceof MeshError)
       throw new Error(`Gateway ${keyOf(gateway)}: ${failure.message}`);
   }

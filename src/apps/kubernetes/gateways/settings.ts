@@ -1,13 +1,13 @@
 import { z } from "zod";
-import { flag } from "../../../shared/config/fields.ts";
+import { flagField } from "../../../shared/config/fields.ts";
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
 import { setting } from "../../../shared/config/setting.ts";
 import { wholeNumber } from "../../../shared/config/word-fields.ts";
 
-export const gatewayApiShape = {
+export const gatewayApiFields = {
   // Off by default, because the Gateway API needs far more permissions than the other features.
   gatewayApi: setting(
-    flag.default(false),
+    flagField.default(false),
     "enable the Kubernetes Gateway API: Gateways, HTTPRoutes and GRPCRoutes",
   ),
   gatewayController: setting(

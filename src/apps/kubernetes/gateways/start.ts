@@ -3,7 +3,7 @@ import type { ControllerDependencies, ControllerPart } from "../controller-part.
 import { GatewayController } from "./gateway-controller.ts";
 
 /** @param require receives the Services that routes need in Weir */
-export function startGateways(
+export function startGatewayController(
   config: ControllerConfig,
   deps: ControllerDependencies,
   require: (services: ReadonlySet<string>) => void,

@@ -1,4 +1,4 @@
-import { SERVICE } from "../../../shared/kubernetes/core/service-selector.ts";
+import { SERVICE_KIND } from "../../../shared/kubernetes/core/service-selector.ts";
 import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
@@ -8,7 +8,7 @@ import { type Admission, admit, lacksAgent } from "./core/admission.ts";
 import type { InjectionOptions } from "./core/inject.ts";
 import { LIMIT_RANGE, type LimitRange } from "./core/limit-range.ts";
 import type { Pod } from "./core/pod.ts";
-import { servicesOfPod, takesServiceFromCluster } from "./core/selecting-service.ts";
+import { isServiceInferred, servicesOfPod } from "./core/selecting-service.ts";
 
 /**
  * Retry delays for finding a pod's Service, which `kubectl apply` often creates just after the Deployment. Webhooks
@@ -29,7 +29,7 @@ export async function admitPod(
   deps: AdmissionDependencies,
 ): Promise<Admission> {
   const { namespace } = injection;
-  const needsServices = lacksAgent(pod) && takesServiceFromCluster(pod);
+  const needsServices = lacksAgent(pod) && isServiceInferred(pod);
   const services = needsServices
     ? await servicesFor(pod, namespace, deps).catch((error: Error) => error)
     : [];
@@ -63,7 +63,7 @@ async function servicesFor(
   { kubernetes, clock }: AdmissionDependencies,
 ): Promise<ServiceObject[]> {
   for (let tries = 0; ; tries++) {
-    const services = await kubernetes.list<ServiceObject>(SERVICE, { namespace });
+    const services = await kubernetes.list<ServiceObject>(SERVICE_KIND, { namespace });
     const waitMs = SERVICE_WAITS_MS[tries];
     if (waitMs === undefined || servicesOfPod(pod, services).length > 0) return services;
     await pause(clock, waitMs);

@@ -5,7 +5,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeat } from "../../../shared/timing/repeat.ts";
 
-export const WEBHOOKS = {
+export const WEBHOOK_CONFIGURATION = {
   apiVersion: "admissionregistration.k8s.io/v1",
   kind: "MutatingWebhookConfiguration",
   plural: "mutatingwebhookconfigurations",
@@ -53,7 +53,7 @@ async function trust(
   { kubernetes, log }: Dependencies,
 ): Promise<void> {
   const ca = await readCa();
-  const found = await kubernetes.get<Configuration>(WEBHOOKS, { name });
+  const found = await kubernetes.get<Configuration>(WEBHOOK_CONFIGURATION, { name });
   if (found === undefined) throw new Error("there is no such MutatingWebhookConfiguration");
   const { webhooks: former = [], metadata } = found;
   if (former.every(({ clientConfig }) => atob(clientConfig.caBundle ?? "").includes(ca.trim())))
@@ -63,6 +63,10 @@ async function trust(
     clientConfig: { ...one.clientConfig, caBundle: btoa(ca) },
   }));
   const { resourceVersion } = metadata;
-  await kubernetes.patch(WEBHOOKS, { name }, { metadata: { resourceVersion }, webhooks });
+  await kubernetes.patch(
+    WEBHOOK_CONFIGURATION,
+    { name },
+    { metadata: { resourceVersion }, webhooks },
+  );
   log.info({ webhook: name }, "gave the webhook's CA to the API server");
 }

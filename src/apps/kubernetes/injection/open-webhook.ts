@@ -8,7 +8,7 @@ import { keepCaBundle } from "./ca-bundle.ts";
 import type { Admission } from "./core/admission.ts";
 import type { InjectionOptions } from "./core/inject.ts";
 import type { Pod } from "./core/pod.ts";
-import type { ControlPlaneOfPods } from "./core/pod-access.ts";
+import type { PodControlPlaneConfig } from "./core/pod-access.ts";
 import { startWebhook } from "./io/webhook.ts";
 import type { InjectionSettings } from "./settings.ts";
 
@@ -19,7 +19,7 @@ interface WebhookDependencies
   extends Omit<AdmissionDependencies, "clock">,
     Pick<InjectionOptions, "whyUnusable"> {
   readonly kubernetes: KubernetesApi;
-  readonly ofPods: () => ControlPlaneOfPods;
+  readonly ofPods: () => PodControlPlaneConfig;
 }
 
 /** Does nothing if no webhook is configured. @returns a function that stops the webhook @throws MeshError */

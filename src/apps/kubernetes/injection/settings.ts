@@ -1,6 +1,6 @@
 import { parseDocument } from "yaml";
 import { z } from "zod";
-import { address, addresses } from "../../../shared/config/fields.ts";
+import { addressesField, addressField } from "../../../shared/config/fields.ts";
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
 import { filePath } from "../../../shared/config/security-fields.ts";
 import { setting } from "../../../shared/config/setting.ts";
@@ -22,7 +22,7 @@ const resources = z
   .pipe(z.strictObject({ requests: quantities.optional(), limits: quantities.optional() }));
 
 /** Shared by the webhook and `weir inject`. */
-export const agentShape = {
+export const agentFields = {
   agentResources: setting(
     resources.optional(),
     "<yaml> resource requests and limits of the injected agents",
@@ -35,20 +35,20 @@ export const agentShape = {
   ),
 };
 
-export const injectionShape = {
+export const injectionFields = {
   image: setting(
     z.string().regex(/^\S+$/, { error: "must name an image" }).optional(),
     "<name> Weir container image for injected agents and gateway pods",
   ),
   podControlPlane: setting(
-    addresses.optional(),
+    addressesField.optional(),
     "<host:port,...> addresses at which injected agents and gateway pods reach the control plane",
     {
       default: "the value of --control-plane",
     },
   ),
   webhook: setting(
-    address.optional(),
+    addressField.optional(),
     "<host:port> listen address for the admission webhook that injects the agent into new pods",
   ),
   // Replaced files take effect without a restart.
@@ -65,10 +65,10 @@ export const injectionShape = {
     filePath.optional(),
     "<file> certificate of the CA that issued --webhook-cert",
   ),
-  ...agentShape,
+  ...agentFields,
 };
 
-const schema = z.object(injectionShape);
+const schema = z.object(injectionFields);
 
 export type InjectionSettings = z.infer<typeof schema>;
 

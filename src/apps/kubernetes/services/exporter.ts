@@ -4,7 +4,7 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { exportedSlices, nonKubernetesEndpoints } from "./core/exported-slices.ts";
 import { ServiceWriter } from "./service-writer.ts";
-import type { OwnSlice, ServiceSyncContext } from "./sides.ts";
+import type { ServiceSyncContext, WeirSlice } from "./sides.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
 /** Adds instances that run outside Kubernetes to the endpoints of selected Services. */
@@ -70,7 +70,7 @@ export class Exporter {
       this.#update(service.key);
   }
 
-  sliceChanged(slice: OwnSlice | undefined, former: OwnSlice | undefined): void {
+  sliceChanged(slice: WeirSlice | undefined, former: WeirSlice | undefined): void {
     if (former !== undefined) this.#slices.get(former.service)?.present.delete(former.name);
     if (slice !== undefined) {
       const isNew = !this.#slices.has(slice.service);

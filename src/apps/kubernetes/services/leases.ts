@@ -5,13 +5,13 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { repeat } from "../../../shared/timing/repeat.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
-import type { MeshSide } from "./sides.ts";
+import type { MeshCache } from "./sides.ts";
 
 /** The renewal interval: a fifth of the lease duration. */
 const RENEW_MS = 60_000;
 
 export interface LeaseOptions {
-  readonly mesh: MeshSide;
+  readonly mesh: MeshCache;
   /** `undefined` until Kubernetes has been listed. */
   clusterName(): string | undefined;
   /** Re-registers an instance that the control plane has lost. */

@@ -2,7 +2,7 @@ import { OneWayMirror } from "../../../client/core/one-way.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
-import { SERVICE } from "../../../shared/kubernetes/core/service-selector.ts";
+import { SERVICE_KIND } from "../../../shared/kubernetes/core/service-selector.ts";
 import { createdPorts, createdService, matchesExportPattern } from "./core/created-service.ts";
 import { EXPORT_LABEL, type KnownService, type KubernetesPort } from "./core/objects.ts";
 import type { ServiceSyncContext } from "./sides.ts";
@@ -67,18 +67,18 @@ export class ServiceWriter {
     if (ports === undefined) return;
     const created = createdService(key, ports);
     if (service === undefined) {
-      await kubernetes.create(SERVICE, created, created.metadata.namespace);
+      await kubernetes.create(SERVICE_KIND, created, created.metadata.namespace);
       return;
     }
     const patch = { metadata: { resourceVersion: service.resourceVersion }, spec: { ports } };
-    await kubernetes.patch(SERVICE, created.metadata, patch);
+    await kubernetes.patch(SERVICE_KIND, created.metadata, patch);
   }
 
   async #remove(key: ServiceKey): Promise<void> {
     const service = this.#service(key);
     if (service?.isCreated !== true || this.selects(key)) return;
     const { namespace, service: name } = splitServiceKey(key);
-    await this.#sides.deps.kubernetes.remove(SERVICE, { namespace, name, uid: service.uid });
+    await this.#sides.deps.kubernetes.remove(SERVICE_KIND, { namespace, name, uid: service.uid });
   }
 }
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { words } from "../../../shared/config/fields.ts";
+import { wordsField } from "../../../shared/config/fields.ts";
 import { setting } from "../../../shared/config/setting.ts";
 import { isName } from "../../../shared/core/names.ts";
 
@@ -12,9 +12,9 @@ const pattern = z.string().refine(isPattern, {
   error: ({ input }) => `${input} names no services; write NAMESPACE/SERVICE or NAMESPACE/*`,
 });
 
-export const servicesShape = {
+export const serviceSyncFields = {
   exportServices: setting(
-    words.pipe(z.array(pattern)).default([]),
+    wordsField.pipe(z.array(pattern)).default([]),
     "<namespace/service,...> Weir services for which to create Kubernetes Services; NAMESPACE/* exports a whole namespace",
   ),
   clusterName: setting(

@@ -5,26 +5,26 @@ import type { EndpointWatch } from "../../../client/endpoint-watch.ts";
 import { WatchedReplica } from "../../../client/watched-replica.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import { POD } from "../../../shared/kubernetes/core/pod-readiness.ts";
-import { SERVICE } from "../../../shared/kubernetes/core/service-selector.ts";
+import { POD_KIND } from "../../../shared/kubernetes/core/pod-readiness.ts";
+import { SERVICE_KIND } from "../../../shared/kubernetes/core/service-selector.ts";
 import type { FollowedObjects } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import { sliceContent } from "./core/exported-slices.ts";
 import {
+  ENDPOINT_SLICE,
   type KnownPod,
   type KnownService,
   type KnownSlice,
-  knownPod,
-  knownService,
-  knownSlice,
   MANAGED_BY,
   SERVICE_NAME_LABEL,
-  SLICE,
   type SliceObject,
+  toKnownPod,
+  toKnownService,
+  toKnownSlice,
 } from "./core/objects.ts";
 
 /** The cached fields of an EndpointSlice that a Weir controller wrote. */
-export interface OwnSlice {
+export interface WeirSlice {
   readonly service: ServiceKey;
   readonly name: string;
   readonly content: string;
@@ -36,38 +36,38 @@ export interface ClusterListener {
   readonly service: Change<KnownService>;
   readonly pod: Change<KnownPod>;
   readonly slice: Change<KnownSlice>;
-  readonly ownSlice: Change<OwnSlice>;
+  readonly ownSlice: Change<WeirSlice>;
   /** Called when a resource kind has been listed: at startup, or after a gap in the watch. */
   listed(): void;
 }
 
 /** The controller's copy of Kubernetes. */
-export class ClusterSide {
+export class ClusterCache {
   readonly services: FollowedObjects<KnownService>;
   readonly pods: FollowedObjects<KnownPod>;
   readonly slices: FollowedObjects<KnownSlice>;
-  readonly ownSlices: FollowedObjects<OwnSlice>;
+  readonly ownSlices: FollowedObjects<WeirSlice>;
 
   constructor({ kubernetes }: ControllerDependencies, on: ClusterListener) {
     const onListed = on.listed;
-    this.services = kubernetes.follow(SERVICE, {
-      keep: knownService,
+    this.services = kubernetes.follow(SERVICE_KIND, {
+      keep: toKnownService,
       onChange: on.service,
       onListed,
     });
-    this.pods = kubernetes.follow(POD, {
-      keep: knownPod,
+    this.pods = kubernetes.follow(POD_KIND, {
+      keep: toKnownPod,
       onChange: on.pod,
       onListed,
       isMetadataOnly: true,
     });
-    this.slices = kubernetes.follow(SLICE, {
-      keep: knownSlice,
+    this.slices = kubernetes.follow(ENDPOINT_SLICE, {
+      keep: toKnownSlice,
       onChange: on.slice,
       onListed,
       labelSelector: `${MANAGED_BY.key}!=${MANAGED_BY.value}`,
     });
-    this.ownSlices = kubernetes.follow(SLICE, {
+    this.ownSlices = kubernetes.follow(ENDPOINT_SLICE, {
       keep: ownSlice,
       onChange: on.ownSlice,
       onListed,
@@ -77,8 +77,8 @@ export class ClusterSide {
 
   get watches(): readonly (readonly [plural: string, FollowedObjects<unknown>])[] {
     const { services, pods, slices, ownSlices } = this;
-    const ofSlices = [slices, ownSlices].map((one) => [SLICE.plural, one] as const);
-    return [[SERVICE.plural, services], [POD.plural, pods], ...ofSlices];
+    const ofSlices = [slices, ownSlices].map((one) => [ENDPOINT_SLICE.plural, one] as const);
+    return [[SERVICE_KIND.plural, services], [POD_KIND.plural, pods], ...ofSlices];
   }
 
   /** Whether every kind has been listed once. */
@@ -97,7 +97,7 @@ export interface MeshListener {
 }
 
 /** The controller's cache of all Weir services, and the API client that changes them. */
-export class MeshSide {
+export class MeshCache {
   readonly services: EndpointCache;
   readonly watch: EndpointWatch;
   readonly #replica: WatchedReplica;
@@ -138,8 +138,8 @@ export class MeshSide {
 /** The state shared by the importer and the exporter, available once Kubernetes has been listed. */
 export interface ServiceSyncContext {
   readonly clusterName: string;
-  readonly cluster: ClusterSide;
-  readonly mesh: MeshSide;
+  readonly cluster: ClusterCache;
+  readonly mesh: MeshCache;
   readonly deps: ControllerDependencies;
 }
 
@@ -149,7 +149,7 @@ export interface ServiceSyncContext {
  */
 export const STARTUP_TRUST_MS = 10_000;
 
-function ownSlice(slice: SliceObject): OwnSlice {
+function ownSlice(slice: SliceObject): WeirSlice {
   const { namespace, name, labels } = slice.metadata;
   const service = `${namespace}/${labels?.[SERVICE_NAME_LABEL]}` as ServiceKey;
   return { service, name, content: sliceContent(slice) };

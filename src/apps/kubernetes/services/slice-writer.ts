@@ -2,7 +2,7 @@ import { OneWayMirror } from "../../../client/core/one-way.ts";
 import { OneWayCopy } from "../../../client/one-way-copy.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { type ExportedSlices, sliceContent } from "./core/exported-slices.ts";
-import { SLICE } from "./core/objects.ts";
+import { ENDPOINT_SLICE } from "./core/objects.ts";
 import { type ServiceSyncContext, STARTUP_TRUST_MS } from "./sides.ts";
 
 export class SliceWriter {
@@ -17,7 +17,7 @@ export class SliceWriter {
     const { namespace } = splitServiceKey(key);
     const write = async (name: string): Promise<void> => {
       const slice = this.#wanted?.slices.get(name);
-      if (slice !== undefined) await kubernetes.apply(SLICE, slice);
+      if (slice !== undefined) await kubernetes.apply(ENDPOINT_SLICE, slice);
     };
     const remove = async (name: string): Promise<void> => {
       const wanted = [...(this.#wanted?.slices.keys() ?? [])];
@@ -25,7 +25,7 @@ export class SliceWriter {
       // This slice's endpoints may be moving to a slice whose write failed.
       if (wanted.some((one) => this.copy.problems.has(one)))
         throw new Error("it stays until the other slices are written");
-      await kubernetes.remove(SLICE, { namespace, name });
+      await kubernetes.remove(ENDPOINT_SLICE, { namespace, name });
     };
     const present = () => (this.#wanted !== undefined && mayWrite() ? this.present : undefined);
     const target = { name: `Service ${key}`, noun: "an EndpointSlice", present, write, remove };

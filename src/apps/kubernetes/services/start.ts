@@ -2,40 +2,40 @@ import type { MetricsText } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { repeat } from "../../../shared/timing/repeat.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
-import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
+import { API_SERVER_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import { Exporter } from "./exporter.ts";
 import { Importer } from "./importer.ts";
 import { Leases } from "./leases.ts";
-import { ClusterSide, MeshSide } from "./sides.ts";
+import { ClusterCache, MeshCache } from "./sides.ts";
 
 /** The interval for detecting drift that no event reported, and for retrying failed writes. */
 const CHECK_MS = 1_000;
 
-export interface ServicesSettings {
+export interface ServiceSyncSettings {
   readonly controlPlane: readonly string[];
   readonly clusterName?: string | undefined;
   readonly exportServices: readonly string[];
 }
 
-export interface ServicesPart extends ControllerPart {
+export interface ServiceSyncPart extends ControllerPart {
   /** Imports these Services (`NAMESPACE/NAME`) even without the import label. Each call replaces the set. */
   require(services: ReadonlySet<string>): void;
 }
 
 /** @param awaitsRequired keeps already imported Services imported until the first call of `require` */
-export function startServices(
-  settings: ServicesSettings,
+export function startServiceSync(
+  settings: ServiceSyncSettings,
   deps: ControllerDependencies,
   { awaitsRequired = false } = {},
-): ServicesPart {
+): ServiceSyncPart {
   return new Services(settings, deps, awaitsRequired ? undefined : new Set());
 }
 
-class Services implements ServicesPart {
-  readonly #settings: ServicesSettings;
+class Services implements ServiceSyncPart {
+  readonly #settings: ServiceSyncSettings;
   readonly #deps: ControllerDependencies;
-  readonly #cluster: ClusterSide;
-  readonly #mesh: MeshSide;
+  readonly #cluster: ClusterCache;
+  readonly #mesh: MeshCache;
   readonly #leases: Leases;
   readonly #cancel: () => void;
   #required: ReadonlySet<string> | undefined;
@@ -45,7 +45,7 @@ class Services implements ServicesPart {
   #problems: ReadonlySet<string> = new Set();
 
   constructor(
-    settings: ServicesSettings,
+    settings: ServiceSyncSettings,
     deps: ControllerDependencies,
     required?: ReadonlySet<string>,
   ) {
@@ -53,7 +53,7 @@ class Services implements ServicesPart {
     this.#deps = deps;
     this.#required = required;
     this.#clusterName = settings.clusterName;
-    this.#cluster = new ClusterSide(deps, {
+    this.#cluster = new ClusterCache(deps, {
       service: (key) => {
         this.#importer?.serviceChanged(key);
         this.#exporter?.serviceChanged(key as ServiceKey);
@@ -63,7 +63,7 @@ class Services implements ServicesPart {
       ownSlice: (_, ...change) => this.#exporter?.sliceChanged(...change),
       listed: () => this.#work(),
     });
-    this.#mesh = new MeshSide(settings.controlPlane, deps, {
+    this.#mesh = new MeshCache(settings.controlPlane, deps, {
       service: (service) => {
         this.#importer?.weirChanged(service);
         this.#exporter?.weirChanged(service);
@@ -146,7 +146,7 @@ class Services implements ServicesPart {
   }
 
   #begin(): void {
-    const uid = this.#cluster.services.objects.get(API_SERVICE)?.uid;
+    const uid = this.#cluster.services.objects.get(API_SERVER_SERVICE)?.uid;
     const clusterName = clusterNameOf(this.#clusterName, uid);
     const sides = { clusterName, cluster: this.#cluster, mesh: this.#mesh, deps: this.#deps };
     this.#clusterName = clusterName;

@@ -1,8 +1,11 @@
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
-import type { InboundListenerSpec, OpenListeners } from "../../../proxy/inbound-listener-spec.ts";
+import type {
+  InboundListenerSpec,
+  OpenInboundListeners,
+} from "../../../proxy/inbound-listener-spec.ts";
 import { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
-import { openInbound } from "../../../proxy/relay/inbound-listener.ts";
-import type { Admission } from "../../../shared/listener/admission.ts";
+import { openInboundListener } from "../../../proxy/relay/inbound-listener.ts";
+import type { ProgramAdmission } from "../../../shared/listener/admission.ts";
 import type { OpenListener } from "../../../shared/listener/listener.ts";
 
 /** The grace period for idle connections. It is short, because callers do not reuse them after a drain. */
@@ -15,8 +18,8 @@ const IDLE_GRACE_MS = 100;
 export async function openListeners(
   listeners: readonly InboundListenerSpec[],
   identity: MeshIdentity | undefined,
-  admission: Admission,
-): Promise<OpenListeners> {
+  admission: ProgramAdmission,
+): Promise<OpenInboundListeners> {
   const pools = new EndpointPools();
   const open: OpenListener[] = [];
   const stop = async (graceMs: number): Promise<void> => {
@@ -25,7 +28,7 @@ export async function openListeners(
   };
   try {
     for (const spec of listeners)
-      open.push(await openInbound(spec, { pools, admission, identity }));
+      open.push(await openInboundListener(spec, { pools, admission, identity }));
   } catch (error) {
     await stop(0);
     throw error;

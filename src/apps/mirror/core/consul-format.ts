@@ -2,7 +2,7 @@ import {
   CONSUL_ID_KEY,
   CONSUL_NAME_KEY,
   consulMetaFromMetadata,
-  isReserved,
+  isReservedConsulKey,
   tagsFromMetadata,
   tagsToMetadata,
 } from "../../../shared/core/consul-metadata.ts";
@@ -52,7 +52,7 @@ export const CONSUL_FORMAT: EntryFormat = {
     const meta = isObject(entry["Meta"]) ? Object.entries(entry["Meta"]) : [];
     const metadata = new Map([
       ...meta
-        .filter(([key]) => !isReserved(key))
+        .filter(([key]) => !isReservedConsulKey(key))
         .map(([key, one]) => [key, jsonText(one)] as const),
       ...tagsToMetadata(textsIn(entry["Tags"])),
       [CONSUL_ID_KEY, jsonText(entry["ID"])],

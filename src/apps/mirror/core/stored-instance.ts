@@ -1,4 +1,4 @@
-import type { Traffic } from "../../../routing/core/port-choice.ts";
+import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { parseHostPort } from "../../../shared/core/host-port.ts";
 import { type Address, type Metadata, NO_METADATA } from "../../../shared/core/instance.ts";
 import { exceededJsonLimit } from "../../../shared/core/json-limits.ts";
@@ -22,7 +22,7 @@ export interface StoredInstance extends InstanceHostPort {
 /** The entry encoding that the clients of an external registry expect. */
 export interface EntryFormat {
   /** The type of traffic that the registry's clients send. */
-  readonly traffic: Traffic;
+  readonly traffic: TrafficKind;
   /** The prefix that all entry names must have. */
   readonly prefix: string;
   /** @returns `undefined` for entries that the registry's own clients also skip */

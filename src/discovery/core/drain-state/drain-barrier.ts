@@ -1,5 +1,5 @@
 import type { RegistrationId } from "../../../shared/core/names.ts";
-import { CALLS_END_WITHIN_MS, type EarlierCalls } from "./quiet-client.ts";
+import { CALLS_END_WITHIN_MS, type EarlierCallsState } from "./quiet-client.ts";
 
 /** How long a disconnected agent is assumed to keep sending requests to its last known endpoints. */
 export const LOST_AGENT_MS = 30_000;
@@ -33,7 +33,7 @@ export interface ServiceAgent {
   /** Returns why the agent has not applied the service record at `version` or later; `""` if it has. */
   whyNotConfigured?(version: number, capability: string | undefined): string;
   /** For agents that do not report requests in flight: the state of the calls started before `version`. */
-  callsBefore?(version: number): EarlierCalls;
+  callsBefore?(version: number): EarlierCallsState;
   /** For agents that do not report requests in flight: whether sessions may still use a draining registration. */
   hasSessionsAt?(registrationId: RegistrationId): boolean;
 }
@@ -44,7 +44,7 @@ export interface PendingAgent {
   readonly detail: string;
 }
 
-export interface BarrierInput {
+export interface DrainBarrierInput {
   readonly registrationId: RegistrationId;
   /** The first version that excludes the instance from routing; `undefined` if there is none yet. */
   readonly outSince: number | undefined;
@@ -63,7 +63,7 @@ export interface BarrierInput {
  * Returns the agents that may still send requests to a draining instance or await its responses. An empty list means
  * that the process may be killed, so an agent in doubt is included.
  */
-export function pendingAgents(input: BarrierInput): PendingAgent[] {
+export function pendingAgents(input: DrainBarrierInput): PendingAgent[] {
   const { agents, replicaId } = input;
   const pending: PendingAgent[] = [];
   // Agents keep using their only endpoint, even if it drains, until they know another endpoint.
@@ -118,7 +118,7 @@ export function isDrainSafe(pending: readonly PendingAgent[]): boolean {
 function whyPending(
   agent: ServiceAgent,
   neededVersion: number,
-  { registrationId, hasEnded, outSince }: BarrierInput,
+  { registrationId, hasEnded, outSince }: DrainBarrierInput,
 ): Omit<PendingAgent, "agentId"> | undefined {
   const { lostForMs, countsForMs = LOST_AGENT_MS, ackedVersion } = agent;
   if (agent.hasSessionsAt?.(registrationId) === true) {

@@ -19,12 +19,12 @@ export interface DeliveryQuestion {
   readonly resource: { readonly key: ResourceKey; readonly revision: number };
 }
 
-export type PendingQuestion = (DrainQuestion | DeliveryQuestion) & {
+export type PendingAgentsQuery = (DrainQuestion | DeliveryQuestion) & {
   /** Agents that disconnected from other replicas. The reply lists those that are connected to the queried replica. */
   readonly lostAgentIds: readonly string[];
 };
 
-export interface PendingAnswer {
+export interface PendingAgentsAnswer {
   /** At most `MAX_NAMED_AGENTS`. */
   readonly pending: readonly PendingAgent[];
   /** The number of further pending agents that are not listed. */

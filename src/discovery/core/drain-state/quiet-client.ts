@@ -5,7 +5,7 @@
 export const CALLS_END_WITHIN_MS = 10_000;
 
 /** The state of the calls that a non-reporting client started before it applied a version. */
-export type EarlierCalls = "running" | "assumed-over" | "over";
+export type EarlierCallsState = "running" | "assumed-over" | "over";
 
 interface Step {
   readonly version: number;

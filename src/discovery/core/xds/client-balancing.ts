@@ -1,4 +1,4 @@
-import { type Balancing, readBalancing } from "../../../balancing/core/balancing.ts";
+import { type Balancing, parseBalancing } from "../../../balancing/core/balancing.ts";
 import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
 
 interface Unsupported {
@@ -9,7 +9,7 @@ interface Unsupported {
 
 /** A missing or unreadable policy yields the default, as in agents. */
 function balancingOf(text: string): Balancing {
-  const read = readBalancing(text);
+  const read = parseBalancing(text);
   return "policy" in read ? read : { policy: "adaptive" };
 }
 
@@ -52,17 +52,17 @@ export interface BalancingDeviation {
 }
 
 /** The first minor version of Envoy that reads the hash policy from the cluster. */
-export const ENVOY_HASHES_SINCE = 37;
+export const ENVOY_HASH_MIN_MINOR = 37;
 
 /** @param envoyMinor 40 for Envoy 1.40 */
 export function balancingDeviationsOf(
   client: XdsClientKind,
   text: string,
-  envoyMinor = ENVOY_HASHES_SINCE,
+  envoyMinor = ENVOY_HASH_MIN_MINOR,
 ): BalancingDeviation[] {
   const { policy, hashOn = "ip", session, sessionDrainMs } = balancingOf(text);
   const ignored = unsupportedBy(client, text);
-  if (isEnvoy(client) && hashOn !== "ip" && envoyMinor < ENVOY_HASHES_SINCE) {
+  if (isEnvoy(client) && hashOn !== "ip" && envoyMinor < ENVOY_HASH_MIN_MINOR) {
     ignored.push({ parameter: "hashOn", instead: "it hashes the client's address" });
   }
   const departures = ignored.map(({ parameter, instead }) => {

@@ -15,7 +15,7 @@ export const WORKLOAD_FILES = {
  * The name of the certificate provider in gRPC's bootstrap, and of Envoy's SDS cluster. A client that has the provider
  * uses this name as its node's cluster. Other clients would reject every TLS cluster.
  */
-export const IDENTITY_SOURCE = "weir-identity";
+export const CERT_PROVIDER_NAME = "weir-identity";
 
 /** The names of SDS secrets, as in SPIRE and Istio. */
 export const SECRET_NAMES = { cert: "default", roots: "ROOTCA" } as const;

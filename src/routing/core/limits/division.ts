@@ -1,5 +1,5 @@
 /** The combined demand of several agents for one shared rate. `total` is a fraction of that rate. */
-export interface Demand {
+export interface CombinedDemand {
   readonly total: number;
   readonly agentCount: number;
 }
@@ -9,6 +9,6 @@ export interface Demand {
  * plus an equal part of the remainder. Above the rate, shares are proportional to demand.
  * @param own the agent's demand, which is included in `total`
  */
-export function shareOf(own: number, { total, agentCount }: Demand): number {
+export function shareOf(own: number, { total, agentCount }: CombinedDemand): number {
   return Math.min(1, total > 1 ? own / total : own + (1 - total) / agentCount);
 }

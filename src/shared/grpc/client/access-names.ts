@@ -2,7 +2,7 @@
  * The kind of control plane client. `verb`: a `weir` command. `mirror`: a mirror's connection to the other registry.
  * `member`: any client that has an identity.
  */
-export type AccessProgram = "verb" | "agent" | "library" | "mirror" | "member";
+export type ClientProgram = "verb" | "agent" | "library" | "mirror" | "member";
 
 /** The flag or option names of the access settings in one program, for use in error messages. */
 export interface AccessNames {
@@ -13,7 +13,7 @@ export interface AccessNames {
   readonly insecure: string;
 }
 
-export const ACCESS_NAMES: Readonly<Record<AccessProgram, AccessNames>> = {
+export const ACCESS_NAMES: Readonly<Record<ClientProgram, AccessNames>> = {
   verb: {
     ca: "--ca FILE",
     systemCa: "--ca system",

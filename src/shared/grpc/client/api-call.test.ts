@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
 import { MeshError } from "../../core/mesh-error.ts";
-import { type Call, unaryApi, withProbeAfterPause } from "./api-call.ts";
+import { type UnaryCaller, unaryApi, withProbeAfterPause } from "./api-call.ts";
 
 /** Creates a fake connection whose next call can be made to fail, as if the server had closed it. */
 function stage() {
@@ -15,7 +15,7 @@ function stage() {
     if (failure !== undefined) throw failure;
     return request as never;
   };
-  const plain: Call = (_method, request) => send(request);
+  const plain: UnaryCaller = (_method, request) => send(request);
   const call = withProbeAfterPause(plain, () => send("probe"), clock);
   return { clock, state, call: (request: string) => call(expect.unreachable as never, request) };
 }

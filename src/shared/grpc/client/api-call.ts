@@ -17,9 +17,17 @@ const PAGE_SIZE = 1_000;
 type Message = Record<string, unknown>;
 type Method = MethodDefinition<Message, Message>;
 
-export type Call = (method: Method, request: unknown, timeoutMs?: number) => Promise<Message>;
+export type UnaryCaller = (
+  method: Method,
+  request: unknown,
+  timeoutMs?: number,
+) => Promise<Message>;
 
-export function createUnaryCaller(client: Client, address: string, access: ChannelAccess): Call {
+export function createUnaryCaller(
+  client: Client,
+  address: string,
+  access: ChannelAccess,
+): UnaryCaller {
   return (method, request, timeoutMs = CALL_TIMEOUT_MS) =>
     new Promise((resolve, reject) => {
       client.makeUnaryRequest(
@@ -41,7 +49,11 @@ export function createUnaryCaller(client: Client, address: string, access: Chann
  * Wraps `call` to send the harmless `probe` first after a pause. A busy or suspended process misses pings, so the
  * server closes the connection. The probe absorbs that failure, and the real call reconnects.
  */
-export function withProbeAfterPause(call: Call, probe: () => Promise<unknown>, clock: Clock): Call {
+export function withProbeAfterPause(
+  call: UnaryCaller,
+  probe: () => Promise<unknown>,
+  clock: Clock,
+): UnaryCaller {
   let lastAtMs: number | undefined;
   let probing: Promise<unknown> | undefined;
   return async (method, request, timeoutMs) => {
@@ -65,7 +77,7 @@ export function withProbeAfterPause(call: Call, probe: () => Promise<unknown>, c
 /** @param methods options by method name */
 export function unaryApi<Definition extends object>(
   definition: Definition,
-  call: Call,
+  call: UnaryCaller,
   methods: Readonly<Record<string, MethodOptions>> = {},
 ): UnaryApi<Definition> {
   const unary = Object.entries(definition as Record<string, Method>)
@@ -74,7 +86,7 @@ export function unaryApi<Definition extends object>(
   return Object.fromEntries(unary) as UnaryApi<Definition>;
 }
 
-function unaryMethod(method: Method, call: Call, options: MethodOptions) {
+function unaryMethod(method: Method, call: UnaryCaller, options: MethodOptions) {
   const { write, read, pageSize = PAGE_SIZE } = options;
   return async (request: never, timeoutMs = options.timeoutMs?.(request)) => {
     const message: object = write?.(request) ?? request;

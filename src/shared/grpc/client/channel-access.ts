@@ -3,7 +3,7 @@ import { isLoopback } from "../../core/loopback.ts";
 import { MeshError } from "../../core/mesh-error.ts";
 import type { TokenSource } from "../../tls/bearer-tokens.ts";
 import type { ClientCertificates } from "../../tls/certificates.ts";
-import type { AccessProgram } from "./access-names.ts";
+import type { ClientProgram } from "./access-names.ts";
 import { ACCESS_NAMES, type AccessNames } from "./access-names.ts";
 import { type ConnectFailure, diagnoseConnectFailure } from "./connect-diagnosis.ts";
 import { TlsCredentials } from "./tls-credentials.ts";
@@ -27,7 +27,7 @@ export interface ChannelAccessParts {
   /** Allows sending the token in plaintext, for trusted networks. */
   readonly allowsPlaintextToken?: boolean;
   /** Selects which program's setting names appear in error messages. Default: `verb`. */
-  readonly program?: AccessProgram;
+  readonly program?: ClientProgram;
 }
 
 /** Plaintext without a token, for loopback and networks that are protected by other means. */

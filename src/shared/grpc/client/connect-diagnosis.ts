@@ -3,7 +3,7 @@ import type { ErrorCondition } from "../../core/error-condition.ts";
 import { hostOf } from "../../core/host-port.ts";
 import { CONTROL_PLANE_NAME } from "../../core/trust.ts";
 import { dial } from "../../listener/dial.ts";
-import { clientContext, serverIdentity } from "../../listener/tls-options.ts";
+import { clientTlsOptions, serverIdentity } from "../../listener/tls-options.ts";
 import type { ClientCertificates } from "../../tls/certificates.ts";
 import type { AccessNames } from "./access-names.ts";
 
@@ -166,7 +166,7 @@ async function handshake({
     ALPNProtocols: ["h2"],
     // Report an untrusted certificate instead of closing the connection. No data is sent over this connection.
     rejectUnauthorized: false,
-    ...clientContext(certificates?.current()),
+    ...clientTlsOptions(certificates?.current()),
   });
   plain.on("error", (error) => socket.destroy(error));
   try {

@@ -1,7 +1,7 @@
 import { connect, createSecureContext, type SecureContext } from "node:tls";
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
 import { hostOf } from "../../core/host-port.ts";
-import { clientContext, serverIdentity } from "../../listener/tls-options.ts";
+import { clientTlsOptions, serverIdentity } from "../../listener/tls-options.ts";
 import type { ClientCertificate } from "../../tls/certificates.ts";
 
 type CreateArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
@@ -35,7 +35,8 @@ export class TlsCredentials extends ChannelCredentials {
   /** Returns the TLS context, cached until the certificates change, since parsing a CA bundle takes milliseconds. */
   #context(): SecureContext {
     const of = this.#certificate();
-    if (this.#made?.of !== of) this.#made = { of, context: createSecureContext(clientContext(of)) };
+    if (this.#made?.of !== of)
+      this.#made = { of, context: createSecureContext(clientTlsOptions(of)) };
     return this.#made.context;
   }
 

@@ -9,8 +9,8 @@ import { MeshError } from "../../core/mesh-error.ts";
 import {
   ANONYMOUS,
   Authenticator,
-  type Grant,
   type Identity,
+  type RevocableActivity,
 } from "../../listener/authenticator.ts";
 import { bearerToken, nameInCertificate, type Peer, peerOf } from "../../listener/credentials.ts";
 import type { ListenerSecurity } from "../../listener/listener-security.ts";
@@ -26,7 +26,7 @@ const ENROLMENT =
   /^\/weir\.v1\.(IdentityService\/(GetRoots|Join|RenewCertificates)|PeerService\/CheckPeer)$/;
 
 /** Each call's grant, keyed by the call's metadata. Empty on a port without client certificates and tokens. */
-const grants = new WeakMap<Metadata, Grant>();
+const grants = new WeakMap<Metadata, RevocableActivity>();
 
 /** Returns the caller's identity, which is `anonymous` on a port without client certificates and tokens. */
 export function identityOf(metadata: Metadata): Identity {
@@ -45,7 +45,7 @@ export function onRevoked(metadata: Metadata, end: (error: MeshError) => void): 
  *
  * @returns no interceptor for a port that is open to every caller, to avoid the overhead.
  */
-export function authenticators(
+export function authInterceptors(
   security: ListenerSecurity,
   finished: FinishedCalls,
 ): ServerInterceptor[] {
@@ -71,7 +71,7 @@ export function authenticators(
   };
   return [
     ({ path }, call) => {
-      let grant: Grant | undefined;
+      let grant: RevocableActivity | undefined;
       let isHandled = false;
       const refuse = (error: MeshError): void => {
         const failure = toServiceError(error);

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 
 /** The limit on broken connections cleaned up per event loop turn. Each takes 0.15 ms, including its streams. */
-export const MAX_CLEANED_A_TURN = 32;
+export const MAX_CLEANUPS_PER_TURN = 32;
 
 /**
  * Cleans up broken connections a few at a time. When a network fails, thousands break in one turn of the
@@ -36,6 +36,6 @@ export class BrokenConnections {
   }
 
   cleanUpSome(): void {
-    for (const cleanUp of this.#cleanUps.splice(0, MAX_CLEANED_A_TURN)) cleanUp();
+    for (const cleanUp of this.#cleanUps.splice(0, MAX_CLEANUPS_PER_TURN)) cleanUp();
   }
 }

@@ -2,13 +2,13 @@ import { setImmediate as turn } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { expect, test, vi } from "vitest";
 import { RegistryServiceService } from "../../../gen/weir/v1/registry.ts";
-import { Admission } from "../../listener/admission.ts";
+import { ProgramAdmission } from "../../listener/admission.ts";
 import { fromServiceError } from "../status.ts";
 import { callAdmission } from "./call-admission.ts";
 
 function aBusyServer() {
   const handlers = { register: vi.fn(), renew: vi.fn(), attach: vi.fn() };
-  const { calls } = new Admission();
+  const { calls } = new ProgramAdmission();
   while (calls.tryStart());
   return {
     calls,

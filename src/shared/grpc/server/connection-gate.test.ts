@@ -1,15 +1,19 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { beforeEach, expect, test } from "vitest";
-import { MAX_CLEANED_A_TURN } from "./broken-connections.ts";
+import { MAX_CLEANUPS_PER_TURN } from "./broken-connections.ts";
 import {
+  ADMITTED_PER_PAUSE,
   ConnectionGate,
-  MAX_OPENED_A_TURN,
-  MAX_WAITING,
-  OPENED_AFTER_A_PAUSE,
-  PATIENCE_MS,
+  MAX_ADMITTED_PER_TURN,
+  MAX_QUEUE_WAIT_MS,
+  MAX_QUEUED_CONNECTIONS,
 } from "./connection-gate.ts";
-import { HANDSHAKE_MS, MAX_PENDING, PendingHandshakes } from "./pending-handshakes.ts";
+import {
+  HANDSHAKE_SLOT_MS,
+  MAX_PENDING_HANDSHAKES,
+  PendingHandshakes,
+} from "./pending-handshakes.ts";
 
 class FakeSocket extends EventEmitter {
   readonly id: number;
@@ -96,83 +100,83 @@ test("a small number of connections is admitted immediately", () => {
 });
 
 test("a burst of connections is admitted in batches per turn, newest first", () => {
-  come(3 * MAX_OPENED_A_TURN);
-  expect(opened).toHaveLength(MAX_OPENED_A_TURN);
+  come(3 * MAX_ADMITTED_PER_TURN);
+  expect(opened).toHaveLength(MAX_ADMITTED_PER_TURN);
   turn();
-  expect(opened).toHaveLength(2 * MAX_OPENED_A_TURN);
-  expect(opened[MAX_OPENED_A_TURN]).toBe(3 * MAX_OPENED_A_TURN - 1);
+  expect(opened).toHaveLength(2 * MAX_ADMITTED_PER_TURN);
+  expect(opened[MAX_ADMITTED_PER_TURN]).toBe(3 * MAX_ADMITTED_PER_TURN - 1);
   // A new connection waits for the next turn, as the others do.
   come(1);
-  expect(gate.waitingCount).toBe(MAX_OPENED_A_TURN + 1);
+  expect(gate.waitingCount).toBe(MAX_ADMITTED_PER_TURN + 1);
   turn();
   turn();
-  expect(opened).toHaveLength(3 * MAX_OPENED_A_TURN + 1);
+  expect(opened).toHaveLength(3 * MAX_ADMITTED_PER_TURN + 1);
   expect(new Set(opened).size).toBe(opened.length);
   expect(cutOff()).toEqual([]);
 });
 
 test("a connection that waited longer than the client timeout is reset", () => {
-  come(2 * MAX_OPENED_A_TURN);
-  nowMs = PATIENCE_MS;
+  come(2 * MAX_ADMITTED_PER_TURN);
+  nowMs = MAX_QUEUE_WAIT_MS;
   come(1);
   turn();
-  expect(opened.at(-1)).toBe(2 * MAX_OPENED_A_TURN);
+  expect(opened.at(-1)).toBe(2 * MAX_ADMITTED_PER_TURN);
   expect(cutOff()).toEqual(
-    Array.from({ length: MAX_OPENED_A_TURN }, (_, i) => MAX_OPENED_A_TURN + i),
+    Array.from({ length: MAX_ADMITTED_PER_TURN }, (_, i) => MAX_ADMITTED_PER_TURN + i),
   );
-  expect(sockets.filter(({ wasReset }) => wasReset)).toHaveLength(MAX_OPENED_A_TURN);
+  expect(sockets.filter(({ wasReset }) => wasReset)).toHaveLength(MAX_ADMITTED_PER_TURN);
   expect(gate.waitingCount).toBe(0);
 });
 
 test("a connection that breaks while queued is skipped, and its error is ignored", () => {
-  come(MAX_OPENED_A_TURN + 2);
+  come(MAX_ADMITTED_PER_TURN + 2);
   sockets.at(-1)?.emit("error", new Error("ECONNRESET"));
   sockets.at(-1)?.destroy();
   turn();
-  expect(opened).toHaveLength(MAX_OPENED_A_TURN + 1);
+  expect(opened).toHaveLength(MAX_ADMITTED_PER_TURN + 1);
 });
 
 test("a full queue drops its oldest connection", () => {
-  come(MAX_OPENED_A_TURN + MAX_WAITING + 1);
-  expect(gate.waitingCount).toBe(MAX_WAITING);
-  expect(cutOff()).toEqual([MAX_OPENED_A_TURN]);
+  come(MAX_ADMITTED_PER_TURN + MAX_QUEUED_CONNECTIONS + 1);
+  expect(gate.waitingCount).toBe(MAX_QUEUED_CONNECTIONS);
+  expect(cutOff()).toEqual([MAX_ADMITTED_PER_TURN]);
 });
 
 test("a closed gate closes waiting and new connections", () => {
-  come(MAX_OPENED_A_TURN + 1);
+  come(MAX_ADMITTED_PER_TURN + 1);
   gate.close();
   come(1);
   turn();
-  expect(opened).toHaveLength(MAX_OPENED_A_TURN);
-  expect(cutOff()).toEqual([MAX_OPENED_A_TURN, MAX_OPENED_A_TURN + 1]);
+  expect(opened).toHaveLength(MAX_ADMITTED_PER_TURN);
+  expect(cutOff()).toEqual([MAX_ADMITTED_PER_TURN, MAX_ADMITTED_PER_TURN + 1]);
 });
 
 test("while too many handshakes are pending, a few connections are admitted after each pause", () => {
-  come(2 * MAX_PENDING);
+  come(2 * MAX_PENDING_HANDSHAKES);
   while (turns.length > 0) turn();
-  expect(opened).toHaveLength(MAX_PENDING);
+  expect(opened).toHaveLength(MAX_PENDING_HANDSHAKES);
   pause();
-  expect(opened).toHaveLength(MAX_PENDING + OPENED_AFTER_A_PAUSE);
+  expect(opened).toHaveLength(MAX_PENDING_HANDSHAKES + ADMITTED_PER_PAUSE);
   // A second request on the same connection frees no further handshake slot.
   for (let i = 0; i < 80; i++) speak(i % 40);
   pause();
-  expect(opened).toHaveLength(MAX_PENDING + 40);
+  expect(opened).toHaveLength(MAX_PENDING_HANDSHAKES + 40);
 });
 
 test("a silent connection holds its handshake slot only for a limited time", () => {
-  come(MAX_PENDING);
+  come(MAX_PENDING_HANDSHAKES);
   while (turns.length > 0) turn();
-  nowMs = HANDSHAKE_MS - 1;
+  nowMs = HANDSHAKE_SLOT_MS - 1;
   come(40);
   turn();
-  expect(opened).toHaveLength(MAX_PENDING);
-  nowMs = HANDSHAKE_MS;
+  expect(opened).toHaveLength(MAX_PENDING_HANDSHAKES);
+  nowMs = HANDSHAKE_SLOT_MS;
   pause();
-  expect(opened).toHaveLength(MAX_PENDING + 40);
+  expect(opened).toHaveLength(MAX_PENDING_HANDSHAKES + 40);
 });
 
 test("broken connections are cleaned up in batches per turn, in order, before new ones are admitted", () => {
-  const count = MAX_CLEANED_A_TURN + 1;
+  const count = MAX_CLEANUPS_PER_TURN + 1;
   for (let i = 0; i < count; i++) {
     come(1);
     turn();
@@ -181,7 +185,7 @@ test("broken connections are cleaned up in batches per turn, in order, before ne
   come(1);
   expect(cutOff()).toEqual([]);
   turn();
-  expect(cutOff()).toEqual(Array.from({ length: MAX_CLEANED_A_TURN }, (_, i) => i));
+  expect(cutOff()).toEqual(Array.from({ length: MAX_CLEANUPS_PER_TURN }, (_, i) => i));
   expect(opened).toHaveLength(count);
   turn();
   expect(cutOff()).toHaveLength(count);

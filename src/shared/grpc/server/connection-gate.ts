@@ -12,16 +12,16 @@ import type { PendingHandshakes } from "./pending-handshakes.ts";
  * The limit on connections admitted per event loop turn (15 ms of work). While thousands of clients reconnect, a turn
  * takes 100 ms, so a lower limit would make many clients time out.
  */
-export const MAX_OPENED_A_TURN = 64;
+export const MAX_ADMITTED_PER_TURN = 64;
 
 /** How many connections each pause admits although the handshake slots are full, so silent clients block no one. */
-export const OPENED_AFTER_A_PAUSE = 2;
+export const ADMITTED_PER_PAUSE = 2;
 
 /** The longest queue wait. Clients time out after 5 s, so an older connection is not worth admitting. */
-export const PATIENCE_MS = 4_000;
+export const MAX_QUEUE_WAIT_MS = 4_000;
 
 /** The limit on queued connections. Each may buffer 64 KiB: 512 MiB at worst, and 40 MB in a reconnect storm. */
-export const MAX_WAITING = 8_192;
+export const MAX_QUEUED_CONNECTIONS = 8_192;
 
 export interface ConnectionGateOptions
   extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded" | "yieldsTo"> {
@@ -33,11 +33,11 @@ export interface ConnectionGateOptions
 }
 
 const POLICY: AdmissionPolicy = {
-  perTurn: MAX_OPENED_A_TURN,
+  perTurn: MAX_ADMITTED_PER_TURN,
   newestFirstAfterMs: 0,
   oldestEvery: Number.POSITIVE_INFINITY,
-  maxWaitMs: PATIENCE_MS,
-  maxWaiting: MAX_WAITING,
+  maxWaitMs: MAX_QUEUE_WAIT_MS,
+  maxWaiting: MAX_QUEUED_CONNECTIONS,
 };
 
 /**
@@ -86,7 +86,7 @@ export class ConnectionGate {
     const isIdle = this.#broken.isEmpty && handshakes.isFull;
     (isIdle ? later : nextTurn)(() => {
       this.#broken.cleanUpSome();
-      this.#spareCount = isIdle ? OPENED_AFTER_A_PAUSE : 0;
+      this.#spareCount = isIdle ? ADMITTED_PER_PAUSE : 0;
       turn();
       if (!this.#broken.isEmpty) this.#queue.awaitTurn();
     });

@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { joinHostPort, splitHostPort } from "../../core/host-port.ts";
-import type { Admission } from "../../listener/admission.ts";
+import type { ProgramAdmission } from "../../listener/admission.ts";
 import { type Listener, type ListenOptions, listen, listenError } from "../../listener/listen.ts";
 import { ConnectionGate, type ConnectionGateOptions } from "./connection-gate.ts";
 
@@ -18,7 +18,7 @@ const PAUSE_MS = 10;
 export async function listenGated(
   address: string,
   options: ListenOptions,
-  admission: Admission,
+  admission: ProgramAdmission,
   connections: Pick<ConnectionGateOptions, "open" | "handshakes">,
 ): Promise<Pick<Listener, "address" | "stop">> {
   let { host, port } = splitHostPort(address);

@@ -8,7 +8,7 @@ import {
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from "../../../gen/grpc/health/v1/health.ts";
 import { MeshError } from "../../core/mesh-error.ts";
-import { echo } from "../../core/text.ts";
+import { quoteUntrusted } from "../../core/text.ts";
 import { toServiceError } from "../status.ts";
 import { unary } from "./handler.ts";
 import type { GrpcService } from "./server.ts";
@@ -88,7 +88,7 @@ function unknownService(service: string): MeshError {
   const names = [...NAMES].filter((name) => name !== "").join(", ");
   return new MeshError(
     "SERVICE_NOT_FOUND",
-    `${echo(service)} has no health status; ask for ${names}, or leave the name empty to check the server`,
+    `${quoteUntrusted(service)} has no health status; ask for ${names}, or leave the name empty to check the server`,
   );
 }
 

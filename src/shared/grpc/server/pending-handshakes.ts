@@ -10,10 +10,10 @@ import type { CountFinishedCall, FinishedCalls } from "./finished-calls.ts";
  * The limit on concurrent handshakes. Clients behind a slow machine or network respond in bursts. The event loop
  * handles a whole burst in one turn, at half a millisecond per handshake.
  */
-export const MAX_PENDING = 256;
+export const MAX_PENDING_HANDSHAKES = 256;
 
 /** A silent connection holds its handshake slot this long, so at least 256 connections per second are admitted. */
-export const HANDSHAKE_MS = 1_000;
+export const HANDSHAKE_SLOT_MS = 1_000;
 
 interface Call {
   getPeer(): string;
@@ -30,9 +30,9 @@ export class PendingHandshakes {
   }
 
   get isFull(): boolean {
-    if (this.#sinceMs.size < MAX_PENDING) return false;
+    if (this.#sinceMs.size < MAX_PENDING_HANDSHAKES) return false;
     this.#forgetSilent();
-    return this.#sinceMs.size >= MAX_PENDING;
+    return this.#sinceMs.size >= MAX_PENDING_HANDSHAKES;
   }
 
   started({ remoteAddress, remotePort }: Socket): void {
@@ -56,7 +56,7 @@ export class PendingHandshakes {
   #forgetSilent(): void {
     const nowMs = this.#nowMs();
     for (const [peer, sinceMs] of this.#sinceMs) {
-      if (nowMs - sinceMs < HANDSHAKE_MS) return;
+      if (nowMs - sinceMs < HANDSHAKE_SLOT_MS) return;
       this.#sinceMs.delete(peer);
     }
   }

@@ -1,5 +1,5 @@
 import { ServerCredentials } from "@grpc/grpc-js";
-import { handshakeOptions, serverContext } from "../../listener/tls-options.ts";
+import { handshakeOptions, serverTlsOptions } from "../../listener/tls-options.ts";
 import type { ServerCertificates } from "../../tls/certificates.ts";
 
 /** TLS with certificates that may be replaced at run time, or plaintext without certificates. */
@@ -15,8 +15,8 @@ export function serverCredentials(certificates: ServerCertificates | undefined):
  */
 class ReplaceableCertificate extends ServerCredentials {
   constructor(certificates: ServerCertificates) {
-    super(handshakeOptions(certificates), serverContext(certificates));
-    certificates.onChange(() => this.updateSecureContextOptions(serverContext(certificates)));
+    super(handshakeOptions(certificates), serverTlsOptions(certificates));
+    certificates.onChange(() => this.updateSecureContextOptions(serverTlsOptions(certificates)));
   }
 
   /** Compares by identity, because servers with equal credentials may share a port. */

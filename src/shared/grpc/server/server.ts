@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
 import { Server, type ServiceDefinition } from "@grpc/grpc-js";
-import type { Admission } from "../../listener/admission.ts";
+import type { ProgramAdmission } from "../../listener/admission.ts";
 import { newServer } from "../../listener/listen.ts";
 import type { ListenerSecurity } from "../../listener/listener-security.ts";
 import { portSecurity } from "../../listener/port-security.ts";
-import { authenticators } from "./authenticate.ts";
+import { authInterceptors } from "./authenticate.ts";
 import { callAdmission } from "./call-admission.ts";
 import { withFieldLimit } from "./field-limit.ts";
 import { FinishedCalls } from "./finished-calls.ts";
@@ -48,7 +48,7 @@ const SERVER_OPTIONS = {
 };
 
 export interface GrpcServerOptions {
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   /** Certificates and tokens. Without them, the port uses plaintext and is open to all clients. */
   readonly security?: ListenerSecurity | undefined;
   readonly finished?: FinishedCalls;
@@ -67,7 +67,7 @@ export async function startGrpcServer(
     flag = "--listen",
   }: GrpcServerOptions,
 ): Promise<RunningGrpcServer> {
-  const interceptors = [smallCallLimiter(finished), ...authenticators(security, finished)];
+  const interceptors = [smallCallLimiter(finished), ...authInterceptors(security, finished)];
   const server = new Server({ ...SERVER_OPTIONS, interceptors });
   const handshakes = new PendingHandshakes(() => performance.now());
   const withAdmission = callAdmission(admission.calls);

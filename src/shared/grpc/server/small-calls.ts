@@ -13,10 +13,10 @@ import type { FinishedCalls } from "./finished-calls.ts";
 const SMALL = /^\/grpc\.(health|reflection)\./;
 
 /** The message size limit for health and reflection calls, which only name a service, a symbol or a file. */
-export const MAX_SMALL_BYTES = 4 * 1024;
+export const MAX_SMALL_CALL_BYTES = 4 * 1024;
 
 /** The timeout for receiving a health or reflection request: far more than a slow network needs. */
-export const MAX_SMALL_MS = 5_000;
+export const SMALL_CALL_TIMEOUT_MS = 5_000;
 
 /**
  * Limits the size and duration of health and reflection requests. With the general limits, an unauthenticated caller
@@ -29,7 +29,7 @@ export function smallCallLimiter(finished: FinishedCalls): ServerInterceptor {
     limitMessages(call);
     // Streaming handlers run from the start of the call, and enforce their own timeout.
     if (requestStream) return call as unknown as ServerInterceptingCall;
-    const cancelTimeout = peerTimeout(systemClock, MAX_SMALL_MS, () => {
+    const cancelTimeout = peerTimeout(systemClock, SMALL_CALL_TIMEOUT_MS, () => {
       const failure = toServiceError(requestTooSlowError());
       finished.of(path)(failure.code);
       call.sendStatus(failure);
@@ -48,7 +48,7 @@ export function smallCallLimiter(finished: FinishedCalls): ServerInterceptor {
 }
 
 export function requestTooSlowError(): MeshError {
-  const message = `the request did not arrive within ${MAX_SMALL_MS / 1_000} s; send it whole and at once`;
+  const message = `the request did not arrive within ${SMALL_CALL_TIMEOUT_MS / 1_000} s; send it whole and at once`;
   return new MeshError("TIMEOUT", message);
 }
 
@@ -58,6 +58,6 @@ export function requestTooSlowError(): MeshError {
  */
 function limitMessages(call: ServerInterceptingCallInterface): void {
   // Limits the size after decompression.
-  Reflect.set(call, "maxReceiveMessageSize", MAX_SMALL_BYTES);
-  Reflect.set(Reflect.get(call, "decoder"), "maxReadMessageLength", MAX_SMALL_BYTES);
+  Reflect.set(call, "maxReceiveMessageSize", MAX_SMALL_CALL_BYTES);
+  Reflect.set(Reflect.get(call, "decoder"), "maxReadMessageLength", MAX_SMALL_CALL_BYTES);
 }

@@ -3,9 +3,9 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { baseCallOf } from "./base-call.ts";
 
 /** A peer that reads no message in this time is considered stalled. Even at 100 kbit/s, one message takes less. */
-export const UNREAD_MS = 30_000;
+export const UNREAD_TIMEOUT_MS = 30_000;
 
-export type AnsweredCall = Pick<
+export type CallWithWriteBuffer = Pick<
   ServerDuplexStream<unknown, unknown>,
   "writableLength" | "destroyed"
 >;
@@ -16,7 +16,7 @@ export type AnsweredCall = Pick<
  *
  * @returns a function that stops the timer. Call it when the peer has read everything, before writing more.
  */
-export function resetWhenUnread(call: AnsweredCall): () => void {
+export function resetWhenUnread(call: CallWithWriteBuffer): () => void {
   // More may still be written, so the first check only records the buffer length.
   let left = Number.POSITIVE_INFINITY;
   const timer = setInterval(() => {
@@ -28,7 +28,7 @@ export function resetWhenUnread(call: AnsweredCall): () => void {
     clearInterval(timer);
     // gRPC clients report this error code as RESOURCE_EXHAUSTED.
     if (writableLength > 0) http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
-  }, UNREAD_MS);
+  }, UNREAD_TIMEOUT_MS);
   timer.unref();
   return () => clearInterval(timer);
 }

@@ -1,6 +1,6 @@
 import type { KubernetesKind, KubernetesObject } from "./object.ts";
 
-export const POD: KubernetesKind = { apiVersion: "v1", kind: "Pod", plural: "pods" };
+export const POD_KIND: KubernetesKind = { apiVersion: "v1", kind: "Pod", plural: "pods" };
 
 /** A pod label: `"true"` requests an agent or marks that the pod has one; `"false"` opts out of `weir inject`. */
 export const AGENT_LABEL = "weir.mesh/agent";

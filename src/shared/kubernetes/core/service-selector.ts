@@ -1,6 +1,10 @@
 import type { KubernetesKind } from "./object.ts";
 
-export const SERVICE: KubernetesKind = { apiVersion: "v1", kind: "Service", plural: "services" };
+export const SERVICE_KIND: KubernetesKind = {
+  apiVersion: "v1",
+  kind: "Service",
+  plural: "services",
+};
 
 /**
  * A pod annotation: with `"true"`, the pod gets requests only while the Kubernetes Service of the same name as its mesh
@@ -8,13 +12,13 @@ export const SERVICE: KubernetesKind = { apiVersion: "v1", kind: "Service", plur
  */
 export const WHILE_SELECTED_ANNOTATION = "weir.mesh/while-selected";
 
-export interface Selection {
+export interface ServiceSelector {
   readonly type?: string | undefined;
   readonly selector?: Readonly<Record<string, string>> | null | undefined;
 }
 
-export function selects(
-  { type, selector }: Selection,
+export function selectsPod(
+  { type, selector }: ServiceSelector,
   labels: Readonly<Record<string, string>>,
 ): boolean {
   const wanted = Object.entries(selector ?? {});

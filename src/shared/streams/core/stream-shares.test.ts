@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
-import { isUneven, planShutdownMoves, shortfall, surplusMoves } from "./stream-shares.ts";
+import {
+  isUneven,
+  planShutdownMoves,
+  planSurplusMoves,
+  totalPeerDeficit,
+} from "./stream-shares.ts";
 
 const takers = (counts: readonly number[]) =>
   counts.map((count, i) => ({ replicaId: `${i}`, count }));
@@ -15,7 +20,7 @@ test.each([
   "$own clients here and $others on peers count as uneven: $uneven",
   ({ own, others, uneven, lacking }) => {
     expect(isUneven(own, takers(others))).toBe(uneven);
-    expect(shortfall(own, takers(others))).toBeCloseTo(lacking);
+    expect(totalPeerDeficit(own, takers(others))).toBeCloseTo(lacking);
   },
 );
 
@@ -26,7 +31,7 @@ test("replicas that rebalance simultaneously reach an even load, and move only t
     const mean = before.reduce((a, b) => a + b) / before.length;
     const after = [...before];
     for (const [i, own] of before.entries()) {
-      const moves = surplusMoves(own, takers(before).toSpliced(i, 1), Number.POSITIVE_INFINITY);
+      const moves = planSurplusMoves(own, takers(before).toSpliced(i, 1), Number.POSITIVE_INFINITY);
       expect(moves.length).toBe(Math.max(0, own - Math.ceil(mean)));
       for (const to of moves) after[Number(to)] = (after[Number(to)] ?? 0) + 1;
       after[i] = (after[i] ?? 0) - moves.length;
@@ -36,7 +41,7 @@ test("replicas that rebalance simultaneously reach an even load, and move only t
 });
 
 test("the number of moved clients does not exceed the limit", () => {
-  expect(surplusMoves(90, takers([0, 0]), 4)).toEqual(["0", "0", "1", "1"]);
+  expect(planSurplusMoves(90, takers([0, 0]), 4)).toEqual(["0", "0", "1", "1"]);
 });
 
 test("a stopping replica moves its clients to the least loaded peers first", () => {

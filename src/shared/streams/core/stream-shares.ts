@@ -22,7 +22,7 @@ export function isUneven(own: number, others: readonly PeerClientCount[]): boole
 }
 
 /** Returns the total number of clients that the peers need to reach an even share. */
-export function shortfall(own: number, others: readonly PeerClientCount[]): number {
+export function totalPeerDeficit(own: number, others: readonly PeerClientCount[]): number {
   const mean = meanClientCount(own, others);
   return others.reduce((sum, { count }) => sum + Math.max(0, mean - count), 0);
 }
@@ -32,7 +32,7 @@ export function shortfall(own: number, others: readonly PeerClientCount[]): numb
  * deficit, so replicas that decide simultaneously fill all deficits without coordination, and no client moves twice.
  * @returns one replica id per client to move, at most `limit`
  */
-export function surplusMoves(
+export function planSurplusMoves(
   own: number,
   others: readonly PeerClientCount[],
   limit: number,

@@ -8,7 +8,10 @@ import type {
 } from "./traffic-counters.ts";
 
 /** Subtracts two readings of one agent process. `begun` becomes a rate, so that it can be summed over agents. */
-export function countedBetween(before: TrafficCounters, after: TrafficCounters): ServiceCounters[] {
+export function countersBetween(
+  before: TrafficCounters,
+  after: TrafficCounters,
+): ServiceCounters[] {
   const seconds = (after.atMs - before.atMs) / 1_000;
   const former = new Map(before.services.map((service) => [service.service, service]));
   return after.services.map((service) => {
@@ -55,7 +58,7 @@ export function addToKnownCounters(
   return sumServiceCounters([...base, ...more]);
 }
 
-/** Combines consecutive results of `countedBetween`, oldest first, into the mean rate and the final state. */
+/** Combines consecutive results of `countersBetween`, oldest first, into the mean rate and the final state. */
 export function averageOverSeconds(
   seconds: readonly (readonly ServiceCounters[])[],
 ): ServiceCounters[] {

@@ -1,5 +1,5 @@
 import { busiestRows, sumServiceCounters } from "./counter-sums.ts";
-import { MAX_REQUESTS, MAX_ROWS, type TapBatch, type TappedTraffic } from "./tap.ts";
+import { MAX_TAP_REQUESTS, MAX_TAP_ROWS, type TapBatch, type TappedTraffic } from "./tap.ts";
 import type { TappedRequest } from "./tapped-requests.ts";
 
 /** Merges the batches of several agents or replicas, and truncates the result to the batch limits. */
@@ -15,7 +15,7 @@ export function mergeBatches(batches: readonly TapBatch[]): TapBatch {
   const gaps = batches
     .flatMap((batch) => batch.gaps)
     .filter(({ agentId }) => !answered.has(agentId));
-  return { ...truncateTappedTraffic(all, MAX_REQUESTS, MAX_ROWS), agentIds, gaps };
+  return { ...truncateTappedTraffic(all, MAX_TAP_REQUESTS, MAX_TAP_ROWS), agentIds, gaps };
 }
 
 /** Truncates requests and rows to the limits, and counts the dropped entries in `leftOut`. */

@@ -2,16 +2,16 @@ import type { TappedRequest } from "./tapped-requests.ts";
 import type { ServiceCounters } from "./traffic-counters.ts";
 
 /** A tap ends after this long without a poll. Clients poll at least once a second. */
-export const TAP_ENDS_AFTER_MS = 5_000;
+export const TAP_IDLE_TIMEOUT_MS = 5_000;
 
 /** How long an agent counts attempts before it answers. */
 export const TAP_COUNT_INTERVAL_MS = 1_000;
 
-/** The maximum requests per batch: more than a person can read, and with `MAX_ROWS` still within one bus message. */
-export const MAX_REQUESTS = 200;
+/** The maximum requests per batch: more than a person can read, and with `MAX_TAP_ROWS` still within one bus message. */
+export const MAX_TAP_REQUESTS = 200;
 
 /** The maximum number of services and endpoints in one batch. */
-export const MAX_ROWS = 2_000;
+export const MAX_TAP_ROWS = 2_000;
 
 /** A client's selection of traffic to tap. `proto/weir/v1/tap.proto` documents the fields. */
 export interface TapQuery {

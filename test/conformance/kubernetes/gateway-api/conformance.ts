@@ -5,12 +5,12 @@ import { Stage } from "../../../e2e/harness/stage.ts";
 import { runToEnd } from "../../suite.ts";
 import { runInNamespaces } from "../inside.ts";
 import {
-  asOperator,
   type GatewayApiFiles,
   gatewayApiFiles,
-  go,
   installCrds,
   installWeir,
+  operatorCli,
+  runGo,
   startCluster,
 } from "./installation.ts";
 
@@ -28,14 +28,14 @@ interface Options extends GatewayApiFiles {
 }
 
 /** @param only a test's name, or `declared` for all features that the GatewayClass declares. Default: core tests */
-export async function gatewayConformance(
+export async function runGatewayConformance(
   only: string | undefined,
   say: (line: string) => void,
 ): Promise<Run> {
   say("building the suite; the first time takes some minutes");
   const files = await gatewayApiFiles();
   const suite = join(dirname(files.echo), "gateway-conformance");
-  await go("test", "-c", "-o", suite, ".");
+  await runGo("test", "-c", "-o", suite, ".");
   return runInNamespaces<Run>(import.meta.url, "scenario", { ...files, suite, only }, say);
 }
 
@@ -47,7 +47,7 @@ export function scenario(options: Options, say: (line: string) => void): Promise
     // One replica per Gateway, because the suite creates about twenty Gateways.
     await installWeir(cluster, "gatewayApi.replicas=1");
     // Permissive mode, because the suite's backends have no agents.
-    await (await asOperator(cluster))(["security", "permissive"]);
+    await (await operatorCli(cluster))(["security", "permissive"]);
     stage.note(`Weir is installed; the suite writes ${join(stage.directory, "suite.log")}`);
     const { only = "" } = options;
     const isOne = only !== "" && only !== "declared";

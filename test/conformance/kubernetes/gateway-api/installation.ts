@@ -21,7 +21,7 @@ export interface GatewayApiFiles {
 }
 
 /** Runs Go in the module of the suite. @returns stdout */
-export async function go(...args: string[]): Promise<string> {
+export async function runGo(...args: string[]): Promise<string> {
   try {
     return (await promisify(execFile)("go", args, { cwd: MODULE })).stdout.trim();
   } catch (cause) {
@@ -32,7 +32,7 @@ export async function go(...args: string[]): Promise<string> {
 
 /** Downloads the CRDs and builds the echo server. Call it outside the cluster, which cannot reach Go's proxy. */
 export async function gatewayApiFiles(): Promise<GatewayApiFiles> {
-  const { Dir } = JSON.parse(await go("mod", "download", "-json", "sigs.k8s.io/gateway-api"));
+  const { Dir } = JSON.parse(await runGo("mod", "download", "-json", "sigs.k8s.io/gateway-api"));
   const echo = await buildGo(
     MODULE,
     "echo-basic",
@@ -72,7 +72,7 @@ export async function installWeir(cluster: Cluster, ...values: string[]): Promis
 }
 
 /** @returns a function that runs `weir ARGS` as an operator, and resolves with its stdout */
-export async function asOperator(cluster: Cluster) {
+export async function operatorCli(cluster: Cluster) {
   const script = 'echo "$0" | weir "$@" --identity /var/run/weir';
   const weir = (args: readonly string[], input = "") =>
     cluster.exec(SERVER, ["sh", "-c", script, input, ...args]);

@@ -1,7 +1,7 @@
 /** Objects for the namespace `shop`, all valid under Pod Security `restricted`. */
 import { readFileSync } from "node:fs";
 import { RESTRICTED_SECURITY_CONTEXT } from "../../../../src/apps/kubernetes/injection/core/pod-access.ts";
-import type { PairFiles } from "../../../support/identity/certificates.ts";
+import type { KeyPairFiles } from "../../../support/identity/certificates.ts";
 
 const API = "gateway.networking.k8s.io/v1";
 
@@ -12,7 +12,7 @@ function object(apiVersion: string, kind: string, name: string, fields: object) 
 }
 
 /** A Service with one pod, which responds with its name. @param hasAgent whether the webhook injects an agent */
-export function backend(name: string, hasAgent: boolean): object[] {
+export function backendManifests(name: string, hasAgent: boolean): object[] {
   const container = {
     name: "echo",
     image: "echo-basic",
@@ -37,13 +37,13 @@ export function backend(name: string, hasAgent: boolean): object[] {
 }
 
 /** The TLS Secret for the Gateway's HTTPS listener. */
-export function certificate({ cert, key }: PairFiles): object {
+export function certificateSecret({ cert, key }: KeyPairFiles): object {
   const data = { "tls.crt": readFileSync(cert, "base64"), "tls.key": readFileSync(key, "base64") };
   return object("v1", "Secret", "certificate", { type: "kubernetes.io/tls", data });
 }
 
 /** The Gateway `edge`, with HTTP on port 80. @param hasHttps whether to add HTTPS on port 443 */
-export function gateway(hasHttps: boolean): object {
+export function gatewayManifest(hasHttps: boolean): object {
   const tls = { certificateRefs: [{ name: "certificate" }] };
   const listeners = [
     { name: "http", port: 80, protocol: "HTTP" },
@@ -53,7 +53,7 @@ export function gateway(hasHttps: boolean): object {
 }
 
 /** An HTTPRoute attached to, and named after, the given parent. @param backends the Service for each path prefix */
-export function route(
+export function routeManifest(
   kind: "Gateway" | "Service",
   name: string,
   backends: Record<string, string>,

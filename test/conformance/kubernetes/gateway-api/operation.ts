@@ -10,14 +10,20 @@ import type { Cluster } from "../cluster.ts";
 import { runInNamespaces } from "../inside.ts";
 import { restrictedNamespace } from "../mesh/workloads.ts";
 import {
-  asOperator,
   type GatewayApiFiles,
   gatewayApiFiles,
   installCrds,
   installWeir,
+  operatorCli,
   startCluster,
 } from "./installation.ts";
-import { backend, certificate, gateway, HOST, route } from "./manifests.ts";
+import {
+  backendManifests,
+  certificateSecret,
+  gatewayManifest,
+  HOST,
+  routeManifest,
+} from "./manifests.ts";
 
 const WITHIN_MS = 180_000;
 const VALUES = "webhook.enabled=true";
@@ -36,7 +42,7 @@ const QUIET_MS = 12_000;
 /** The number of load clients. Each sends about 50 requests per second. */
 const CLIENTS = 4;
 
-export async function gatewayOperation(say: (line: string) => void): Promise<Run> {
+export async function runGatewayOperation(say: (line: string) => void): Promise<Run> {
   return runInNamespaces<Run>(import.meta.url, "scenario", await gatewayApiFiles(), say);
 }
 
@@ -45,17 +51,20 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, files);
     await installWeir(cluster, VALUES);
-    const weir = await asOperator(cluster);
+    const weir = await operatorCli(cluster);
     stage.note("Weir is ready without the CRDs; installing them, and the chart's class");
     await installCrds(cluster, files);
     await installWeir(cluster, VALUES);
     await cluster.apply([
       restrictedNamespace("shop"),
-      ...backend("orders", true),
-      ...backend("canary", true),
-      ...backend("plain", false),
+      ...backendManifests("orders", true),
+      ...backendManifests("canary", true),
+      ...backendManifests("plain", false),
     ]);
-    await cluster.apply([gateway(false), route("Gateway", "edge", { "/": "orders" })]);
+    await cluster.apply([
+      gatewayManifest(false),
+      routeManifest("Gateway", "edge", { "/": "orders" }),
+    ]);
     const shop = new Shop(cluster);
     await shop.programmed();
     await shop.leadsTo("orders");
@@ -64,7 +73,7 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     await changeListeners(stage, shop);
     await routeInMesh(stage, shop);
     await weir(["apply", "--file=-", "--wait"], JSON.stringify(PLAINTEXT));
-    await cluster.apply([route("Gateway", "edge", { "/": "plain" })]);
+    await cluster.apply([routeManifest("Gateway", "edge", { "/": "plain" })]);
     await shop.leadsTo("plain");
     stage.note("the route has moved to a Service that was not imported");
     const idleWrites = await disruptControllers(stage, shop);
@@ -136,7 +145,7 @@ class Shop {
 async function changeListeners(stage: Stage, shop: Shop): Promise<void> {
   const ca = new TestCa(stage.directory);
   const issued = (commonName: string) =>
-    certificate(ca.issue({ commonName, names: `DNS:${HOST}` }));
+    certificateSecret(ca.issue({ commonName, names: `DNS:${HOST}` }));
   const shows = (name: string) =>
     waitUntil(
       `the ${name} certificate`,
@@ -152,7 +161,7 @@ async function changeListeners(stage: Stage, shop: Shop): Promise<void> {
   const pods = async () => (await shop.pods("weir.mesh/gateway")).split(" ");
   const replaced = async (hasHttps: boolean) => {
     const former = await pods();
-    await shop.cluster.apply([gateway(hasHttps)]);
+    await shop.cluster.apply([gatewayManifest(hasHttps)]);
     await shop.programmed();
     await waitUntil("new pods", async () => !(await pods()).some((one) => former.includes(one)), {
       timeoutMs: WITHIN_MS,
@@ -169,7 +178,9 @@ async function changeListeners(stage: Stage, shop: Shop): Promise<void> {
 }
 
 async function routeInMesh(stage: Stage, shop: Shop): Promise<void> {
-  await shop.cluster.apply([route("Service", "orders", { "/new": "canary", "/": "orders" })]);
+  await shop.cluster.apply([
+    routeManifest("Service", "orders", { "/new": "canary", "/": "orders" }),
+  ]);
   const caller = { namespace: "shop", pod: await shop.pods("app=canary"), container: "echo" };
   for (const [path, pod] of [
     ["/new", "canary"],
@@ -197,7 +208,7 @@ async function disruptControllers(stage: Stage, shop: Shop): Promise<number> {
   await cluster.stopApiServer();
   await sleep(QUIET_MS);
   await cluster.startApiServer();
-  await cluster.apply([route("Gateway", "edge", { "/": "canary" })]);
+  await cluster.apply([routeManifest("Gateway", "edge", { "/": "canary" })]);
   await shop.kubectl("scale", "--replicas=1", "deployment/edge-weir");
   await shop.leadsTo("canary");
   await waitUntil("one pod", async () => !(await shop.pods("weir.mesh/gateway")).includes(" "), {

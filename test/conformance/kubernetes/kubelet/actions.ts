@@ -6,7 +6,7 @@ import type { Action, ContainerSpec } from "./objects.ts";
 import { log, pause } from "./shared.ts";
 
 /** The container that a probe or hook concerns. */
-export interface Target {
+export interface ProbeTarget {
   readonly spec: ContainerSpec;
   readonly ip: string;
   readonly within: readonly string[];
@@ -15,7 +15,7 @@ export interface Target {
 /** Runs a probe or a hook once, aborting on `signal`. @returns whether it succeeded */
 export function runProbeOrHook(
   action: Action,
-  target: Target,
+  target: ProbeTarget,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { exec, httpGet: http, tcpSocket, sleep } = action;

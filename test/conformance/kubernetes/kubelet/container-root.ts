@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import type { Image } from "../images.ts";
 import { NODE_IP } from "../network.ts";
 import type { ContainerSpec, PodObject } from "./objects.ts";
-import type { PodInputs } from "./pod-inputs.ts";
+import type { PodEnvironment } from "./pod-inputs.ts";
 
 /** The host's program and library paths, which every container mounts. */
 const SYSTEM = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc/alternatives", "/etc/ssl"];
@@ -13,7 +13,7 @@ export function rootScript(
   pod: PodObject,
   spec: ContainerSpec,
   image: Image,
-  inputs: PodInputs,
+  inputs: PodEnvironment,
 ): string {
   const root = join(inputs.folder, ".root");
   const at = (path: string): string => quote(join(root, path));

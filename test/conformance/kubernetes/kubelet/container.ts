@@ -4,11 +4,11 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { constants } from "node:os";
 import type { Image } from "../images.ts";
 import type { PodNetwork } from "../network.ts";
-import { runProbeOrHook, type Target } from "./actions.ts";
+import { type ProbeTarget, runProbeOrHook } from "./actions.ts";
 import { rootScript } from "./container-root.ts";
 import { containerFiles, type RunningContainer } from "./files.ts";
 import type { ContainerSpec, PodObject, Probe } from "./objects.ts";
-import { expand, type PodInputs } from "./pod-inputs.ts";
+import { expandVariables, type PodEnvironment } from "./pod-inputs.ts";
 import { log, type Node, pause } from "./shared.ts";
 
 const PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -22,7 +22,7 @@ export interface ContainerDependencies {
   readonly node: Node;
   readonly pod: PodObject;
   readonly network: PodNetwork;
-  readonly inputs: PodInputs;
+  readonly inputs: PodEnvironment;
   /** Aborts when the pod's termination grace period ends. */
   readonly killed: AbortSignal;
   onChange(): void;
@@ -38,7 +38,7 @@ export class Container {
   readonly #stopping = new AbortController();
   readonly #started = Promise.withResolvers<void>();
   #done: Promise<void> = Promise.resolve();
-  #running: (RunningContainer & Target) | undefined;
+  #running: (RunningContainer & ProbeTarget) | undefined;
   #startedAt: Date | undefined;
   #isStarted = false;
   #restartCount = 0;
@@ -125,7 +125,9 @@ export class Container {
     const own = inputs.environment(spec);
     const env = { PATH, HOSTNAME: pod.spec.hostname ?? pod.metadata.name, ...image.env, ...own };
     const args = spec.args ?? (spec.command === undefined ? (image.cmd ?? []) : []);
-    const command = [...(spec.command ?? image.entrypoint), ...args].map((arg) => expand(arg, own));
+    const command = [...(spec.command ?? image.entrypoint), ...args].map((arg) =>
+      expandVariables(arg, own),
+    );
     const security = { ...pod.spec.securityContext, ...spec.securityContext };
     const group = security.runAsGroup ?? image.user ?? 0;
     const asUser = [
@@ -157,7 +159,7 @@ export class Container {
     return { child, running: { ...running, spec, ip: network.ip } };
   }
 
-  async #probe(target: Target, ended: AbortSignal): Promise<void> {
+  async #probe(target: ProbeTarget, ended: AbortSignal): Promise<void> {
     const { startupProbe, readinessProbe, livenessProbe } = this.spec;
     const fail = (kind: string): void => {
       if (this.#stopping.signal.aborted) return;
@@ -198,7 +200,7 @@ export class Container {
 }
 
 /** Yields true for each probe success, and false for each failure once the failure threshold is reached. */
-async function* verdicts(probe: Probe | undefined, target: Target, ended: AbortSignal) {
+async function* verdicts(probe: Probe | undefined, target: ProbeTarget, ended: AbortSignal) {
   if (probe === undefined) return;
   await pause((probe.initialDelaySeconds ?? 0) * 1_000, ended);
   for (let failures = 0; !ended.aborted; await pause(probe.periodSeconds * 1_000, ended)) {

@@ -12,7 +12,7 @@ type Entries = [string, string | Buffer][];
 const RENEW_AT = 0.8;
 
 /** Provides a pod's volumes and environment from the API. Methods throw if a referenced object is missing. */
-export class PodInputs {
+export class PodEnvironment {
   readonly folder: string;
   readonly ip: string;
   readonly #node: Node;
@@ -66,7 +66,8 @@ export class PodInputs {
       for (const [key, value] of this.#data(secretRef, configMapRef)) values[key] = String(value);
     }
     for (const { name, value = "", valueFrom } of env) {
-      const found = valueFrom === undefined ? expand(value, values) : this.#valueFrom(valueFrom);
+      const found =
+        valueFrom === undefined ? expandVariables(value, values) : this.#valueFrom(valueFrom);
       if (found !== undefined) values[name] = found;
     }
     return values;
@@ -178,7 +179,7 @@ export class PodInputs {
 }
 
 /** Expands `$(NAME)` as Kubernetes does: unknown names are left unchanged, and `$$` becomes `$`. */
-export function expand(text: string, values: Readonly<Record<string, string>>): string {
+export function expandVariables(text: string, values: Readonly<Record<string, string>>): string {
   return text.replace(/\$\$|\$\(([^)]+)\)/g, (whole, name?: string) =>
     name === undefined ? "$" : (values[name] ?? whole),
   );

@@ -1,7 +1,7 @@
 import { createPodNetwork, NODE_IP, type PodNetwork } from "../network.ts";
 import { Container } from "./container.ts";
 import type { PodObject } from "./objects.ts";
-import { PodInputs } from "./pod-inputs.ts";
+import { PodEnvironment } from "./pod-inputs.ts";
 import { log, type Node, pause, retryApiWrite } from "./shared.ts";
 
 /** The polling interval for missing volume sources. `REFRESH_MS` is the interval for token renewal checks. */
@@ -14,7 +14,7 @@ export class Pod {
   readonly #node: Node;
   readonly #object: PodObject;
   readonly #network: PodNetwork;
-  readonly #inputs: PodInputs;
+  readonly #inputs: PodEnvironment;
   readonly #inits: readonly Container[];
   readonly #sidecars: readonly Container[];
   readonly #mains: readonly Container[];
@@ -33,7 +33,7 @@ export class Pod {
     this.#node = node;
     this.#object = pod;
     const network = createPodNetwork(number);
-    const inputs = new PodInputs(node, pod, network.ip);
+    const inputs = new PodEnvironment(node, pod, network.ip);
     this.#network = network;
     this.#inputs = inputs;
     const onChange = (): void => this.#report();

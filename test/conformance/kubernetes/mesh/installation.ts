@@ -9,7 +9,7 @@ import { restrictedNamespace } from "./workloads.ts";
 const CHART = fileURLToPath(new URL("../../../../packaging/helm/weir", import.meta.url));
 
 /** A generous timeout for each step. */
-export const STEP_MS = 240_000;
+export const STEP_TIMEOUT_MS = 240_000;
 
 const IMAGE = "weir:test";
 
@@ -78,7 +78,7 @@ export class Installation {
         );
         return counts === `${replicas} ${replicas}`;
       },
-      { timeoutMs: STEP_MS },
+      { timeoutMs: STEP_TIMEOUT_MS },
     );
   }
 
@@ -89,7 +89,7 @@ export class Installation {
       what,
       "-n",
       "weir",
-      `--timeout=${STEP_MS}ms`,
+      `--timeout=${STEP_TIMEOUT_MS}ms`,
     ]);
   }
 
@@ -150,7 +150,7 @@ export class Installation {
         );
         return states === Array(replicas).fill("true").join(" ");
       },
-      { timeoutMs: STEP_MS },
+      { timeoutMs: STEP_TIMEOUT_MS },
     );
   }
 
@@ -176,7 +176,7 @@ export class Installation {
         const { ready, restartCount } = await status();
         return ready && restartCount > before.restartCount;
       },
-      { timeoutMs: STEP_MS },
+      { timeoutMs: STEP_TIMEOUT_MS },
     );
   }
 
@@ -194,7 +194,7 @@ export class Installation {
       "-n",
       "weir",
       "--wait",
-      `--timeout=${STEP_MS}ms`,
+      `--timeout=${STEP_TIMEOUT_MS}ms`,
     ]);
   }
 

@@ -11,8 +11,8 @@ import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { Cluster } from "../cluster.ts";
 import { runInNamespaces } from "../inside.ts";
 import { NODE_IP } from "../network.ts";
-import { containerRuntime } from "../programs.ts";
-import { Installation, STEP_MS } from "./installation.ts";
+import { fetchContainerRuntime } from "../programs.ts";
+import { Installation, STEP_TIMEOUT_MS } from "./installation.ts";
 import { EndpointListChecker } from "./lists.ts";
 import { PlainApplication } from "./plain-application.ts";
 import type { CallReport } from "./shop.ts";
@@ -35,8 +35,8 @@ interface Fixture {
   readonly lists: EndpointListChecker;
 }
 
-export async function kubernetesMesh(say: (line: string) => void): Promise<Run> {
-  await containerRuntime();
+export async function runKubernetesMesh(say: (line: string) => void): Promise<Run> {
+  await fetchContainerRuntime();
   return runInNamespaces<Run>(import.meta.url, "scenario", {}, say);
 }
 
@@ -107,15 +107,15 @@ async function deploy(fixture: Fixture): Promise<void> {
   await waitUntil(
     "the machine serves",
     async () => /\bhealthy\b/.test(await weir.weir("endpoints", "shop/orders")),
-    { timeoutMs: STEP_MS },
+    { timeoutMs: STEP_TIMEOUT_MS },
   );
   await cluster.apply([
     shop.restrictedNamespace(shop.NAMESPACE),
     ...shop.ACCOUNTS,
-    ...shop.legacy(2),
+    ...shop.agentlessWorkload(2),
   ]);
   await rollOut(fixture, "v1");
-  await weir.applyInjected(shop.WEB);
+  await weir.applyInjected(shop.WEB_POD);
   await agent(
     "web",
     `--admin ${OUTSIDE.admin} --config-text {"subscribe":["shop/orders","shop/legacy"]}`,
@@ -125,7 +125,7 @@ async function deploy(fixture: Fixture): Promise<void> {
 }
 
 async function rollOut({ stage, cluster }: Fixture, version: string): Promise<void> {
-  await cluster.apply(shop.orders(version));
+  await cluster.apply(shop.ordersWorkload(version));
   await kubectl(cluster, "rollout", "status", "deployment/orders");
   await kubectl(
     cluster,
@@ -146,12 +146,12 @@ async function withoutController(fixture: Fixture): Promise<string[]> {
   const outcome = await cluster.apply([asks]).then(() => "it was made", String);
   await cluster.apply([shop.idlePod("plain", {})]);
   await runJob(fixture, "without-controller");
-  await cluster.apply(shop.legacy(3));
+  await cluster.apply(shop.agentlessWorkload(3));
   await stayedAway;
   lists.legacy = [2, 3];
   await weir.scaleController(1);
   await waitUntil("legacy has its third pod", async () => (await lists.legacyPods()) === 3, {
-    timeoutMs: STEP_MS,
+    timeoutMs: STEP_TIMEOUT_MS,
   });
   lists.legacy = [3, 3];
   stage.note("the controller was away, and has caught up");
@@ -159,7 +159,7 @@ async function withoutController(fixture: Fixture): Promise<string[]> {
 }
 
 async function runJob({ stage, cluster, weir }: Fixture, name: string): Promise<void> {
-  await weir.applyInjected(shop.job(name));
+  await weir.applyInjected(shop.jobManifest(name));
   await kubectl(cluster, "wait", "--for=condition=Complete", `job/${name}`);
   stage.note(`the job ${name} is complete`);
 }
@@ -172,12 +172,12 @@ function waitForCorrectLists(lists: EndpointListChecker): Promise<boolean> {
       if (problems.length > 0) throw new Error(problems.join("; "));
       return true;
     },
-    { timeoutMs: STEP_MS },
+    { timeoutMs: STEP_TIMEOUT_MS },
   );
 }
 
 function kubectl(cluster: Cluster, ...args: string[]): Promise<string> {
-  return cluster.kubectl([...args, "-n", shop.NAMESPACE, `--timeout=${STEP_MS}ms`]);
+  return cluster.kubectl([...args, "-n", shop.NAMESPACE, `--timeout=${STEP_TIMEOUT_MS}ms`]);
 }
 
 /** Stops the callers inside and outside the cluster, and returns their reports. */
@@ -204,7 +204,7 @@ function edgeCalls(stage: Stage): readonly string[] {
 /** Rolls out while NATS is down. New pods wait for NATS, so the old pods keep serving until it is back. */
 async function rollOutWithoutNats(fixture: Fixture): Promise<void> {
   await fixture.weir.scaleNats(0);
-  await fixture.cluster.apply(shop.orders("v3"));
+  await fixture.cluster.apply(shop.ordersWorkload("v3"));
   await delay(OUTAGE_MS);
   await fixture.weir.scaleNats(3);
   await rollOut(fixture, "v3");

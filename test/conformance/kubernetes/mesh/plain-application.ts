@@ -1,7 +1,7 @@
 import { waitUntil } from "../../../support/harness/wait-until.ts";
 import type { Cluster } from "../cluster.ts";
-import { type Installation, STEP_MS } from "./installation.ts";
-import { greenStock, NAMESPACE, PORT, store } from "./workloads.ts";
+import { type Installation, STEP_TIMEOUT_MS } from "./installation.ts";
+import { greenStockPod, NAMESPACE, PORT, storeWorkloads } from "./workloads.ts";
 
 const CALLS = 100;
 
@@ -20,9 +20,14 @@ export class PlainApplication {
   }
 
   async deploy(): Promise<void> {
-    await this.#cluster.apply(store());
+    await this.#cluster.apply(storeWorkloads());
     for (const name of ["front", "cart", "stock"])
-      await this.#kubectl("rollout", "status", `deployment/${name}`, `--timeout=${STEP_MS}ms`);
+      await this.#kubectl(
+        "rollout",
+        "status",
+        `deployment/${name}`,
+        `--timeout=${STEP_TIMEOUT_MS}ms`,
+      );
     const ip = await this.#kubectl("get", "service/front", "-o=jsonpath={.spec.clusterIP}");
     this.#url = `http://${ip}:${PORT}/`;
   }
@@ -37,7 +42,7 @@ export class PlainApplication {
           throw new Error([...seen].join("; "));
         return true;
       },
-      { timeoutMs: STEP_MS },
+      { timeoutMs: STEP_TIMEOUT_MS },
     );
     const responses = await this.#round();
     this.requests += responses.length;
@@ -54,7 +59,7 @@ export class PlainApplication {
       "wait",
       "--for=condition=Ready=false",
       `pod/${pod}`,
-      `--timeout=${STEP_MS}ms`,
+      `--timeout=${STEP_TIMEOUT_MS}ms`,
     );
     if ((await this.callsReach(1)).includes(pod))
       this.failures.push(`${pod} is not ready, and gets calls`);
@@ -71,8 +76,13 @@ export class PlainApplication {
         "-p",
         JSON.stringify({ spec: { selector: { app } } }),
       );
-    await this.#cluster.apply([greenStock()]);
-    await this.#kubectl("wait", "--for=condition=Ready", "pod/green", `--timeout=${STEP_MS}ms`);
+    await this.#cluster.apply([greenStockPod()]);
+    await this.#kubectl(
+      "wait",
+      "--for=condition=Ready",
+      "pod/green",
+      `--timeout=${STEP_TIMEOUT_MS}ms`,
+    );
     await select("green");
     await waitUntil(
       "calls reach the green pod",
@@ -82,7 +92,7 @@ export class PlainApplication {
         this.failures.push(...responses.filter((one) => !/^(green|stock-\S+) /.test(one)));
         return responses.every((one) => one.startsWith("green "));
       },
-      { timeoutMs: STEP_MS },
+      { timeoutMs: STEP_TIMEOUT_MS },
     );
     await select("stock");
     await this.#kubectl("delete", "pod/green");
@@ -105,7 +115,7 @@ export class PlainApplication {
         if (state !== "rolled-back" || waitsFor.length > 0) throw new Error(`${state}: ${detail}`);
         return detail as string;
       },
-      { timeoutMs: STEP_MS },
+      { timeoutMs: STEP_TIMEOUT_MS },
     );
     const responses = await this.#round();
     this.requests += responses.length;

@@ -50,7 +50,7 @@ export const ACCOUNTS = ["orders", "web", "legacy", "report"].map((name) =>
 );
 
 /** The `orders` Deployment, with a webhook-injected agent, and a Service that also lists the external instance. */
-export function orders(version: string): object[] {
+export function ordersWorkload(version: string): object[] {
   const container = {
     args: ["orders", String(PORT)],
     ports: [{ name: "http", containerPort: PORT }],
@@ -65,18 +65,18 @@ export function orders(version: string): object[] {
 }
 
 /** Pods without an agent, which the controller registers. */
-export function legacy(replicas: number): object[] {
+export function agentlessWorkload(replicas: number): object[] {
   const pod = template("legacy", { image: "idle:test" });
   return [deployment("legacy", replicas, pod), service("legacy", "weir.mesh/import")];
 }
 
 /** The `web` pod, which gets its agent from `weir inject`. */
-export const WEB = object("v1", "Pod", "web", {
+export const WEB_POD = object("v1", "Pod", "web", {
   spec: template("web", { args: ["web", String(PORT)] }).spec,
 });
 
 /** Returns a Job that gets its agent from `weir inject`. */
-export function job(name: string): object {
+export function jobManifest(name: string): object {
   const { metadata, spec } = template("report", { args: ["job"] });
   const pod = { metadata, spec: { ...spec, restartPolicy: "Never" } };
   return object("batch/v1", "Job", name, { spec: { backoffLimit: 0, template: pod } });
@@ -93,7 +93,7 @@ export function idlePod(name: string, labels: object): object {
 }
 
 /** Three ordinary services on the `default` service account. Their only mesh setting is the agent label. */
-export function store(): object[] {
+export function storeWorkloads(): object[] {
   const env = [{ name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }];
   const httpGet = { path: "/healthz", port: PORT };
   const one = (app: string, replicas: number, name: string | undefined, probe: object) => {
@@ -114,7 +114,7 @@ export function store(): object[] {
 }
 
 /** A `stock` pod without an agent, used as the target of a blue-green switch. */
-export function greenStock(): object {
+export function greenStockPod(): object {
   const env = [{ name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }];
   const readinessProbe = { tcpSocket: { port: PORT }, periodSeconds: 1 };
   const { spec } = template("green", { image: "store:test", args: ["stock"], env, readinessProbe });

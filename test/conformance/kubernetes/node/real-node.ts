@@ -13,10 +13,10 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Program, Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
-import { MAIN } from "../../../support/programs/weir-process.ts";
+import { WEIR_BUNDLE_PATH } from "../../../support/programs/weir-process.ts";
 import { natsProgram } from "../images.ts";
 import { NODE_IP } from "../network.ts";
-import { RUNTIME } from "../programs.ts";
+import { CONTAINER_RUNTIME_DIR } from "../programs.ts";
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 
@@ -42,7 +42,7 @@ export class RealNode {
     const groups = ownCgroups(`weir-node-${stage.directory.slice(-6)}`);
     stage.onClose(() => this.cutPower().then(() => removeCgroups(groups)));
     const enter = `for group in ${groups.join(" ")}; do echo 0 >$group/cgroup.procs; done; exec "$@"`;
-    const path = `PATH=${programs}:${RUNTIME}/usr/bin:${RUNTIME}/usr/sbin:${process.env["PATH"]}`;
+    const path = `PATH=${programs}:${CONTAINER_RUNTIME_DIR}/usr/bin:${CONTAINER_RUNTIME_DIR}/usr/sbin:${process.env["PATH"]}`;
     const boot = ["bash", join(HERE, "boot.sh"), this.#folder, kubeconfig, NODE_IP];
     this.#command = [
       "sh",
@@ -59,7 +59,12 @@ export class RealNode {
   }
 
   async packImages(): Promise<void> {
-    const sources = [RUNTIME, join(HERE, "../../../.."), join(MAIN, "../../.."), process.execPath];
+    const sources = [
+      CONTAINER_RUNTIME_DIR,
+      join(HERE, "../../../.."),
+      join(WEIR_BUNDLE_PATH, "../../.."),
+      process.execPath,
+    ];
     await promisify(execFile)("bash", [
       join(HERE, "images.sh"),
       this.#folder,
@@ -146,7 +151,7 @@ function settingsFiles(folder: string, kubeconfig: string): Record<string, strin
       "disable_apparmor = true",
       "restrict_oom_score_adj = true",
       'sandbox_image = "pause:test"',
-      `cni = { conf_dir = "${folder}/cni", bin_dir = "${RUNTIME}/usr/lib/cni" }`,
+      `cni = { conf_dir = "${folder}/cni", bin_dir = "${CONTAINER_RUNTIME_DIR}/usr/lib/cni" }`,
     ].join("\n"),
   };
 }

@@ -55,7 +55,7 @@ spec:
 
 type Say = (line: string) => void;
 
-export function kubernetesServices(say: Say): Promise<Run> {
+export function runServiceSyncTest(say: Say): Promise<Run> {
   return runInNamespaces(import.meta.url, "scenario", {}, say);
 }
 

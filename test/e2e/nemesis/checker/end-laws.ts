@@ -1,5 +1,5 @@
 import type { ViewRecord } from "../history.ts";
-import { nameOf, type Timeline, type Violation } from "./timeline.ts";
+import { describeProcess, type Timeline, type Violation } from "./timeline.ts";
 import { violationIn } from "./view-laws.ts";
 
 /** Checks that, after all repairs, every viewer lists exactly the latest running process of each instance id. */
@@ -28,7 +28,7 @@ export function neverReady({ history }: Timeline): Violation[] {
       law: "never-ready",
       atMs: one.startedMs,
       subject: one.service,
-      detail: nameOf(one),
+      detail: describeProcess(one),
     }));
 }
 
@@ -59,11 +59,11 @@ function wrongView(timeline: Timeline, view: ViewRecord): Violation[] {
     if (one.service !== view.service || one.readyMs === undefined) return [];
     const isServed = view.serving.includes(one.port);
     if (!timeline.holdsItsId(one, view.endMs)) {
-      return isServed ? violationIn(view, "end-stale", nameOf(one)) : [];
+      return isServed ? violationIn(view, "end-stale", describeProcess(one)) : [];
     }
     return isServed || timeline.mayBeForgotten(one, view.endMs)
       ? []
-      : violationIn(view, "end-missing", nameOf(one));
+      : violationIn(view, "end-missing", describeProcess(one));
   });
 }
 

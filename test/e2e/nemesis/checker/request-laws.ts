@@ -1,6 +1,6 @@
 import type { RequestRecord } from "../history.ts";
 import {
-  nameOf,
+  describeProcess,
   overlap,
   PROPAGATION_ALLOWANCE_MS,
   RECOVERY_MS,
@@ -14,7 +14,7 @@ export function failedRequests(timeline: Timeline): Violation[] {
     const { caller, service, failure, startMs } = request;
     const [able] = failure === undefined ? [] : ableToServe(timeline, request);
     if (able === undefined) return [];
-    const detail = `${failure}, although ${nameOf(able)} is ready`;
+    const detail = `${failure}, although ${describeProcess(able)} is ready`;
     return { law: "request-failed", atMs: startMs, subject: `${caller} to ${service}`, detail };
   });
 }

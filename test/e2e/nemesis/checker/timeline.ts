@@ -157,6 +157,6 @@ export function overlap(a: Span, b: Span): boolean {
   return a.startMs <= b.endMs && b.startMs <= a.endMs;
 }
 
-export function nameOf({ id, port }: ProcessRecord): string {
+export function describeProcess({ id, port }: ProcessRecord): string {
   return `${id} (port ${port})`;
 }

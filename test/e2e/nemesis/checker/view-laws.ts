@@ -1,5 +1,10 @@
 import type { ViewRecord } from "../history.ts";
-import { nameOf, PROPAGATION_ALLOWANCE_MS, type Timeline, type Violation } from "./timeline.ts";
+import {
+  describeProcess,
+  PROPAGATION_ALLOWANCE_MS,
+  type Timeline,
+  type Violation,
+} from "./timeline.ts";
 
 /** Reports registry responses with missing or deregistered instances, and errors while no fault was active. */
 export function misleadingViews(timeline: Timeline): Violation[] {
@@ -17,7 +22,7 @@ export function wrongDenials(timeline: Timeline): Violation[] {
     const one = processes.find(({ port }) => port === denial.port);
     if (one === undefined || !timeline.due(one.service, denial).includes(one)) return [];
     if (timeline.isRebuilding(denial)) return [];
-    const detail = `it does not know ${nameOf(one)}`;
+    const detail = `it does not know ${describeProcess(one)}`;
     return { law: "instance-denied", atMs: denial.startMs, subject: denial.replica, detail };
   });
 }
@@ -35,13 +40,16 @@ function omissions(timeline: Timeline, view: ViewRecord): Violation[] {
     const lately = { startMs: view.startMs - PROPAGATION_ALLOWANCE_MS, endMs: view.endMs };
     const ready = timeline.live(service, lately).filter(({ way }) => way === "agent");
     const [one] = [...due, ...ready];
-    return one ? [violationIn(view, "service-denied", `empty, although ${nameOf(one)} lives`)] : [];
+    return one
+      ? [violationIn(view, "service-denied", `empty, although ${describeProcess(one)} lives`)]
+      : [];
   }
   return due.flatMap((one) => {
-    if (failing.includes(one.port)) return violationIn(view, "instance-critical", nameOf(one));
+    if (failing.includes(one.port))
+      return violationIn(view, "instance-critical", describeProcess(one));
     if (isPartial || serving.includes(one.port) || timeline.isRebuilding(view)) return [];
     if (timeline.servesAlone(view.viewer, view)) return [];
-    return violationIn(view, "instance-missing", nameOf(one));
+    return violationIn(view, "instance-missing", describeProcess(one));
   });
 }
 
@@ -51,7 +59,9 @@ function returns(timeline: Timeline, view: ViewRecord): Violation[] {
     const { deregistered, port } = one;
     if (deregistered === undefined || !listed.includes(port)) return [];
     if (timeline.knownFrom(deregistered.endMs) > view.startMs) return [];
-    return timeline.mayBeLost(deregistered) ? [] : violationIn(view, "instance-back", nameOf(one));
+    return timeline.mayBeLost(deregistered)
+      ? []
+      : violationIn(view, "instance-back", describeProcess(one));
   });
 }
 

@@ -1,9 +1,9 @@
 import type { Confirmation } from "../history.ts";
-import type { Call, HttpCallOutcome } from "../http-call.ts";
+import type { HttpCallOptions, HttpCallOutcome } from "../http-call.ts";
 import { ZONES } from "../schedule.ts";
-import { REPORT_MS, type Registrant, type Registrar } from "./registrar.ts";
+import { HEARTBEAT_MS, type Registrant, type Registrar } from "./registrar.ts";
 
-type Request = Call & { readonly path: string };
+type Request = HttpCallOptions & { readonly path: string };
 
 /** The HTTP requests of the Consul or Eureka registration protocol. */
 export interface HttpProtocol {
@@ -29,7 +29,7 @@ export class HttpRegistrar implements Registrar {
     this.#registrant = registrant;
     this.#protocol = protocol;
     this.#zone = registrant.zone;
-    registrant.mesh.recorder.repeat(REPORT_MS, async () => {
+    registrant.mesh.recorder.repeat(HEARTBEAT_MS, async () => {
       if (this.#isOver) return false;
       this.#step = this.#keepRegistered();
       return await this.#step;

@@ -1,6 +1,6 @@
 import { ZONES } from "../schedule.ts";
 import { NacosConnection } from "./nacos-connection.ts";
-import { REPORT_MS, type Registrant, type Registrar } from "./registrar.ts";
+import { HEARTBEAT_MS, type Registrant, type Registrar } from "./registrar.ts";
 
 /** The polling interval. Short, because a real Nacos client notices a closed stream immediately. */
 const STEP_MS = 100;
@@ -25,7 +25,7 @@ export class NacosRegistrar implements Registrar {
       if (recorder.nowMs() < this.#nextMs && !this.#connection?.isBroken) return true;
       this.#step = this.#keepRegistered();
       await this.#step;
-      this.#nextMs = recorder.nowMs() + REPORT_MS;
+      this.#nextMs = recorder.nowMs() + HEARTBEAT_MS;
       return true;
     });
   }

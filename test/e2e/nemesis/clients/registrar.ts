@@ -23,4 +23,4 @@ export interface Registrar {
 /** The lease or TTL of all clients: the shortest value in common use. */
 export const LEASE_MS = 15_000;
 
-export const REPORT_MS = 2_500;
+export const HEARTBEAT_MS = 2_500;

@@ -6,8 +6,8 @@ import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { CONTROL_PLANE_NAME } from "../../../../src/shared/core/trust.ts";
 import { systemClock as clock } from "../../../../src/shared/timing/system-clock.ts";
 import type { ProbeRecord } from "../history.ts";
-import { formatHttpOutcome, httpCall, KEEP_ALIVE } from "../http-call.ts";
-import type { Credential } from "./credentials.ts";
+import { formatHttpOutcome, httpCall, KEEP_ALIVE_OPTIONS } from "../http-call.ts";
+import type { ProbeCredential } from "./credentials.ts";
 
 /** Whether a port accepted a credential, rejected it, or did not respond. */
 export type Verdict = Pick<ProbeRecord, "outcome" | "detail">;
@@ -17,10 +17,10 @@ const RECOGNISED = /spiffe:\S+ lacks the right/;
 
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
-const agents = new WeakMap<Credential, Agent>();
+const agents = new WeakMap<ProbeCredential, Agent>();
 
 /** Sends a GET with the credential, on a new connection or one that was used in the last few seconds. */
-export async function probeWithGet(url: string, credential: Credential): Promise<Verdict> {
+export async function probeWithGet(url: string, credential: ProbeCredential): Promise<Verdict> {
   const answer = await httpCall(url, {
     ...(url.startsWith("https:") && { agent: agentOf(credential) }),
     ...("token" in credential && { headers: { authorization: `Bearer ${credential.token}` } }),
@@ -31,7 +31,7 @@ export async function probeWithGet(url: string, credential: Credential): Promise
 }
 
 /** Requests a certificate: joins with a join token, or renews with an identity. */
-export async function enrol(address: string, credential: Credential): Promise<Verdict> {
+export async function enrol(address: string, credential: ProbeCredential): Promise<Verdict> {
   const enrolling = { addresses: [address], clock, log: SILENT };
   const token = "token" in credential ? credentialOf({ join: credential.token }) : undefined;
   try {
@@ -46,12 +46,12 @@ export async function enrol(address: string, credential: Credential): Promise<Ve
   }
 }
 
-function agentOf(credential: Credential): Agent {
+function agentOf(credential: ProbeCredential): Agent {
   const identity = "identity" in credential ? credential.identity : undefined;
   const agent =
     agents.get(credential) ??
     new Agent({
-      ...KEEP_ALIVE,
+      ...KEEP_ALIVE_OPTIONS,
       servername: CONTROL_PLANE_NAME,
       // A replica with a skewed clock has an invalid certificate, but must still be probed.
       rejectUnauthorized: false,

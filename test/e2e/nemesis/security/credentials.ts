@@ -8,21 +8,21 @@ import { NO_IDENTITY } from "../history.ts";
 import type { Mesh } from "../mesh.ts";
 
 /** A credential that a probe presents. `name` is the id of a token or of a certificate holder. */
-export type Credential = { readonly name: string } & (
+export type ProbeCredential = { readonly name: string } & (
   | { readonly kind: "none" }
   | { readonly kind: "bearer" | "join-token"; readonly token: string }
   | { readonly kind: "reader" | "service"; readonly identity: SavedIdentity }
 );
 
 /** The kinds of credentials that the operator issues. */
-export const GRANTS = ["bearer", "reader", "service"] as const;
+export const CREDENTIAL_KINDS = ["bearer", "reader", "service"] as const;
 
-export type Grant = (typeof GRANTS)[number];
+export type CredentialKind = (typeof CREDENTIAL_KINDS)[number];
 
 /** The empty credential of an anonymous caller. */
-export const ANONYMOUS_CREDENTIAL: Credential = { kind: "none", name: NO_IDENTITY };
+export const ANONYMOUS_CREDENTIAL: ProbeCredential = { kind: "none", name: NO_IDENTITY };
 
-const OPTIONS: Readonly<Record<Grant, readonly string[]>> = {
+const OPTIONS: Readonly<Record<CredentialKind, readonly string[]>> = {
   bearer: ["--bearer", "--role=reader", "--name=guest"],
   reader: ["--role=reader", "--name=guest", "--uses=100"],
   service: ["--service=guest", "--uses=100"],
@@ -34,10 +34,10 @@ const OPTIONS: Readonly<Record<Grant, readonly string[]>> = {
  */
 export async function issueGuestCredentials(
   mesh: Mesh,
-  grant: Grant,
+  grant: CredentialKind,
   server: string,
   more: readonly string[] = [],
-): Promise<Credential[]> {
+): Promise<ProbeCredential[]> {
   const create = ["token", "create", ...OPTIONS[grant], ...more, "-o", "json"];
   const { token, id } = JSON.parse(await mesh.runCommandOrThrow(create, [server]));
   if (grant === "bearer") return [{ kind: grant, name: id, token }];

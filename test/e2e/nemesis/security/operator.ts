@@ -6,10 +6,10 @@ import type { ZoneReplica } from "../zones.ts";
 import { Backups } from "./backups.ts";
 import {
   ANONYMOUS_CREDENTIAL,
-  type Credential,
-  GRANTS,
-  type Grant,
+  CREDENTIAL_KINDS,
+  type CredentialKind,
   issueGuestCredentials,
+  type ProbeCredential,
 } from "./credentials.ts";
 import { generationOfOperator } from "./trust-readings.ts";
 
@@ -24,11 +24,11 @@ type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
  */
 export class Operator {
   /** The credentials to probe. A join token is added only once deleted, because each use issues a certificate. */
-  readonly tried: Credential[] = [ANONYMOUS_CREDENTIAL];
+  readonly tried: ProbeCredential[] = [ANONYMOUS_CREDENTIAL];
   readonly backups: Backups;
   readonly #mesh: Mesh;
   readonly #random: Random;
-  readonly #valid: Credential[] = [];
+  readonly #valid: ProbeCredential[] = [];
   #generation: number;
 
   constructor(mesh: Mesh, random: Random) {
@@ -42,9 +42,9 @@ export class Operator {
   async prepare(): Promise<void> {
     const { recorder } = this.#mesh;
     const replica = this.#mesh.replica(0);
-    for (const grant of GRANTS) await this.#issue(replica, grant);
+    for (const grant of CREDENTIAL_KINDS) await this.#issue(replica, grant);
     const doomed = this.#valid.splice(0);
-    for (const grant of GRANTS) await this.#issue(replica, grant);
+    for (const grant of CREDENTIAL_KINDS) await this.#issue(replica, grant);
     const brief = await issueGuestCredentials(this.#mesh, "bearer", replica.address("grpc"), [
       `--ttl=${SHORT_LIFE_MS}ms`,
     ]);
@@ -64,7 +64,7 @@ export class Operator {
   /** Issues or revokes one random credential. */
   async changeCredentials(): Promise<void> {
     const replica = pick(this.#random, this.#mesh.replicas);
-    const [grant, isIssue] = [pick(this.#random, GRANTS), this.#random() < 0.35];
+    const [grant, isIssue] = [pick(this.#random, CREDENTIAL_KINDS), this.#random() < 0.35];
     const at = Math.floor(this.#random() * this.#valid.length);
     const [credential] = isIssue ? [] : this.#valid.splice(at, 1);
     await (credential ? this.#withdraw(replica, credential) : this.#issue(replica, grant));
@@ -93,7 +93,7 @@ export class Operator {
     return Promise.all(attempts);
   }
 
-  async #issue(replica: ZoneReplica, grant: Grant): Promise<void> {
+  async #issue(replica: ZoneReplica, grant: CredentialKind): Promise<void> {
     await this.#record(replica, { action: "issue", subjects: [] }, async (server) => {
       const credentials = await issueGuestCredentials(this.#mesh, grant, server);
       this.#valid.push(...credentials);
@@ -102,7 +102,7 @@ export class Operator {
     });
   }
 
-  async #withdraw(replica: ZoneReplica, credential: Credential): Promise<void> {
+  async #withdraw(replica: ZoneReplica, credential: ProbeCredential): Promise<void> {
     const action = "token" in credential ? "delete" : "revoke";
     await this.#record(replica, { action, subjects: [credential.name] }, async (server) => {
       await this.#mesh.runCommandOrThrow(["token", action, credential.name], [server]);

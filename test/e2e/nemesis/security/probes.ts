@@ -4,25 +4,25 @@ import type { Mesh } from "../mesh.ts";
 import { pick } from "../schedule.ts";
 import type { ZoneReplica } from "../zones.ts";
 import { enrol, probeWithGet, type Verdict } from "./attempts.ts";
-import type { Credential } from "./credentials.ts";
+import type { ProbeCredential } from "./credentials.ts";
 
 /** A port, and the kinds of credentials that are tried at it. */
 interface ProbeTarget {
   readonly door: string;
-  readonly kinds: readonly Credential["kind"][];
+  readonly kinds: readonly ProbeCredential["kind"][];
   /** The pause between attempts, most of which cost a TLS handshake. */
   readonly pauseMs: number;
-  readonly attempt: (credential: Credential) => Promise<Verdict>;
+  readonly attempt: (credential: ProbeCredential) => Promise<Verdict>;
 }
 
 /** Continuously presents valid and invalid credentials, and records the outcomes. */
-export class Probes {
+export class CredentialProber {
   readonly #mesh: Mesh;
-  readonly #credentials: readonly Credential[];
+  readonly #credentials: readonly ProbeCredential[];
   readonly #random: Random;
 
   /** @param credentials a live list, to which the operator appends */
-  constructor(mesh: Mesh, credentials: readonly Credential[], random: Random) {
+  constructor(mesh: Mesh, credentials: readonly ProbeCredential[], random: Random) {
     this.#mesh = mesh;
     this.#credentials = credentials;
     this.#random = random;
@@ -31,7 +31,7 @@ export class Probes {
   /** Starts probing a replica's ports. @returns a function that stops the probes */
   atReplica(replica: ZoneReplica): () => void {
     const paths = { admin: "/status", consul: "/v1/catalog/services", eureka: "/eureka/apps" };
-    const get = (scheme: string, port: keyof typeof paths) => (credential: Credential) =>
+    const get = (scheme: string, port: keyof typeof paths) => (credential: ProbeCredential) =>
       probeWithGet(`${scheme}://${replica.address(port)}${paths[port]}`, credential);
     const plain = (["admin", "consul", "eureka"] as const).map((port) => ({
       door: `${port} in plaintext`,

@@ -1,4 +1,4 @@
-import { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
+import { MemberCallHandlers } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
 import { ClusterCa } from "../../../../src/apps/control-plane/identity/io/cluster-ca.ts";
 import type { RestoreMark } from "../../../../src/apps/control-plane/identity/io/revocation/stale-state-gate.ts";
 import type {
@@ -18,7 +18,7 @@ import {
   type Identity,
   principalOf,
 } from "../../../../src/shared/listener/authenticator.ts";
-import type { Member } from "../../../../src/shared/listener/mesh-callers.ts";
+import type { MeshMember } from "../../../../src/shared/listener/mesh-callers.ts";
 import type { Clock } from "../../../../src/shared/timing/clock.ts";
 import { quietLog } from "../../../support/control-plane/control-plane.ts";
 import type { SimProcess } from "../../sim-process.ts";
@@ -47,7 +47,7 @@ export class CaProcess {
   readonly #tls: SimTls;
   readonly #authenticator: Authenticator;
   /** Caches verified members by certificate chain, as a connection would. */
-  readonly #verified = new Map<string, Member>();
+  readonly #verified = new Map<string, MeshMember>();
   #plane: ControlPlane | undefined;
 
   constructor({ process, clock, tls, files, save, restoreMark }: CaProcessOptions) {
@@ -88,8 +88,10 @@ export class CaProcess {
     return this.#plane?.resources.store.state.isWritable === true;
   }
 
-  get calls(): MemberCalls | undefined {
-    return this.ca && this.#plane && new MemberCalls(this.ca, this.#plane.access.guard, quietLog);
+  get calls(): MemberCallHandlers | undefined {
+    return (
+      this.ca && this.#plane && new MemberCallHandlers(this.ca, this.#plane.access.guard, quietLog)
+    );
   }
 
   /** @returns why a client that trusts `roots` rejects this replica's certificate; `undefined` if it accepts */
@@ -133,7 +135,7 @@ export class CaProcess {
     }
   }
 
-  #memberOf({ callers }: ClusterCa, chain: string): Member | string {
+  #memberOf({ callers }: ClusterCa, chain: string): MeshMember | string {
     const [leaf] = this.#tls.parse(chain);
     if (leaf === undefined) return "that is no certificate";
     const roots = callers.certificates.current().clientCa ?? "";

@@ -1,7 +1,7 @@
-import type { Refusals } from "../../../../src/apps/control-plane/identity/core/refusals.ts";
-import { validToken } from "../../../../src/apps/control-plane/identity/core/tokens.ts";
+import type { RevocationState } from "../../../../src/apps/control-plane/identity/core/refusals.ts";
+import { validateToken } from "../../../../src/apps/control-plane/identity/core/tokens.ts";
 import { readJoinToken } from "../../../../src/identity/core/token-text.ts";
-import { digestOf } from "../../../../src/identity/tls/keys.ts";
+import { sha256Base64Url } from "../../../../src/identity/tls/keys.ts";
 import { isRevoked } from "../../../../src/shared/core/trust.ts";
 import type { CaProcess } from "./ca-process.ts";
 import type { SimMember } from "./sim-member.ts";
@@ -11,7 +11,7 @@ export interface Credential {
   readonly name: string;
   isAcceptedBy(replica: CaProcess): boolean;
   /** Whether `refusals` invalidates this credential. */
-  isEndedIn(refusals: Refusals): boolean;
+  isEndedIn(refusals: RevocationState): boolean;
 }
 
 export interface SimToken extends Credential {
@@ -26,7 +26,7 @@ export const ANONYMOUS_CREDENTIAL: Credential = {
   isEndedIn: ({ strictSinceMs }) => strictSinceMs > 0,
 };
 
-export function certificateOf(member: SimMember): Credential {
+export function certificateCredential(member: SimMember): Credential {
   return {
     name: `the certificate of ${member.name}`,
     isAcceptedBy: (replica) => replica.acceptsCertificate(member.cert),
@@ -35,8 +35,12 @@ export function certificateOf(member: SimMember): Credential {
   };
 }
 
-export function tokenOf(name: string, id: string, text: string, isBearer: boolean): SimToken {
-  const shown = isBearer || { id, secretHash: digestOf(readJoinToken(text).secret), isBearer };
+export function aSimToken(name: string, id: string, text: string, isBearer: boolean): SimToken {
+  const shown = isBearer || {
+    id,
+    secretHash: sha256Base64Url(readJoinToken(text).secret),
+    isBearer,
+  };
   return {
     name: `${isBearer ? "bearer" : "join"} token ${name}`,
     id,
@@ -46,7 +50,9 @@ export function tokenOf(name: string, id: string, text: string, isBearer: boolea
       if (shown === true) return replica.acceptsBearer(text);
       const { ca } = replica;
       if (ca === undefined || ca.staleStateGate.whyOutdated !== undefined) return false;
-      return typeof validToken(ca.shared.current.authority, shown, ca.members.nowMs) === "object";
+      return (
+        typeof validateToken(ca.shared.current.authority, shown, ca.members.nowMs) === "object"
+      );
     },
     isEndedIn: ({ revoked, deleted }) => [...revoked, ...deleted].some((one) => one.name === id),
   };

@@ -4,7 +4,7 @@ import {
   secretsFor,
 } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { readJoinToken } from "../../../../src/identity/core/token-text.ts";
-import { newKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
 import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { serviceKey } from "../../../../src/shared/core/names.ts";
 import { resourceKey } from "../../../../src/shared/core/resource.ts";
@@ -15,7 +15,7 @@ import type { SimReplica } from "../../sim-replica.ts";
 import type { CaMachine } from "./ca-machine.ts";
 import type { CaProcess } from "./ca-process.ts";
 import type { SecureMesh } from "./secure-mesh.ts";
-import { ADMIN, pick } from "./trust-changes.ts";
+import { ADMIN_PRINCIPAL, pickByIndex } from "./trust-changes.ts";
 
 const MONTHS_MS = 60 * DAY_MS;
 const UNSIGNED = /^the key ([\w-]+)\.([\w-]+)\.(\w+) .* apply the resource again/;
@@ -64,7 +64,8 @@ export class MachineFaults {
 
   setClock({ who, what, durationMs }: Step): boolean {
     const { world, machines, members } = this.#mesh;
-    const machine = what % 5 === 0 ? pick([...members.keys()], who) : pick(machines, who);
+    const machine =
+      what % 5 === 0 ? pickByIndex([...members.keys()], who) : pickByIndex(machines, who);
     if (machine === undefined || this.#wrong !== undefined) return false;
     const { name } = "replica" in machine ? machine.replica : machine;
     this.#wrong = machine;
@@ -82,7 +83,7 @@ export class MachineFaults {
   /** Turns a member off temporarily. The member may reconnect to any replica. */
   switchOff({ who, durationMs }: Step): void {
     const { world, members } = this.#mesh;
-    const member = pick([...members.keys()], who);
+    const member = pickByIndex([...members.keys()], who);
     if (!member?.process.isAlive) return;
     world.say(`${member.name} is off for ${durationMs} ms`);
     member.process.kill();
@@ -95,7 +96,7 @@ export class MachineFaults {
     for (const machine of machines) {
       applyAgain(machine.replica);
       if (machine.files !== undefined) continue;
-      const helper = pick(running, Math.floor(world.random() * 12));
+      const helper = pickByIndex(running, Math.floor(world.random() * 12));
       if (helper === undefined || world.random() < 0.4) this.#restore(machine);
       else
         this.#rejoin(machine, helper).catch((error: Error) => {
@@ -114,12 +115,16 @@ export class MachineFaults {
       if (one.replicaId === replicaId && one.publicKey !== safeKey && !ca.shared.isOwn(one))
         await ca.administration.revoke(
           { name: one.holder, all: false, validateOnly: false },
-          ADMIN,
+          ADMIN_PRINCIPAL,
         );
     }
     const params = { role: "replica", names: [], isBearer: false, uses: 0, ttlMs: undefined };
-    const { text: token } = await ca.administration.createToken(params, world.addresses, ADMIN);
-    const key = newKey();
+    const { text: token } = await ca.administration.createToken(
+      params,
+      world.addresses,
+      ADMIN_PRINCIPAL,
+    );
+    const key = generateKey();
     const request = { token, publicKey: publicKeyOf(key), replicaId, machine: replicaId };
     const { authority } = await calls.join(
       { ...request, serviceAccountToken: "", presentId: "", natsAddress: "", natsPin: "" },
@@ -138,7 +143,7 @@ export class MachineFaults {
   }
 
   #machineOf(who: number): CaMachine {
-    return pick(this.#mesh.machines, who) as CaMachine;
+    return pickByIndex(this.#mesh.machines, who) as CaMachine;
   }
 }
 
@@ -151,7 +156,12 @@ function applyAgain(replica: SimReplica): void {
   const [, namespace, name = "", kind = ""] = UNSIGNED.exec(store?.state.problem ?? "") ?? [];
   if (store === undefined || namespace === undefined) return;
   const key = resourceKey(kind, serviceKey(namespace, name));
-  const change = { key, spec: store.history.get(key)?.spec, expected: "", changedBy: ADMIN.name };
+  const change = {
+    key,
+    spec: store.history.get(key)?.spec,
+    expected: "",
+    changedBy: ADMIN_PRINCIPAL.name,
+  };
   runOperatorCall(
     replica,
     async () => void (await store.write({ ...change, changeId: crypto.randomUUID() })),

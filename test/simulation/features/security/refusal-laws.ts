@@ -1,7 +1,7 @@
 import type { Authority } from "../../../../src/apps/control-plane/identity/core/authority.ts";
 import {
-  type Refusals,
-  refusalsOf,
+  type RevocationState,
+  revocationStateOf,
 } from "../../../../src/apps/control-plane/identity/core/refusals.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
 import { storeInvariantsOf } from "../../jetstream/store-laws.ts";
@@ -41,7 +41,7 @@ export class RevocationInvariants {
     jetStream.onStored.add(({ value = "" }) => {
       if (!value.includes("trustVersion")) return;
       const authority: Authority = JSON.parse(JSON.parse(value).spec.body);
-      const ended = this.#endedIn(refusalsOf(authority));
+      const ended = this.#endedIn(revocationStateOf(authority));
       this.#stored = { ended, replacedCount: jetStream.replacedCount };
       // A repair may put back an earlier state.
       for (const { stored } of storeInvariantsOf(world).hasRepair ? this.#duties.values() : [])
@@ -80,7 +80,7 @@ export class RevocationInvariants {
       const { authority } = shared.current;
       this.#requireRejection(
         replica,
-        this.#endedIn(refusalsOf(authority)),
+        this.#endedIn(revocationStateOf(authority)),
         "which it has refused before",
       );
       for (const [one, atMs] of this.#expiring)
@@ -167,14 +167,16 @@ export class RevocationInvariants {
     for (const one of ended) if (!always?.has(one)) always?.set(one, why);
   }
 
-  #endedIn(refusals: Refusals): Set<Credential> {
+  #endedIn(refusals: RevocationState): Set<Credential> {
     return new Set([...this.#asked].filter((one) => one.isEndedIn(refusals)));
   }
 
   /** Returns the credentials that a member rejects, based on its mode, revocations and receipt. */
   #endedFor(member: SimMember, receipt: string): Set<Credential> {
     const { revoked = [], mode } = member.identity?.trust() ?? {};
-    const kept: Refusals = JSON.parse(receipt.slice(receipt.indexOf(" ") + 1) || '{"deleted":[]}');
+    const kept: RevocationState = JSON.parse(
+      receipt.slice(receipt.indexOf(" ") + 1) || '{"deleted":[]}',
+    );
     return this.#endedIn({
       ...kept,
       revoked: revoked.map((name) => ({ name, untilMs: 0 })),

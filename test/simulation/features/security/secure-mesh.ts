@@ -5,7 +5,7 @@ import {
 } from "../../../../src/apps/control-plane/identity/core/authority.ts";
 import { Issuer } from "../../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
 import { createAuthority } from "../../../../src/apps/control-plane/identity/io/certificates/roots.ts";
-import { certify } from "../../../../src/apps/control-plane/identity/io/enrolment/enrolment.ts";
+import { issueCertificates } from "../../../../src/apps/control-plane/identity/io/enrolment/enrolment.ts";
 import {
   holderOf,
   newTokenId,
@@ -15,11 +15,11 @@ import {
   seal,
 } from "../../../../src/apps/control-plane/identity/io/state/sealed-secrets.ts";
 import { signAuthorityState } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
-import { newKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
 import type { World } from "../../world.ts";
 import { CaMachine, type StateFolder } from "./ca-machine.ts";
 import type { CaProcess } from "./ca-process.ts";
-import { type Credential, certificateOf } from "./credentials.ts";
+import { type Credential, certificateCredential } from "./credentials.ts";
 import { RevocationInvariants } from "./refusal-laws.ts";
 import { type MemberDependencies, SimMember } from "./sim-member.ts";
 import { simSigner } from "./sim-signer.ts";
@@ -52,7 +52,7 @@ export class SecureMesh implements MemberDependencies {
   async initCluster(): Promise<void> {
     const { random } = this.world;
     const nowMs = this.operator.process.clock.wallMs();
-    const keys = this.machines.map(newKey);
+    const keys = this.machines.map(generateKey);
     const { secrets, authority: first } = await createAuthority({
       trustDomain: "weir",
       mode: "permissive",
@@ -84,7 +84,7 @@ export class SecureMesh implements MemberDependencies {
   }
 
   admit(member: SimMember): void {
-    this.members.set(member, certificateOf(member));
+    this.members.set(member, certificateCredential(member));
   }
 
   /** The running replicas that have a CA. */
@@ -105,14 +105,19 @@ export class SecureMesh implements MemberDependencies {
   }
 
   async #certify(member: SimMember, open: OpenAuthority, issuedAtMs: number): Promise<void> {
-    const key = newKey();
+    const key = generateKey();
     const publicKey = publicKeyOf(key);
     const grant =
       member === this.operator
         ? ({ role: "operator", names: ["admin"] } as const)
         : ({ role: "service", names: ["default/orders"] } as const);
     const order = { ...grant, holder: holderOf(newTokenId(), publicKey), publicKey };
-    const { certificates, trust } = await certify(new Issuer(simSigner), open, order, issuedAtMs);
+    const { certificates, trust } = await issueCertificates(
+      new Issuer(simSigner),
+      open,
+      order,
+      issuedAtMs,
+    );
     member.start({
       key,
       certificates,

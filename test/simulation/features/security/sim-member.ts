@@ -16,7 +16,7 @@ import { simTransport } from "./sim-transport.ts";
 export interface MemberDependencies {
   readonly world: World;
   find(address: string): CaProcess | undefined;
-  /** See `TransportOptions.greets`. */
+  /** See `SimTransportOptions.greets`. */
   greets(member: SimMember, replica: CaProcess): () => void;
   learned(member: SimMember): void;
 }

@@ -1,4 +1,4 @@
-import type { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
+import type { MemberCallHandlers } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
 import {
   type IdentityApi,
   type IdentityConnection,
@@ -19,7 +19,7 @@ const MAX_DELAY_MS = 20;
 /** How soon a client notices that its connection has ended. */
 const NOTICE_MS = 2_000;
 
-export interface TransportOptions {
+export interface SimTransportOptions {
   readonly world: World;
   /** The clock of the member's process. */
   readonly clock: Clock;
@@ -34,10 +34,14 @@ interface ClientTls {
   readonly cert?: string;
 }
 
-type Handler<T> = (calls: MemberCalls, principal: Principal, signal: AbortSignal) => T | Promise<T>;
+type Handler<T> = (
+  calls: MemberCallHandlers,
+  principal: Principal,
+  signal: AbortSignal,
+) => T | Promise<T>;
 
 /** Simulates a member's transport to the identity service, including TLS and authentication checks. */
-export function simTransport(options: TransportOptions): IdentityTransport {
+export function simTransport(options: SimTransportOptions): IdentityTransport {
   const connect = (address: string, shown: ClientTls) => new SimConnection(options, address, shown);
   return {
     dialerOf: (identity: MeshIdentity) => (address) =>
@@ -49,13 +53,13 @@ export function simTransport(options: TransportOptions): IdentityTransport {
 }
 
 class SimConnection implements IdentityConnection {
-  readonly #options: TransportOptions;
+  readonly #options: SimTransportOptions;
   readonly #replica: CaProcess | undefined;
   readonly #shown: ClientTls;
   readonly #whyFailed: string | undefined;
   readonly #closed = new AbortController();
 
-  constructor(options: TransportOptions, address: string, shown: ClientTls) {
+  constructor(options: SimTransportOptions, address: string, shown: ClientTls) {
     this.#options = options;
     this.#replica = options.find(address);
     this.#shown = shown;

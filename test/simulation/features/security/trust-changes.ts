@@ -1,5 +1,5 @@
 import { DAY_MS } from "../../../../src/apps/control-plane/identity/core/authority.ts";
-import type { Administration } from "../../../../src/apps/control-plane/identity/io/api/administration.ts";
+import type { CaAdministration } from "../../../../src/apps/control-plane/identity/io/api/administration.ts";
 import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { isRevoked } from "../../../../src/shared/core/trust.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
@@ -7,7 +7,7 @@ import { storeInvariantsOf } from "../../jetstream/store-laws.ts";
 import type { Step } from "../../plan.ts";
 import { WALL_START_MS } from "../../sim-process.ts";
 import type { CaProcess } from "./ca-process.ts";
-import { ANONYMOUS_CREDENTIAL, type Credential, type SimToken, tokenOf } from "./credentials.ts";
+import { ANONYMOUS_CREDENTIAL, aSimToken, type Credential, type SimToken } from "./credentials.ts";
 import type { SecureMesh } from "./secure-mesh.ts";
 import type { SimMember } from "./sim-member.ts";
 
@@ -22,7 +22,7 @@ const RECENT = 3;
 
 const SHORT_TTL_MS = 5_000;
 
-export const ADMIN = { name: "spiffe://weir/operator/admin", peer: "" };
+export const ADMIN_PRINCIPAL = { name: "spiffe://weir/operator/admin", peer: "" };
 
 /** A token whose creation was confirmed, and that does not expire during the run. */
 interface CreatedToken {
@@ -68,8 +68,12 @@ export class TrustChanges {
     const ttlMs = what % 6 === 0 ? SHORT_TTL_MS : 30 * DAY_MS;
     const params = { role: "service", names: ["default/web"], isBearer, uses: 0, ttlMs };
     this.#at(who, `makes token ${name}`, async (administration) => {
-      const { text, token } = await administration.createToken(params, world.addresses, ADMIN);
-      const made = tokenOf(name, token.id, text, isBearer);
+      const { text, token } = await administration.createToken(
+        params,
+        world.addresses,
+        ADMIN_PRINCIPAL,
+      );
+      const made = aSimToken(name, token.id, text, isBearer);
       const isLasting = ttlMs > SHORT_TTL_MS && token.expiresAtMs > WALL_START_MS + DAY_MS;
       if (isLasting) this.#made.push({ token: made, replacedCount, joinCount: 0 });
       // The token expires during the run: it is short-lived, or a replica whose clock is behind created it.
@@ -79,7 +83,10 @@ export class TrustChanges {
 
   useToken({ what }: Step): void {
     const mesh = this.#mesh;
-    const made = pick(this.#made.filter(({ token }) => !token.isBearer).slice(-RECENT), what);
+    const made = pickByIndex(
+      this.#made.filter(({ token }) => !token.isBearer).slice(-RECENT),
+      what,
+    );
     if (made === undefined || mesh.members.size >= MAX_MEMBERS) return;
     const { token, replacedCount } = made;
     const member = mesh.newMember();
@@ -92,16 +99,17 @@ export class TrustChanges {
   }
 
   deleteToken({ who, what }: Step): void {
-    const token = pick(this.#made.slice(-RECENT), what)?.token;
+    const token = pickByIndex(this.#made.slice(-RECENT), what)?.token;
     if (token) this.#end(who, `deletes ${token.name}`, [token], (one) => one.deleteToken(token.id));
   }
 
   /** Revokes one member's certificate holder, or a token and all members that joined with it. */
   revoke({ who, what }: Step): void {
     const { members, operator } = this.#mesh;
-    const token = what % 3 === 0 ? pick(this.#made.slice(-RECENT), what >> 2)?.token : undefined;
+    const token =
+      what % 3 === 0 ? pickByIndex(this.#made.slice(-RECENT), what >> 2)?.token : undefined;
     const services = [...members.keys()].filter((one) => one !== operator);
-    const name = token?.id ?? pick(services, what >> 2)?.holder ?? "";
+    const name = token?.id ?? pickByIndex(services, what >> 2)?.holder ?? "";
     this.#revoked.push(name);
     const isMeant = ({ holder }: SimMember): boolean => holder.startsWith(name);
     const ended = [
@@ -109,7 +117,7 @@ export class TrustChanges {
       services.filter(isMeant).flatMap((one) => members.get(one) ?? []),
     ].flat();
     this.#end(who, `revokes ${ended.map((one) => one.name).join(" and ")}`, ended, (one) =>
-      one.revoke({ name, all: false, validateOnly: false }, ADMIN),
+      one.revoke({ name, all: false, validateOnly: false }, ADMIN_PRINCIPAL),
     );
   }
 
@@ -119,7 +127,7 @@ export class TrustChanges {
 
   rotate({ who, what }: Step): void {
     const { world, operator } = this.#mesh;
-    const step = pick(["root", "root", "finish", "issuers"], what) ?? "";
+    const step = pickByIndex(["root", "root", "finish", "issuers"], what) ?? "";
     if (step === "root") {
       if (this.mayHaveLostRoot || ++this.#rotationCount > MAX_ROTATIONS) return;
       this.#rotatedAtCount ??= jetStreamOf(world).replacedCount;
@@ -150,7 +158,7 @@ export class TrustChanges {
     who: number,
     what: string,
     ended: Credential[],
-    change: (one: Administration) => Promise<unknown>,
+    change: (one: CaAdministration) => Promise<unknown>,
   ): void {
     this.#at(who, what, (one, replica) => this.#mesh.laws.end(ended, replica, () => change(one)));
   }
@@ -158,14 +166,14 @@ export class TrustChanges {
   #at(
     who: number,
     what: string,
-    work: (one: Administration, replica: CaProcess) => Promise<void>,
+    work: (one: CaAdministration, replica: CaProcess) => Promise<void>,
   ): void {
     const { running } = this.#mesh;
     const replica =
-      pick(
+      pickByIndex(
         running.filter((one) => one.hasReadStore),
         who,
-      ) ?? pick(running, who);
+      ) ?? pickByIndex(running, who);
     const { administration } = replica?.ca ?? {};
     if (replica === undefined || administration === undefined) return;
     this.#report(`${replica.process.name} ${what}`, () => work(administration, replica));
@@ -183,6 +191,6 @@ export class TrustChanges {
   }
 }
 
-export function pick<T>(items: readonly T[], choice: number): T | undefined {
+export function pickByIndex<T>(items: readonly T[], choice: number): T | undefined {
   return items[choice % items.length];
 }

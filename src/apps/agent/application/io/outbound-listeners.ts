@@ -8,7 +8,7 @@ import { destinationOf } from "../../../../routing/core/upstream.ts";
 import type { PlacedUpstream } from "../../../../routing/core/upstream-places.ts";
 import { joinHostPort } from "../../../../shared/core/host-port.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
-import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
 import type { ListenerSpec, OpenListener } from "../../../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
 import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
@@ -26,7 +26,7 @@ export interface OutboundPorts {
 }
 
 interface OutboundDependencies extends TcpListenerOptions {
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   readonly security: ListenerSecurity;
   readonly servicePorts: { follow(port: ServicePort): () => void };
 }

@@ -1,4 +1,4 @@
-import type { CertificateValidity, FailureKind } from "./core/turns.ts";
+import type { CertificateValidity, OrderFailureKind } from "./core/turns.ts";
 
 export interface PemCertificatePair {
   readonly cert: string;
@@ -6,7 +6,7 @@ export interface PemCertificatePair {
 }
 
 export interface AuthorityFailure {
-  readonly kind: FailureKind;
+  readonly kind: OrderFailureKind;
   readonly problem: string;
   readonly retryAfterMs?: number | undefined;
   /** Whether the request had no effect, probably due to replica lag at the CA, and may be retried soon. */
@@ -70,7 +70,7 @@ export interface AccountStore {
 }
 
 /** An ACME server, with this gateway's account. */
-export interface Authority {
+export interface AcmeAuthority {
   /** Fetches the CA's time, in milliseconds since 1970; `undefined` if the CA does not send it. */
   wallMs(): AuthorityResult<number | undefined>;
   open(host: string): AuthorityResult<OpenedOrder>;
@@ -84,7 +84,7 @@ export interface SavedHost {
   readonly failure?:
     | {
         readonly directory: string;
-        readonly kind: FailureKind;
+        readonly kind: OrderFailureKind;
         readonly problem: string;
         readonly count: number;
         readonly atWallMs: number;

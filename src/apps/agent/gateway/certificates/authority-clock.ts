@@ -1,7 +1,7 @@
 import { formatDuration } from "../../../../shared/core/duration-text.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { Authority } from "./acme.ts";
+import type { AcmeAuthority } from "./acme.ts";
 import { orderBackoffMs } from "./core/turns.ts";
 
 /** The time is resynchronized this often, because the monotonic clock stops while a machine is suspended. */
@@ -16,7 +16,7 @@ const NOTABLE_SKEW_MS = 300_000;
 export class AuthorityClock {
   /** The error of the last request to the authority; `""` if it succeeded. */
   problem = "";
-  readonly #authority: Authority;
+  readonly #authority: AcmeAuthority;
   readonly #clock: Clock;
   readonly #log: Log;
   /** The authority's wall time minus the local monotonic time. */
@@ -25,7 +25,7 @@ export class AuthorityClock {
   #asksAtMs = Number.NEGATIVE_INFINITY;
   #failureCount = 0;
 
-  constructor(authority: Authority, clock: Clock, log: Log) {
+  constructor(authority: AcmeAuthority, clock: Clock, log: Log) {
     [this.#authority, this.#clock, this.#log] = [authority, clock, log];
   }
 

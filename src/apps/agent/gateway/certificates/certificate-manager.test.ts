@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
-import { AcmeFixture, Disk, SHOP } from "../../../../../test/support/identity/acme-fixture.ts";
-import { partitionOrderableHosts } from "./core/hosts.ts";
+import {
+  AcmeFixture,
+  FakeHostStore,
+  SHOP_HOST,
+} from "../../../../../test/support/identity/acme-fixture.ts";
+import { selectHostsToOrder } from "./core/hosts.ts";
 import { orderBackoffMs } from "./core/turns.ts";
 
 const YEAR_MS = 365 * 86_400_000;
@@ -41,14 +45,14 @@ test("a gateway that has lost its disk is not ready until it receives the certif
   const again = fixture.gateway();
   await fixture.pass(10, () => again.manager.whyNotReady().length === 0);
   expect([again.manager.whyNotReady(), again.certs()]).toEqual([[], a.certs()]);
-  expect([fixture.orders.length, again.disk.hosts()]).toEqual([1, [SHOP]]);
+  expect([fixture.orders.length, again.disk.hosts()]).toEqual([1, [SHOP_HOST]]);
 });
 
 test("a restarted gateway serves its saved certificate while the CA and control plane are down", async () => {
   const { fixture, a } = await twoGateways();
   await a.stop();
   [fixture.isControlPlaneAway, fixture.outage] = [true, { kind: "away", problem: "refused" }];
-  fixture.hosts = [SHOP, "new.example.com"];
+  fixture.hosts = [SHOP_HOST, "new.example.com"];
   const again = fixture.gateway({ disk: a.disk });
   expect(again.certs()).toEqual(a.certs());
   await fixture.pass(6);
@@ -69,8 +73,11 @@ test("a gateway that is killed as its certificate is issued fetches it after the
 });
 
 test("a restarted gateway serves the challenge of its saved order from the start", async () => {
-  const [disk, challenge] = [new Disk(), { token: "t", answer: "t.account" }];
-  await disk.write({ host: SHOP, order: { directory: "first", url: "0", key: "k", challenge } });
+  const [disk, challenge] = [new FakeHostStore(), { token: "t", answer: "t.account" }];
+  await disk.write({
+    host: SHOP_HOST,
+    order: { directory: "first", url: "0", key: "k", challenge },
+  });
   expect(new AcmeFixture().gateway({ disk }).manager.issued.challenges).toEqual([challenge]);
 });
 
@@ -92,10 +99,10 @@ test("a gateway that cannot reach the CA lets another gateway order the certific
 
 test("a host that fails validation does not block other hosts, and backs off across gateways and restarts", async () => {
   const fixture = new AcmeFixture();
-  fixture.hosts = ["lost.example.com", SHOP];
+  fixture.hosts = ["lost.example.com", SHOP_HOST];
   fixture.misdirected.add("lost.example.com");
   const { a, b } = await twoGateways(fixture);
-  const attempts = () => fixture.orders.filter(({ host }) => host !== SHOP).length;
+  const attempts = () => fixture.orders.filter(({ host }) => host !== SHOP_HOST).length;
   expect([attempts(), b.certs().length]).toEqual([1, 1]);
   expect(a.manager.states()[0]).toMatchObject({ expiresAtMs: 0, problem: "the validation failed" });
   await fixture.pass(70);
@@ -152,11 +159,11 @@ test("orders follow the Route's hosts, and a re-added host reuses its unexpired 
   fixture.hosts = ["new.example.com"];
   await fixture.pass(20);
   expect(a.manager.states().map(({ name }) => name)).toEqual(["acme:new.example.com"]);
-  fixture.hosts = [SHOP];
+  fixture.hosts = [SHOP_HOST];
   await fixture.pass(20);
-  expect(fixture.orders.map(({ host }) => host)).toEqual([SHOP, "new.example.com"]);
+  expect(fixture.orders.map(({ host }) => host)).toEqual([SHOP_HOST, "new.example.com"]);
   await fixture.pass(600);
-  expect(a.disk.hosts()).toEqual([SHOP]);
+  expect(a.disk.hosts()).toEqual([SHOP_HOST]);
 });
 
 test("after a change of CA, the old certificate is served until the new CA issues one", async () => {
@@ -171,14 +178,14 @@ test("after a change of CA, the old certificate is served until the new CA issue
 });
 
 test("a full disk causes no extra order, and the certificate is saved once there is space", async () => {
-  const [fixture, disk] = [new AcmeFixture(), new Disk()];
+  const [fixture, disk] = [new AcmeFixture(), new FakeHostStore()];
   disk.isFull = true;
   const a = fixture.gateway({ disk });
   await fixture.pass(60);
   disk.isFull = false;
   await fixture.pass(40);
   expect(fixture.orders).toHaveLength(1);
-  expect([disk.read(SHOP)?.certificate?.cert]).toEqual(a.certs());
+  expect([disk.read(SHOP_HOST)?.certificate?.cert]).toEqual(a.certs());
 });
 
 test("a CA whose certificates are immediately due for renewal does not cause an order loop", async () => {
@@ -191,8 +198,8 @@ test("a CA whose certificates are immediately due for renewal does not cause an 
 
 test("hosts with a certificate file get no order, and ineligible hosts report the reason", async () => {
   const fixture = new AcmeFixture();
-  fixture.hosts = ["*.example.com", "*.example.org", "192.0.2.1", SHOP];
-  const { manager } = fixture.gateway({ files: ["*.example.org", SHOP] });
+  fixture.hosts = ["*.example.com", "*.example.org", "192.0.2.1", SHOP_HOST];
+  const { manager } = fixture.gateway({ files: ["*.example.org", SHOP_HOST] });
   await fixture.pass(20);
   expect(fixture.orders).toEqual([]);
   expect(manager.states().map(({ problem }) => problem.split(";")[0])).toEqual([
@@ -200,7 +207,7 @@ test("hosts with a certificate file get no order, and ineligible hosts report th
     "it is no DNS name",
   ]);
   const many = Array.from({ length: 251 }, (_, i) => `h${i}.example.com`);
-  expect(partitionOrderableHosts(many, (host) => host === many[250]).refused).toEqual([
+  expect(selectHostsToOrder(many, (host) => host === many[250]).refused).toEqual([
     { host: many[249], problem: expect.stringContaining("250 hosts at most") },
   ]);
 });

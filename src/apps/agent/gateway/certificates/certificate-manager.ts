@@ -2,14 +2,19 @@ import type { AcmeIssuedState } from "../../../../proxy/gateway.ts";
 import { formatDuration } from "../../../../shared/core/duration-text.ts";
 import type { CertificateState, GatewayNotes } from "../../../../shared/core/gateway-report.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
-import type { Authority, AuthorityFailure, Challenge } from "./acme.ts";
+import type { AcmeAuthority, AuthorityFailure, Challenge } from "./acme.ts";
 import { AuthorityClock } from "./authority-clock.ts";
-import { partitionOrderableHosts } from "./core/hosts.ts";
-import { ALONE_AFTER_MS, decideOrderAction, failureForPeers, isRenewalDue } from "./core/turns.ts";
+import { selectHostsToOrder } from "./core/hosts.ts";
+import {
+  decideOrderAction,
+  isRenewalDue,
+  ORDER_ALONE_AFTER_MS,
+  withPeerHeadStart,
+} from "./core/turns.ts";
 import type { GatewayPeerNote } from "./note.ts";
 import { completeOrder } from "./order.ts";
-import { Peers } from "./peers.ts";
-import { Site, type SiteDependencies } from "./site.ts";
+import { PeerGateways } from "./peers.ts";
+import { AcmeSite, type SiteDependencies } from "./site.ts";
 
 /** The limit on concurrent orders. Certificate authorities allow about twenty requests per second. */
 const MAX_ORDERS = 5;
@@ -23,7 +28,7 @@ const CONNECT_MS = 5_000;
 
 export interface CertificateManagerDependencies extends SiteDependencies {
   readonly runId: string;
-  readonly authority: Authority;
+  readonly authority: AcmeAuthority;
 }
 
 export interface ManagedGateway {
@@ -37,12 +42,12 @@ export interface ManagedGateway {
 export class CertificateManager {
   readonly #deps: CertificateManagerDependencies;
   readonly #time: AuthorityClock;
-  readonly #peers: Peers;
+  readonly #peers: PeerGateways;
   /** Includes hosts removed from the Route until their certificates expire, so that a rollback needs no new order. */
-  readonly #sites = new Map<string, Site>();
+  readonly #sites = new Map<string, AcmeSite>();
   #gateway: ManagedGateway | undefined;
-  #wanted: readonly Site[] = [];
-  #refused: ReturnType<typeof partitionOrderableHosts>["refused"] = [];
+  #wanted: readonly AcmeSite[] = [];
+  #refused: ReturnType<typeof selectHostsToOrder>["refused"] = [];
   #served: AcmeIssuedState = { certificates: [], challenges: [] };
   #hostsText: string | undefined;
   #roundCount = 0;
@@ -52,8 +57,8 @@ export class CertificateManager {
   constructor(deps: CertificateManagerDependencies) {
     this.#deps = deps;
     this.#time = new AuthorityClock(deps.authority, deps.clock, deps.log);
-    this.#peers = new Peers(deps.runId, deps);
-    for (const host of deps.store.hosts()) this.#sites.set(host, new Site(host, deps));
+    this.#peers = new PeerGateways(deps.runId, deps);
+    for (const host of deps.store.hosts()) this.#sites.set(host, new AcmeSite(host, deps));
     this.#serve();
   }
 
@@ -113,7 +118,7 @@ export class CertificateManager {
         validFromMs: site.ownLife?.validFromMs ?? 0,
         claim: claimOf(site),
         resumes: this.#resumes(site) || undefined,
-        failure: failureForPeers(site.failure),
+        failure: withPeerHeadStart(site.failure),
       })),
       challenges: this.#challenges,
       serves: this.#peers.challenges.map(({ token }) => token),
@@ -137,7 +142,7 @@ export class CertificateManager {
   }
 
   /** Whether the site's order will be resumed. A rejected order does not count, as this gateway may be at fault. */
-  #resumes({ order }: Site): boolean {
+  #resumes({ order }: AcmeSite): boolean {
     return order !== undefined && this.#time.problem === "" && order.isRejected !== true;
   }
 
@@ -149,7 +154,7 @@ export class CertificateManager {
     const { unsureForMs } = this.#peers;
     const hasLostDisk = lacking.length > 0 && lacking.length === this.#wanted.length;
     if (unsureForMs !== undefined)
-      return unsureForMs >= (hasLostDisk ? ALONE_AFTER_MS : CONNECT_MS);
+      return unsureForMs >= (hasLostDisk ? ORDER_ALONE_AFTER_MS : CONNECT_MS);
     return lacking.every(({ host, ownLife }) =>
       this.#peers.of(host).every(({ validFromMs }) => validFromMs <= (ownLife?.validFromMs ?? 0)),
     );
@@ -164,12 +169,12 @@ export class CertificateManager {
     this.#forgetExpired(all);
     if (hosts.join() === this.#hostsText) return;
     this.#hostsText = hosts.join();
-    const { wanted, refused } = partitionOrderableHosts(
+    const { wanted, refused } = selectHostsToOrder(
       hosts,
       (host) => this.#sites.get(host)?.life !== undefined,
     );
     for (const site of this.#wanted) site.claimedRounds = undefined;
-    this.#wanted = wanted.map((host) => this.#sites.get(host) ?? new Site(host, this.#deps));
+    this.#wanted = wanted.map((host) => this.#sites.get(host) ?? new AcmeSite(host, this.#deps));
     for (const site of this.#wanted) this.#sites.set(site.host, site);
     this.#refused = refused;
     for (const fields of refused)
@@ -188,7 +193,7 @@ export class CertificateManager {
     }
   }
 
-  #takeTurn(site: Site): void {
+  #takeTurn(site: AcmeSite): void {
     for (const other of this.#peers.of(site.host)) site.adoptPeerFailure(other);
     const claimedRounds = site.claimedRounds === undefined ? 0 : site.claimedRounds + 1;
     const turn = () =>
@@ -213,7 +218,7 @@ export class CertificateManager {
     if (turn() === "order") void this.#order(site);
   }
 
-  async #order(site: Site): Promise<void> {
+  async #order(site: AcmeSite): Promise<void> {
     const { host } = site;
     const { log } = this.#deps;
     [site.isOrdering, site.isHurried] = [true, false];
@@ -239,7 +244,7 @@ export class CertificateManager {
     this.#serve();
   }
 
-  #judged({ ownLife }: Site, why: string | undefined): AuthorityFailure | undefined {
+  #judged({ ownLife }: AcmeSite, why: string | undefined): AuthorityFailure | undefined {
     if (why !== undefined)
       return { kind: "refused", problem: `the issued certificate is unusable: ${why}` };
     if (ownLife === undefined || !isRenewalDue(ownLife, this.#time.wallMs())) return undefined;
@@ -272,7 +277,10 @@ export class CertificateManager {
 
 const NO_MEETING = "no control plane tells whether another gateway orders it";
 
-function claimOf({ isOrdering, claimedRounds }: Site): GatewayPeerNote["hosts"][number]["claim"] {
+function claimOf({
+  isOrdering,
+  claimedRounds,
+}: AcmeSite): GatewayPeerNote["hosts"][number]["claim"] {
   if (isOrdering) return "ordering";
   return claimedRounds === undefined ? undefined : "wanted";
 }

@@ -4,7 +4,7 @@ import type { DataPlane } from "../../../../proxy/data-plane.ts";
 import type {
   AcmeIssuedState,
   AcmeSettings,
-  ExposedRoute,
+  ExposedRouteRef,
   GatewaySettings,
   PublicCertificates,
 } from "../../../../proxy/gateway.ts";
@@ -107,7 +107,7 @@ async function newCertificateManager(
 /** Sends reports to the replica that serves the gateway's Watch stream, so reports follow its failover. */
 function reporter(
   runId: string,
-  { namespace, service: route }: ExposedRoute,
+  { namespace, service: route }: ExposedRouteRef,
   { plane, openApi }: CertificatesOptions,
 ) {
   let open: { readonly address: string; readonly api: ControlPlaneApi } | undefined;

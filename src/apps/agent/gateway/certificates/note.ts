@@ -32,10 +32,16 @@ const schema = z.object({
 
 export type GatewayPeerNote = z.infer<typeof schema>;
 
-export type Peer = GatewayPeerNote & { readonly runId: string };
+export type PeerGateway = GatewayPeerNote & { readonly runId: string };
 
 /** @returns `undefined` if the note is invalid */
-export function parsePeerNote({ runId, note }: { runId: string; note: string }): Peer | undefined {
+export function parsePeerNote({
+  runId,
+  note,
+}: {
+  runId: string;
+  note: string;
+}): PeerGateway | undefined {
   try {
     return { ...schema.parse(JSON.parse(note)), runId };
   } catch {

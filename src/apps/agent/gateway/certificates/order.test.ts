@@ -3,17 +3,17 @@ import { expect, onTestFinished, test } from "vitest";
 import { quietLog as log } from "../../../../../test/support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import {
+  type AcmeReply,
   acmeProblem,
   BoulderMock,
   ORDER_STEPS,
-  type Reply,
 } from "../../../../../test/support/identity/boulder-mock.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { acmeAuthority } from "./io/acme-authority.ts";
 import { AcmeFolder } from "./io/acme-folder.ts";
 import { siteKeys } from "./io/site-keys.ts";
 import { completeOrder } from "./order.ts";
-import { Site } from "./site.ts";
+import { AcmeSite } from "./site.ts";
 
 const HOST = "shop.example.com";
 const ISSUED = { value: { cert: expect.stringContaining("BEGIN CERTIFICATE") } };
@@ -38,7 +38,7 @@ async function aCustomer() {
   const deps = { directory: mock.directory, store, keys: siteKeys(), clock, log };
   const gateway = { isStopped: false };
   const attempt = (host = HOST, email?: string) =>
-    completeOrder(new Site(host, deps), {
+    completeOrder(new AcmeSite(host, deps), {
       ...deps,
       authority: acmeAuthority({ ...deps, email, ca: undefined, softwareVersion: "1" }),
       wallMs: clock.wallMs,
@@ -68,7 +68,7 @@ test.each(
   ]),
 )("an ACME order continues after the %s of the step %s is lost", async (lost, step) => {
   const { mock, attempt, counts } = await aCustomer();
-  let failure: Reply | undefined = acmeProblem(503, "rateLimited");
+  let failure: AcmeReply | undefined = acmeProblem(503, "rateLimited");
   if (lost === "request") mock.before = (one) => (one === step ? failure : undefined);
   else mock.after = async (one, reply) => (one === step && failure) || reply;
   expect(await attempt()).toMatchObject({ kind: "away" });
@@ -95,7 +95,7 @@ test("a 409 response to a challenge is treated as a validation in progress", asy
   expect(await attempt()).toMatchObject(ISSUED);
 });
 
-test.each<[string, Reply]>([
+test.each<[string, AcmeReply]>([
   ["404", acmeProblem(404, "malformed")],
   ["403", acmeProblem(403, "unauthorized")],
   ["a web page", [200, "<p>Maintenance"]],
@@ -181,7 +181,7 @@ test.each(["open", "finalize"])(
   },
 );
 
-test.each<[string, Reply]>([
+test.each<[string, AcmeReply]>([
   ["the page of a firewall", [403, "<p>Blocked"]],
   ["badNonce", acmeProblem(400, "badNonce")],
 ])("an issued certificate is not lost when polling its order returns %s", async (_, reply) => {
@@ -201,7 +201,7 @@ test("during CA outages, a gateway causes at most five failed validations per ho
   for (let count = 1; time.nowMs < 3_600_000; count++) {
     const outcome = await attempt();
     if ("value" in outcome) throw new Error("the host should be unreachable");
-    const site = new Site(HOST, deps);
+    const site = new AcmeSite(HOST, deps);
     time.nowMs += site.recordFailure(outcome, count);
     await site.file.finished();
   }

@@ -1,7 +1,7 @@
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import type {
-  Authority,
+  AcmeAuthority,
   AuthorityFailure,
   AuthorityResult,
   CertificateKeyOperations,
@@ -10,7 +10,7 @@ import type {
   PemCertificatePair,
   SavedOrder,
 } from "./acme.ts";
-import type { Site } from "./site.ts";
+import type { AcmeSite } from "./site.ts";
 
 /** The initial polling interval, and the amount added after each poll. It is short because an order takes seconds. */
 const POLL_STEP_MS = 250;
@@ -36,7 +36,7 @@ const UNFINISHED: AuthorityFailure = {
 };
 
 export interface OrderDependencies {
-  readonly authority: Authority;
+  readonly authority: AcmeAuthority;
   readonly keys: CertificateKeyOperations;
   readonly clock: Clock;
   /** The authority's time, in milliseconds since 1970. */
@@ -50,7 +50,7 @@ type Outcome = Awaited<AuthorityResult<PemCertificatePair>>;
 
 /** Completes the site's saved order, or a new one. After a failure, the site keeps the order unless it is invalid or has expired. */
 export async function completeOrder(
-  site: Site,
+  site: AcmeSite,
   deps: OrderDependencies,
 ): AuthorityResult<PemCertificatePair> {
   const wasInterrupted = isValidating(site) && site.failure !== undefined;
@@ -72,7 +72,7 @@ export async function completeOrder(
   return { ...outcome, retryAfterMs: Math.max(outcome.retryAfterMs ?? 0, VALIDATION_SPACING_MS) };
 }
 
-function isValidating({ order }: Site): boolean {
+function isValidating({ order }: AcmeSite): boolean {
   return order?.requested === "validation";
 }
 
@@ -80,7 +80,7 @@ function isValidating({ order }: Site): boolean {
 class OrderAttempt {
   /** Whether the order turned out to be invalid or expired. */
   isDropped = false;
-  readonly #site: Site;
+  readonly #site: AcmeSite;
   readonly #deps: OrderDependencies;
   readonly #startedAtMs: number;
   readonly #expiresAtMs: number;
@@ -92,7 +92,7 @@ class OrderAttempt {
   /** The failure to return if the attempt times out. */
   #obstacle = UNFINISHED;
 
-  constructor(site: Site, order: SavedOrder, deps: OrderDependencies) {
+  constructor(site: AcmeSite, order: SavedOrder, deps: OrderDependencies) {
     [this.#site, this.#order, this.#deps] = [site, order, deps];
     this.#startedAtMs = deps.clock.nowMs();
     this.#expiresAtMs = order.expiresAtMs ?? deps.wallMs() + DEFAULT_LIFE_MS;

@@ -1,17 +1,17 @@
 import type { GatewayNotes } from "../../../../shared/core/gateway-report.ts";
 import type { Challenge } from "./acme.ts";
 import type { OrderDecisionInput } from "./core/turns.ts";
-import { type GatewayPeerNote, type Peer, parsePeerNote } from "./note.ts";
-import type { Site, SiteDependencies } from "./site.ts";
+import { type GatewayPeerNote, type PeerGateway, parsePeerNote } from "./note.ts";
+import type { AcmeSite, SiteDependencies } from "./site.ts";
 
 /** The characters that certificates may take in a note to peers: a third of the note, or about twenty certificates. */
 const MAX_PARCELS_SIZE = 80_000;
 
 /** The state of the other gateways of a Route, as reported in the last coordination round. */
-export class Peers {
+export class PeerGateways {
   readonly #runId: string;
   readonly #deps: SiteDependencies;
-  #all: readonly Peer[] = [];
+  #all: readonly PeerGateway[] = [];
   #byHost = new Map<string, OrderDecisionInput["others"]>();
   /** The unusable certificates received, by peer run id and host. This gateway ignores those offers. */
   readonly #refused = new Map<string, Map<string, number>>();
@@ -44,7 +44,7 @@ export class Peers {
   }
 
   /** Stores the peers' notes, and imports the certificates in them. @param answer `undefined` without a control plane */
-  receiveNotes(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, Site>): void {
+  receiveNotes(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, AcmeSite>): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
     else this.#unsureSinceMs ??= this.#deps.clock.nowMs();
     // Without a control plane, keep the peers' challenges. Drop their claims and backoffs, which no update would end.
@@ -63,7 +63,7 @@ export class Peers {
   }
 
   /** Returns the certificates that peers lack, each encrypted for its recipient. */
-  parcels(sites: ReadonlyMap<string, Site>): GatewayPeerNote["parcels"] {
+  parcels(sites: ReadonlyMap<string, AcmeSite>): GatewayPeerNote["parcels"] {
     const lacking = this.#alike().flatMap((peer) =>
       peer.hosts.flatMap(({ host, validFromMs }) => {
         const { pair, ownLife } = sites.get(host) ?? {};
@@ -84,11 +84,11 @@ export class Peers {
     return parcels;
   }
 
-  #alike(): Peer[] {
+  #alike(): PeerGateway[] {
     return this.#all.filter(({ directory }) => directory === this.#deps.directory);
   }
 
-  #receive({ runId, parcels, hosts }: Peer, sites: ReadonlyMap<string, Site>): void {
+  #receive({ runId, parcels, hosts }: PeerGateway, sites: ReadonlyMap<string, AcmeSite>): void {
     for (const { host, sealed } of parcels.filter(({ to }) => to === this.#runId)) {
       const site = sites.get(host);
       const offeredMs = hosts.find((one) => one.host === host)?.validFromMs ?? 0;
@@ -102,7 +102,7 @@ export class Peers {
     }
   }
 
-  #take(site: Site, sealed: string): void {
+  #take(site: AcmeSite, sealed: string): void {
     const { keys, log } = this.#deps;
     const { host } = site;
     const pair = keys.open(sealed);

@@ -12,9 +12,9 @@ import type {
 } from "./acme.ts";
 import {
   type CertificateValidity,
-  type Failure,
   type HostNote,
-  MAX_WAIT_MS,
+  MAX_ORDER_BACKOFF_MS,
+  type OrderFailure,
   orderBackoffMs,
 } from "./core/turns.ts";
 
@@ -27,7 +27,7 @@ export interface SiteDependencies {
 }
 
 /** One host: its certificate, its order and its failures, in memory and on disk. */
-export class Site {
+export class AcmeSite {
   readonly host: string;
   readonly file: RetriedSave;
   /** The number of rounds in which this gateway has announced its claim; `undefined` without a claim. */
@@ -69,7 +69,7 @@ export class Site {
     return this.#own(this.#saved.failure)?.problem ?? "";
   }
 
-  get failure(): Failure | undefined {
+  get failure(): OrderFailure | undefined {
     const failure = this.#own(this.#saved.failure);
     const waitMs = Math.max(0, Math.round(this.#waitsUntilMs - this.#deps.clock.nowMs()));
     return failure && { kind: failure.kind, count: failure.count, waitMs };
@@ -86,7 +86,7 @@ export class Site {
     if ((life?.validFromMs ?? 0) < (this.life?.validFromMs ?? 0)) return;
     const { atWallMs = 0, waitMs = 0 } = saved.failure ?? {};
     // The remaining backoff is capped at its original length, in case the clock has jumped.
-    const leftMs = Math.min(atWallMs + waitMs - clock.wallMs(), waitMs, MAX_WAIT_MS);
+    const leftMs = Math.min(atWallMs + waitMs - clock.wallMs(), waitMs, MAX_ORDER_BACKOFF_MS);
     if (atWallMs !== this.#saved.failure?.atWallMs) this.#waitsUntilMs = clock.nowMs() + leftMs;
     [this.#saved, this.life] = [saved, life];
   }
@@ -126,7 +126,7 @@ export class Site {
       this.#wait(failure, "the order failed at another gateway");
   }
 
-  #wait(given: Failure, problem: string): void {
+  #wait(given: OrderFailure, problem: string): void {
     const { clock, directory } = this.#deps;
     this.#waitsUntilMs = clock.nowMs() + given.waitMs;
     const failure = { ...given, directory, problem, atWallMs: clock.wallMs() };

@@ -6,7 +6,7 @@ import { scratchFolder } from "../../../../../test/support/harness/scratch-folde
 import { TestCa } from "../../../../../test/support/identity/certificates.ts";
 import { AdmissionQueue } from "../../../../shared/core/admission-queue.ts";
 import { splitHostPort } from "../../../../shared/core/host-port.ts";
-import { Admission } from "../../../../shared/listener/admission.ts";
+import { ProgramAdmission } from "../../../../shared/listener/admission.ts";
 import { listen } from "../../../../shared/listener/listen.ts";
 import type { NamedCertificate } from "../tls/named-certificates.ts";
 import { publicAcceptor } from "./acceptor.ts";
@@ -18,7 +18,7 @@ async function aPublicPort() {
     key: readFileSync(files.key, "utf8"),
   } as NamedCertificate;
   const acceptor = publicAcceptor({
-    admission: new Admission(),
+    admission: new ProgramAdmission(),
     isBalancer: () => false,
     refused: vi.fn(),
     certificatesFor: () => [pair],

@@ -3,14 +3,17 @@ import { createServer } from "node:tls";
 import { awaitProxyHeader } from "../../../../proxy/tcp/await-proxy-header.ts";
 import type { ProxyHeader } from "../../../../proxy/tcp/proxy-protocol.ts";
 import { withoutIpv4Mapping } from "../../../../shared/core/ip-address.ts";
-import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
 import type { Acceptor } from "../../../../shared/listener/listen.ts";
-import { HANDSHAKE_TIMEOUT_MS, SERVER_GROUPS } from "../../../../shared/listener/tls-options.ts";
+import {
+  HANDSHAKE_TIMEOUT_MS,
+  SERVER_TLS_GROUPS,
+} from "../../../../shared/listener/tls-options.ts";
 import { awaitServerName } from "../tls/client-hello.ts";
 import type { NamedCertificate } from "../tls/named-certificates.ts";
 
 export interface AcceptorOptions {
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   /** Whether a peer begins its connections with a PROXY header. */
   readonly isBalancer: (address: string) => boolean;
   readonly refused: (why: string) => void;
@@ -70,7 +73,7 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
  * a pair, and in Node 22 also offers the default certificate if its key type differs.
  */
 function handshakes(
-  admission: Admission,
+  admission: ProgramAdmission,
   certificatesFor: NonNullable<AcceptorOptions["certificatesFor"]>,
   accept: (socket: Socket) => void,
 ): (socket: Socket) => void {
@@ -102,7 +105,7 @@ function newServer(chosen: readonly NamedCertificate[], accept: (socket: Socket)
   const options = {
     cert: chosen.map(({ cert }) => cert),
     key: chosen.map(({ key }) => key),
-    ecdhCurve: SERVER_GROUPS,
+    ecdhCurve: SERVER_TLS_GROUPS,
     ALPNProtocols: ["h2", "http/1.1"],
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
   };

@@ -1,26 +1,26 @@
 import type { ExchangeHandler } from "../../../../proxy/exchange.ts";
-import type { Edge, GatewaySettings, PublicPort } from "../../../../proxy/gateway.ts";
+import type { GatewayEdge, GatewaySettings, PublicPort } from "../../../../proxy/gateway.ts";
 import type { EndpointPools } from "../../../../proxy/relay/endpoint-pools.ts";
 import { ProxyListener } from "../../../../proxy/relay/proxy-listener.ts";
 import { refusalLog } from "../../../../proxy/tcp/tcp-listener.ts";
 import { ACME_PREFIX } from "../../../../routing/core/request-target.ts";
 import { portOf } from "../../../../shared/core/host-port.ts";
-import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
 import type { ListenOptions } from "../../../../shared/listener/listen.ts";
 import type { ListenerSpec } from "../../../../shared/listener/listener.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { Change } from "../../runtime/change.ts";
+import type { ConfigChange } from "../../runtime/change.ts";
 import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
 import { publicAcceptor } from "./acceptor.ts";
-import { GatewayCertificates, type NeededFiles } from "./served-certificates.ts";
+import { GatewayCertificates, type RequiredCertFiles } from "./served-certificates.ts";
 
 const HTTPS_PORT = 443;
 
 export interface PublicListenersOptions {
-  readonly edge: Edge;
+  readonly edge: GatewayEdge;
   readonly pools: EndpointPools;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
   readonly clock: Clock;
   readonly log: Log;
   /** The number of processes that share each port's connection limit. */
@@ -42,7 +42,11 @@ export class PublicListeners {
   }
 
   /** Prepares the certificates, and describes the listeners. Certificates change without replacing a listener. @throws MeshError */
-  prepare(settings: GatewaySettings, needed: NeededFiles, change: Change): ListenerSpec[] {
+  prepare(
+    settings: GatewaySettings,
+    needed: RequiredCertFiles,
+    change: ConfigChange,
+  ): ListenerSpec[] {
     const { ports, redirectPort } = settings;
     this.certificates.prepare(ports, needed, change);
     const secure = ports.findIndex(({ flag }) => flag === "--https");

@@ -3,7 +3,7 @@ import { type CertificateState, isOverdue } from "../../../../shared/core/gatewa
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { Change } from "../../runtime/change.ts";
+import type { ConfigChange } from "../../runtime/change.ts";
 import {
   certificatesFor,
   certificatesMatchingName,
@@ -12,7 +12,7 @@ import {
 } from "../tls/named-certificates.ts";
 import { PublicCertificateLoader } from "../tls/site-files.ts";
 
-export type NeededFiles = "some" | "new" | "none";
+export type RequiredCertFiles = "some" | "new" | "none";
 
 /** The certificates of all public ports of one process. Ports are identified by their index in the settings. */
 export class GatewayCertificates implements PublicCertificates {
@@ -32,7 +32,7 @@ export class GatewayCertificates implements PublicCertificates {
    * @param needed the files that must be usable: `some` of them, all that are `new`, or `none`
    * @throws MeshError INVALID_ARGUMENT
    */
-  prepare(ports: readonly PublicPort[], needed: NeededFiles, change: Change): void {
+  prepare(ports: readonly PublicPort[], needed: RequiredCertFiles, change: ConfigChange): void {
     const keyOf = ({ cert, key, host }: PublicCertificateLoader["paths"]) =>
       JSON.stringify([cert, key, host]);
     const known = new Map(this.#files.flat().map((one) => [keyOf(one.paths), one]));

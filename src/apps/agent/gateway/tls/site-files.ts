@@ -1,14 +1,14 @@
-import type { PublicCertificate } from "../../../../proxy/gateway.ts";
+import type { PublicCertificateFiles } from "../../../../proxy/gateway.ts";
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { CHECK_EVERY_MS } from "../../../../shared/tls/reloading-files.ts";
+import { FILE_POLL_MS } from "../../../../shared/tls/reloading-files.ts";
 import { CertificateFiles } from "../../../../shared/tls/server-certificates.ts";
 import { type NamedCertificate, namedCertificate } from "./named-certificates.ts";
 
 /** Loads one certificate of a public port. Unusable files do not block startup, and are retried until they load. */
 export class PublicCertificateLoader {
-  readonly paths: PublicCertificate;
+  readonly paths: PublicCertificateFiles;
   /** `undefined` while there is an `error`. */
   current: NamedCertificate | undefined;
   error: unknown;
@@ -16,7 +16,7 @@ export class PublicCertificateLoader {
   readonly #log: Log;
   #stop: () => void = () => undefined;
 
-  constructor(paths: PublicCertificate, clock: Clock, log: Log) {
+  constructor(paths: PublicCertificateFiles, clock: Clock, log: Log) {
     [this.paths, this.#clock, this.#log] = [paths, clock, log];
     this.#open();
   }
@@ -42,7 +42,7 @@ export class PublicCertificateLoader {
       if (this.error === undefined || problem !== errorMessage(this.error))
         this.#log.error({ file: cert, problem }, "a certificate cannot be used");
       this.error = error;
-      this.#stop = this.#clock.after(CHECK_EVERY_MS, () => this.#open());
+      this.#stop = this.#clock.after(FILE_POLL_MS, () => this.#open());
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { reserveOpenFiles } from "../../../../shared/process/open-files.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../../shared/process/release-memory.ts";
@@ -9,7 +9,7 @@ export function applyProcessLimits({
   admission,
 }: {
   readonly log: Log;
-  readonly admission: Admission;
+  readonly admission: ProgramAdmission;
 }): void {
   releaseStartMemory();
   limitHeapGrowth(admission);

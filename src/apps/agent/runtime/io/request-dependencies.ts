@@ -3,10 +3,10 @@ import type { FilterDependencies } from "../../../../proxy/filters/filter-depend
 import type { InboundListenerSpec } from "../../../../proxy/inbound-listener-spec.ts";
 import type { ConnectionPermits } from "../../../../proxy/relay/connection-permits.ts";
 import { EndpointPools } from "../../../../proxy/relay/endpoint-pools.ts";
-import { openInbound } from "../../../../proxy/relay/inbound-listener.ts";
+import { openInboundListener } from "../../../../proxy/relay/inbound-listener.ts";
 import { createInternalExchange } from "../../../../proxy/relay/own-exchange.ts";
 import { tunnelProber } from "../../../../proxy/tcp/tunnel-prober.ts";
-import type { Admission } from "../../../../shared/listener/admission.ts";
+import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
 import type { BindOptions } from "../../../../shared/listener/listener.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { systemNetwork } from "../../../../shared/network/local-network.ts";
@@ -30,7 +30,7 @@ export async function requestDependencies(
   deps: {
     readonly softwareVersion: string;
     readonly log: Log;
-    readonly admission: Admission;
+    readonly admission: ProgramAdmission;
     readonly identity: MeshIdentity | undefined;
     readonly permits: ConnectionPermits | undefined;
   },
@@ -48,7 +48,7 @@ export async function requestDependencies(
     signer: sessionSigner(settings.sessionKeyFile),
     openSpans: (url: string | undefined) => openOtlpSpanWriter({ url, softwareVersion, log }),
     openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
-      openInbound(spec, { ...bind, pools, admission, identity }),
+      openInboundListener(spec, { ...bind, pools, admission, identity }),
     tunnelProber: tunnelProber(pools.tls),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
@@ -62,7 +62,11 @@ function filterDependencies(pools: EndpointPools, stateDir: string): FilterDepen
   return {
     exchangeFor: (call, done) => createInternalExchange(pools, call, done),
     async tokenTools() {
-      const [{ parseVerifyingKeys: keysOf }, { download }, { keySetFiles }] = await Promise.all([
+      const [
+        { parseVerifyingKeys: keysOf },
+        { downloadUrl: download },
+        { createKeySetFileCache: keySetFiles },
+      ] = await Promise.all([
         import("../../../../proxy/filters/verifying-keys.ts"),
         import("../../../../proxy/filters/download.ts"),
         import("../../../../proxy/filters/key-set-files.ts"),
@@ -72,7 +76,7 @@ function filterDependencies(pools: EndpointPools, stateDir: string): FilterDepen
   };
 }
 
-function processStats(admission: Admission) {
+function processStats(admission: ProgramAdmission) {
   const { user, system } = process.cpuUsage();
   return {
     residentBytes: process.memoryUsage.rss(),

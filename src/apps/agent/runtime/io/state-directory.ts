@@ -1,7 +1,7 @@
 import { existsSync, rmdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { hash64 } from "../../../../shared/core/hash.ts";
-import { isHeldByAnother, lockFolder } from "../../../../shared/files/folder-lock.ts";
+import { isFolderLockedError, lockFolder } from "../../../../shared/files/folder-lock.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 
@@ -16,7 +16,7 @@ export interface CacheDirectory {
 }
 
 /** Distinguishes an agent without an id from other agents that share its state directory. */
-export interface AgentName {
+export interface AgentDiscriminator {
   /** The agent's main port, as configured. */
   readonly address: string;
   /** The name of the command that the agent runs. */
@@ -38,7 +38,7 @@ export interface ClaimedDirectory extends CacheDirectory {
 export function claimStateDirectory(
   stateDir: string,
   { id, takeOver }: { readonly id: string; readonly takeOver: boolean },
-  { address, program = "" }: AgentName,
+  { address, program = "" }: AgentDiscriminator,
   log: Log,
 ): ClaimedDirectory {
   const digest = hash64(id || `${address} ${program}`).toString(16);
@@ -53,7 +53,7 @@ export function claimStateDirectory(
     } catch (error) {
       // Only a lock held by another process counts. A read-only directory is allowed, and later writes report the
       // error.
-      return !isHeldByAnother(error);
+      return !isFolderLockedError(error);
     }
   };
   let hasName = lock(`agent-${digest}.lock`);

@@ -20,7 +20,7 @@ export interface CaptureRules {
   readonly proofAddress: string;
 }
 
-export const PROOF_PORT = 15_005;
+export const RULES_CHECK_PORT = 15_005;
 
 /** The rules contain only validated addresses and numbers, never names. */
 export function captureRules({
@@ -46,7 +46,7 @@ export function captureRules({
     `table inet ${table} {`,
     ...chain("upstreams", "nat hook output priority -100", [
       ...redirects,
-      redirect(proofAddress, PROOF_PORT, proofAddress),
+      redirect(proofAddress, RULES_CHECK_PORT, proofAddress),
     ]),
     ...chain("own_ports", "filter hook input priority 0", closing),
     "}\n",

@@ -7,12 +7,12 @@ import { listen } from "../../../../shared/listener/listen.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { tcpProber } from "../../../../shared/probe/tcp-prober.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
-import type { Change } from "../../runtime/change.ts";
+import type { ConfigChange } from "../../runtime/change.ts";
 import {
   type CaptureOptions,
   type CaptureRules,
   captureRules,
-  PROOF_PORT,
+  RULES_CHECK_PORT,
 } from "../core/capture-rules.ts";
 
 /** An absolute path, because /usr/sbin is not in the PATH of ordinary users. */
@@ -54,7 +54,7 @@ export class CaptureRuleManager {
    */
   async prepare(
     wanted: CaptureOptions,
-    change: Change,
+    change: ConfigChange,
     drained: () => Promise<void>,
   ): Promise<void> {
     const [former, formerRules, rules] = [this.#options, this.#rules, captureRules(wanted)];
@@ -157,7 +157,7 @@ function nft(args: readonly string[], input = ""): { output: string; problem: st
 async function isInForce({ proofAddress: host }: CaptureRules): Promise<boolean> {
   const port = { name: "--capture", flag: "another program's settings", takeOver: true };
   const proof = await listen(`${host}:${CAPTURE_PORT}`, port, (socket) => socket.destroy());
-  const ok = await acceptsTcpConnections({ host, port: PROOF_PORT });
+  const ok = await acceptsTcpConnections({ host, port: RULES_CHECK_PORT });
   await proof.stop();
   return ok;
 }

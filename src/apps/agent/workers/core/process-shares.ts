@@ -18,7 +18,7 @@ export function rateLimitKey({ service, limit, key }: LimitName): string {
 export type AgentDemand = ProcessDemand & { readonly processCount: number };
 
 /** Sums the demand of all processes for each rate limit. The result is keyed by `rateLimitKey`. */
-export function agentDemand(all: Iterable<readonly ProcessDemand[]>): Map<string, AgentDemand> {
+export function sumDemands(all: Iterable<readonly ProcessDemand[]>): Map<string, AgentDemand> {
   const sums = new Map<string, AgentDemand>();
   for (const one of [...all].flat()) {
     const { perSecond = 0, processCount = 0 } = sums.get(rateLimitKey(one)) ?? {};

@@ -1,8 +1,8 @@
 import { SECRET_NAMES } from "../../../../discovery/core/xds/workload.ts";
 import { Secret } from "../../../../gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
 import type { SecretDiscoveryServiceServer } from "../../../../gen/envoy/service/secret/v3/sds.ts";
-import { digestOf } from "../../../../identity/tls/keys.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { sha256Base64Url } from "../../../../identity/tls/keys.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { duplex } from "../../../../shared/grpc/server/handler.ts";
 import type { Log } from "../../../../shared/log/log.ts";
@@ -25,7 +25,7 @@ export function secretDiscovery(
           typeUrl: TYPE_URL,
           value: Buffer.from(Secret.encode(secretOf(identity, name)).finish()),
         }));
-        const versionInfo = digestOf(identity.svid().cert + identity.trust().roots);
+        const versionInfo = sha256Base64Url(identity.svid().cert + identity.trust().roots);
         stream.write({ versionInfo, resources, typeUrl: TYPE_URL, nonce: String(++sentCount) });
       };
       return {
@@ -63,6 +63,6 @@ function secretOf(identity: WorkloadIdentity, name: string): Secret {
     };
     return { name, type: { $case: "validationContext", value } };
   }
-  const description = `${echo(name)} is unknown; this socket has ${SECRET_NAMES.cert} (${id}) and ${SECRET_NAMES.roots}`;
+  const description = `${quoteUntrusted(name)} is unknown; this socket has ${SECRET_NAMES.cert} (${id}) and ${SECRET_NAMES.roots}`;
   throw invalidArgument([{ field: "resource_names", description }]);
 }

@@ -9,9 +9,9 @@ import {
 import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { Client, status as Code, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
-import type { CallEnd, MethodCall, MethodCaller } from "../method-caller.ts";
+import type { CallStatus, MethodCall, MethodCaller } from "../method-caller.ts";
 import { fetchDescriptorsByReflection } from "./method-reflection.ts";
-import { MethodRegistry, pathName } from "./method-registry.ts";
+import { MethodRegistry, methodPath } from "./method-registry.ts";
 
 /** Takes a gRPC target such as `weir:orders`. */
 export class GrpcMethodCaller implements MethodCaller {
@@ -26,7 +26,7 @@ export class GrpcMethodCaller implements MethodCaller {
     });
   }
 
-  async call(call: MethodCall, onAnswer: (message: unknown) => void): Promise<CallEnd> {
+  async call(call: MethodCall, onAnswer: (message: unknown) => void): Promise<CallStatus> {
     const registry = new MethodRegistry(await this.#files(call));
     const method = registry.method(call.method);
     const request = registry.request(method, call.message);
@@ -52,10 +52,10 @@ export class GrpcMethodCaller implements MethodCaller {
     request: Message,
     call: MethodCall,
     onAnswer: (answer: Message) => void,
-  ): Promise<CallEnd> {
+  ): Promise<CallStatus> {
     const { timeoutMs, signal } = call;
     const stream = this.#client.makeServerStreamRequest<Message, Message>(
-      `/${pathName(method)}`,
+      `/${methodPath(method)}`,
       (message) => Buffer.from(toBinary(method.input, message)),
       (bytes) => fromBinary(method.output, bytes),
       request,

@@ -46,7 +46,7 @@ export class MethodRegistry {
     const [only] = found;
     if (only !== undefined && found.length === 1) return only;
     const problem = only === undefined ? "there is no method" : "several methods are called";
-    const known = (only === undefined ? this.#methods : found).map(pathName).join(", ");
+    const known = (only === undefined ? this.#methods : found).map(methodPath).join(", ");
     throw new MeshError("INVALID_ARGUMENT", `${problem} ${text}; name one of ${known}`);
   }
 
@@ -68,7 +68,7 @@ export class MethodRegistry {
 }
 
 /** Returns a method's gRPC path, such as `orders.v1.OrderService/Get`. */
-export function pathName({ parent, name }: DescMethod): string {
+export function methodPath({ parent, name }: DescMethod): string {
   return `${parent.typeName}/${name}`;
 }
 

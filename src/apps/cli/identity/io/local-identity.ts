@@ -15,7 +15,7 @@ import { findNatsProgram } from "../../../../shared/nats/nats-program.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { describeAcceptedCallers } from "../../../control-plane/identity/core/accepted.ts";
 import { trustOf } from "../../../control-plane/identity/core/authority.ts";
-import { whyNotAdvertised } from "../../../control-plane/identity/core/nats-members.ts";
+import { advertiseProblem } from "../../../control-plane/identity/core/nats-members.ts";
 import {
   isInitialised,
   ownNatsMemberIn,
@@ -40,7 +40,7 @@ function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClust
   const address = parseHostPort(given) ? given : joinHostPort(withoutBrackets(given), GRPC_PORT);
   const isWhole =
     parseHostPort(given) !== undefined || !given.includes(":") || isIPv6(withoutBrackets(given));
-  const why = whyNotAdvertised(isWhole ? address : given);
+  const why = advertiseProblem(isWhole ? address : given);
   if (why !== "") throw new MeshError("INVALID_ARGUMENT", `--advertise: ${why}`);
   if (name !== undefined && name !== (former?.cluster ?? name) && !isAlone) {
     const message = `${stateDir} is that of the cluster ${former?.cluster}; to rename it, add --alone`;

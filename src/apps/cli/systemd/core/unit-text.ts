@@ -1,7 +1,7 @@
 /** Parsers for systemd unit settings. Source: "Environment" in systemd.exec(5). */
 
 /** The state directory of `weir-server.service`. */
-export const SERVER_UNIT_STATE = "/var/lib/weir-server";
+export const SERVER_UNIT_STATE_DIR = "/var/lib/weir-server";
 
 const ASSIGNMENT =
   /^[ \t]*([A-Za-z_]\w*)[ \t]*=[ \t]*(?:'([^']*)'|"((?:\\[\s\S]|[^"\\])*)"|((?:\\[\s\S]|[^\n\\])*))/gm;

@@ -10,12 +10,12 @@ import {
   withServer,
   withServices,
 } from "../../../../../test/support/check/changes.ts";
-import { aBus, aMember } from "../../../../../test/support/check/cluster.ts";
+import { aBusSummary, aClusterMember } from "../../../../../test/support/check/cluster.ts";
 import {
-  aListing,
+  anInstanceListing,
   aService,
+  CHECK_WALL_MS,
   healthyFacts,
-  WALL_MS,
 } from "../../../../../test/support/check/facts.ts";
 import type { MeshFacts, ServiceMeasures } from "../../../../diagnosis/facts.ts";
 import { ALARM_RULES } from "../alarm-rules.ts";
@@ -27,16 +27,21 @@ import { noticeText, noticeTitle, shortText } from "./notice-text.ts";
 const DAY_MS = 86_400_000;
 
 const CA = {
-  rootExpiresAtMs: WALL_MS + 61 * DAY_MS,
+  rootExpiresAtMs: CHECK_WALL_MS + 61 * DAY_MS,
   isOwnRoot: false,
   bearerTokens: [],
   unrenewed: [],
 };
 
-const TOKEN = { id: "a", name: "prometheus", expiresAtMs: WALL_MS + DAY_MS, lifeMs: 30 * DAY_MS };
+const TOKEN = {
+  id: "a",
+  name: "prometheus",
+  expiresAtMs: CHECK_WALL_MS + DAY_MS,
+  lifeMs: 30 * DAY_MS,
+};
 
 const HEALTHY = {
-  ...withCertificate({ validUntilMs: WALL_MS + 15 * DAY_MS })(healthyFacts()),
+  ...withCertificate({ validUntilMs: CHECK_WALL_MS + 15 * DAY_MS })(healthyFacts()),
   ca: CA,
 };
 
@@ -69,7 +74,7 @@ function withService(more: Partial<ServiceMeasures>, ids = ["a", "b"]) {
   return changed(
     withServices(
       aService(
-        ids.map((id) => aListing({ id })),
+        ids.map((id) => anInstanceListing({ id })),
         { measured: { ...ORDERS, ...more } },
       ),
     ),
@@ -157,15 +162,19 @@ test.each<[string, Partial<MeshFacts>, string]>([
   ],
   [
     "a certificate",
-    changed(withCertificate({ validUntilMs: WALL_MS + 13 * DAY_MS })),
+    changed(withCertificate({ validUntilMs: CHECK_WALL_MS + 13 * DAY_MS })),
     "0 +certificate-expires-soon server one",
   ],
   [
     "an expired certificate",
-    changed(withCertificate({ validUntilMs: WALL_MS })),
+    changed(withCertificate({ validUntilMs: CHECK_WALL_MS })),
     "0 +certificate-expires-soon server one",
   ],
-  ["a root", { ca: { ...CA, rootExpiresAtMs: WALL_MS + 59 * DAY_MS } }, "0 +ca-expires-soon root"],
+  [
+    "a root",
+    { ca: { ...CA, rootExpiresAtMs: CHECK_WALL_MS + 59 * DAY_MS } },
+    "0 +ca-expires-soon root",
+  ],
   [
     "a lasting token, but not one for an afternoon",
     { ca: { ...CA, bearerTokens: [TOKEN, { ...TOKEN, id: "b", lifeMs: DAY_MS }] } },
@@ -188,7 +197,10 @@ test.each<[string, Partial<MeshFacts>, string]>([
     {
       ...LOST,
       ...changed(
-        withCluster({ members: [aMember({ state: "dead" })], bus: aBus({ isConnected: false }) }),
+        withCluster({
+          members: [aClusterMember({ state: "dead" })],
+          bus: aBusSummary({ isConnected: false }),
+        }),
         withPolicyStore({ problem: "NATS is away", problemKind: "no-quorum" }),
       ),
     },

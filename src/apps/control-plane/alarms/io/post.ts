@@ -8,7 +8,7 @@ const TIMEOUT_MS = 10_000;
 
 const MAX_ANSWER = 64 * 1024;
 
-export interface Post {
+export interface PostRequest {
   readonly url: string;
   readonly body: string;
   readonly contentType?: string;
@@ -20,7 +20,7 @@ export interface Post {
 }
 
 /** Sends one POST request, and never rejects. The result omits secrets and the URL's path, which may hold a token. */
-export async function post({ body, secret, ...more }: Post): Promise<SendResult> {
+export async function post({ body, secret, ...more }: PostRequest): Promise<SendResult> {
   const { contentType = "application/json", problemIn = reportedError } = more;
   const url = new URL(more.url);
   const { host } = url;

@@ -4,7 +4,7 @@ import { unary } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import type { BackupService } from "../backup-service.ts";
 
-export function backupService(backups: BackupService): GrpcService {
+export function backupGrpcService(backups: BackupService): GrpcService {
   const handlers: BackupServiceServer = {
     createBackup: unary(async (_, { principal }) => {
       const { files, ...ids } = await backups.create(principal);

@@ -1,9 +1,9 @@
 import { notSynced } from "../../../../registry/find-record.ts";
-import { SERVER_PORT } from "../../../../shared/core/consul-names.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { CONSUL_SERVER_PORT } from "../../../../shared/core/consul-names.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { jsonObject } from "../../reads/long-text.ts";
-import { Pace } from "../../reads/pace.ts";
+import { TurnPacer } from "../../reads/pace.ts";
 import type { RegistryRequest } from "../http/registry-http.ts";
 import type { CheckStatus } from "./check-definition.ts";
 import { mayLackPeerServices, throwUnknownService } from "./consul-agent.ts";
@@ -14,9 +14,9 @@ import {
   DATACENTER,
   type InstanceView,
   instanceView,
-  statusOf,
+  worstStatus,
 } from "./consul-views.ts";
-import { json } from "./lists.ts";
+import { jsonBuffer } from "./lists.ts";
 import { QuerySelection } from "./selection.ts";
 import type { ConsulServiceRecord } from "./service-index.ts";
 import type { SharedAnswers } from "./shared-answers.ts";
@@ -59,7 +59,7 @@ export function agentQueries(
           for (const entry of found.registration.node ? [] : entries(viewOf(found)))
             byId.set(idOf(entry), entry);
         };
-        const pace = new Pace();
+        const pace = new TurnPacer();
         await pace.each([...serviceManager.kept], ([record, { registration }]) =>
           add({ record, registration }),
         );
@@ -85,7 +85,7 @@ export function agentQueries(
       const [found] = throwIfEmptyAndUnsynced(options, [agent.find(sender, id) ?? []].flat(), id);
       const { name } = (found ?? throwUnknownService(id)).registration.definition;
       const make = async () =>
-        json([agent.find(sender, id) ?? []].flat().map(viewOf).map(serviceEntry)[0] ?? {});
+        jsonBuffer([agent.find(sender, id) ?? []].flat().map(viewOf).map(serviceEntry)[0] ?? {});
       return answers.answer(request, `${sender.origin.address} ${name}`, {
         since: answers.ofService(name, make),
         isOwn: true,
@@ -139,7 +139,7 @@ function throwIfEmptyAndUnsynced(
   all: readonly ConsulServiceRecord[],
   name: string,
 ): readonly ConsulServiceRecord[] {
-  if (all.length === 0 && mayLackPeerServices(options)) throw notSynced(echo(name));
+  if (all.length === 0 && mayLackPeerServices(options)) throw notSynced(quoteUntrusted(name));
   return all;
 }
 
@@ -149,14 +149,14 @@ function health(
   bodyOf: (entries: object[]) => object,
 ): HttpAnswer {
   const entries = instances.map((one) => ({
-    AggregatedStatus: statusOf([...one.nodeChecks, ...one.checks]),
+    AggregatedStatus: worstStatus([...one.nodeChecks, ...one.checks]),
     Service: serviceEntry(one),
     Checks: [
       ...checkEntries(one),
       ...checksOf(one).filter(({ ServiceID }) => ServiceID === ""),
     ].map((check) => ({ ...check, Type: "" })),
   }));
-  const worst = statusOf(entries.map(({ AggregatedStatus }) => ({ Status: AggregatedStatus })));
+  const worst = worstStatus(entries.map(({ AggregatedStatus }) => ({ Status: AggregatedStatus })));
   const status = entries.length === 0 ? 404 : HTTP_STATUS[worst];
   if (query.get("format") !== "text" && accept !== "text/plain") {
     return { status, contentType: "application/json", body: JSON.stringify(bodyOf(entries)) };
@@ -177,5 +177,5 @@ function selfOf(options: ConsulApiOptions): object {
 
 function memberOf({ registry, host, softwareVersion }: ConsulApiOptions): object {
   const Tags = { dc: DATACENTER, role: "consul", build: softwareVersion };
-  return { Name: registry.replicaId, Addr: host, Port: SERVER_PORT, Tags, Status: 1 };
+  return { Name: registry.replicaId, Addr: host, Port: CONSUL_SERVER_PORT, Tags, Status: 1 };
 }

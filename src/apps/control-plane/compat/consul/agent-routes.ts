@@ -1,7 +1,7 @@
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { RegistryRequest } from "../http/registry-http.ts";
-import { type CheckStatus, readCheck, readReport } from "./check-definition.ts";
+import { type CheckStatus, parseCheckRequest, parseCheckUpdate } from "./check-definition.ts";
 import type { Sender } from "./consul-agent.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
 import { parseBooleanParameter } from "./selection.ts";
@@ -38,7 +38,7 @@ export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRou
       agent.setNodeMaintenance(sender, reasonIn(query)),
     ),
     "PUT agent/check/register": change((sender, { body }) => {
-      const { serviceId, check } = readCheck(body, sender.origin);
+      const { serviceId, check } = parseCheckRequest(body, sender.origin);
       return agent.addCheck(sender, serviceId, check);
     }),
     "PUT agent/check/deregister/": change((sender, _, id) => agent.removeCheck(sender, id)),
@@ -46,7 +46,7 @@ export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRou
     "PUT agent/check/warn/": report("warning"),
     "PUT agent/check/fail/": report("critical"),
     "PUT agent/check/update/": change((sender, { body }, id) =>
-      agent.report(sender, id, readReport(body)),
+      agent.report(sender, id, parseCheckUpdate(body)),
     ),
   };
 }

@@ -1,5 +1,5 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
-import type { Contact } from "../../../../registry/contact.ts";
+import type { PeerContact } from "../../../../registry/contact.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
@@ -26,7 +26,7 @@ interface QueryContext {
   readonly clock: Clock;
   readonly waiting: WaitingQueries;
   readonly registry: Pick<RegistryService, "awaitsPeers" | "isRestored">;
-  readonly contact: Pick<Contact, "isCutOff" | "cutOffMs">;
+  readonly contact: Pick<PeerContact, "isCutOff" | "cutOffMs">;
 }
 
 /**
@@ -37,7 +37,7 @@ interface QueryContext {
  * also waits on an unknown version, unless it has loaded a settled peer's state. It returns an error instead of an
  * unconfirmed empty list, and instead of any list before its first contact with the peers.
  */
-export async function answerQuery(
+export async function answerBlockingQuery(
   answer: SharedAnswer,
   { caller, query, signal }: Pick<RegistryRequest, "caller" | "query" | "signal">,
   { clock, waiting, registry, contact }: QueryContext,

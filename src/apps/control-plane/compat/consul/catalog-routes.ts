@@ -4,7 +4,7 @@ import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { type CheckDefinition, STATUSES } from "./check-definition.ts";
 import type { Sender } from "./consul-agent.ts";
-import { object, readJson, text } from "./consul-json.ts";
+import { objectSchema, readJson, textSchema } from "./consul-json.ts";
 import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
 import type { CatalogNode } from "./registration.ts";
 import { definitionOf, serviceShape } from "./service-definition.ts";
@@ -14,22 +14,22 @@ const DONE: HttpAnswer = { status: 200, contentType: "application/json", body: "
 const pairs = z.record(z.string(), z.string()).default({});
 const nodeName = z.string({ error: "is missing; name the node" }).min(1, "is empty; name the node");
 
-const check = object({
-  checkid: text,
-  name: text,
-  notes: text,
-  output: text,
+const check = objectSchema({
+  checkid: textSchema,
+  name: textSchema,
+  notes: textSchema,
+  output: textSchema,
   status: z.enum([...STATUSES, ""]).default(""),
   serviceid: z.string({ error: "is missing; Weir checks services, not machines" }).min(1),
 });
 
-const entry = object({
-  id: text,
+const entry = objectSchema({
+  id: textSchema,
   node: nodeName,
   address: z.string({ error: "is missing; give the node's address" }).min(1),
   nodemeta: pairs,
   taggedaddresses: pairs,
-  service: object({
+  service: objectSchema({
     ...serviceShape,
     service: z.string({ error: "is missing; name the service" }).min(1),
   }).optional(),
@@ -37,7 +37,7 @@ const entry = object({
   checks: z.array(check).default([]),
 });
 
-const removal = object({ node: nodeName, serviceid: text, checkid: text });
+const removal = objectSchema({ node: nodeName, serviceid: textSchema, checkid: textSchema });
 
 /** The `PUT` routes under `/v1/catalog`, for machines without an agent. Their checks have a static status. */
 export function catalogRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {

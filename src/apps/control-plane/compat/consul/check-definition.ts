@@ -4,7 +4,7 @@ import { withoutBrackets } from "../../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../../shared/core/loopback.ts";
 import type { ProbeTarget } from "../../../../shared/probe/prober.ts";
 import { basicAuthFromUrl } from "../../url-login.ts";
-import { duration, object, readJson, text } from "./consul-json.ts";
+import { durationSchema, objectSchema, readJson, textSchema } from "./consul-json.ts";
 
 /** The limit per service, because each check needs a timer and appears in every response. */
 export const MAX_CHECKS = 16;
@@ -45,27 +45,27 @@ const count = z.number().int().min(0).default(0);
 
 /** The fields of a check, on its own or inside a service. */
 const checkShape = {
-  id: text,
-  checkid: text,
-  name: text,
-  notes: text,
+  id: textSchema,
+  checkid: textSchema,
+  name: textSchema,
+  notes: textSchema,
   status: z.enum([...STATUSES, ""]).default(""),
-  http: text,
-  method: text,
+  http: textSchema,
+  method: textSchema,
   header: z.record(z.string(), z.array(z.string())).default({}),
-  body: text,
-  tcp: text,
+  body: textSchema,
+  tcp: textSchema,
   tcpusetls: z.boolean().default(false),
-  grpc: text,
+  grpc: textSchema,
   grpcusetls: z.boolean().default(false),
   tlsskipverify: z.boolean().default(false),
-  tlsservername: text,
-  ttl: duration,
-  interval: duration,
-  timeout: duration,
+  tlsservername: textSchema,
+  ttl: durationSchema,
+  interval: durationSchema,
+  timeout: durationSchema,
   successbeforepassing: count,
   failuresbeforecritical: count,
-  deregistercriticalserviceafter: duration,
+  deregistercriticalserviceafter: durationSchema,
 };
 
 type CheckFields = z.infer<z.ZodObject<typeof checkShape>>;
@@ -78,13 +78,13 @@ export interface ProgramHost {
 }
 
 export function checkSchema(from: ProgramHost) {
-  return object(checkShape).transform((fields, context) => checkFrom(fields, from, context));
+  return objectSchema(checkShape).transform((fields, context) => checkFrom(fields, from, context));
 }
 
 /** Reads the body of `/v1/agent/check/register`. @throws MeshError INVALID_ARGUMENT */
-export function readCheck(body: string, from: ProgramHost) {
+export function parseCheckRequest(body: string, from: ProgramHost) {
   const serviceid = z.string({ error: "is missing; Weir checks services, not machines" });
-  const schema = object({ ...checkShape, serviceid }).transform((fields, context) => {
+  const schema = objectSchema({ ...checkShape, serviceid }).transform((fields, context) => {
     const check = checkFrom(fields, from, context);
     return { serviceId: fields.serviceid, check: { ...check, id: check.id || check.name } };
   });
@@ -92,8 +92,8 @@ export function readCheck(body: string, from: ProgramHost) {
 }
 
 /** Reads the body of `/v1/agent/check/update/ID`. @throws MeshError INVALID_ARGUMENT */
-export function readReport(body: string) {
-  return readJson(object({ status: z.enum(STATUSES), output: text }), body);
+export function parseCheckUpdate(body: string) {
+  return readJson(objectSchema({ status: z.enum(STATUSES), output: textSchema }), body);
 }
 
 function checkFrom(

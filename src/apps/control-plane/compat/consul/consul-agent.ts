@@ -10,15 +10,15 @@ import {
 } from "../../../../shared/core/consul-names.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import { serviceFor } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
-import { isOfAnotherMachine, type Origin, selectServiceForCaller } from "./machines.ts";
+import { type CallerMachine, isOfAnotherMachine, selectServiceForCaller } from "./machines.ts";
 import type { RegistryPlacement } from "./owned-consul-service.ts";
-import type { PeerReports } from "./peer-reports.ts";
-import { callerOf, multipleServicesOf, type Registration } from "./registration.ts";
+import type { TtlReportForwarder } from "./peer-reports.ts";
+import { callerOf, callerServicesOf, type Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
 import { type ServiceDefinition, withDefaultCheckNames } from "./service-definition.ts";
 import type { ConsulServiceRecord } from "./service-index.ts";
@@ -27,7 +27,7 @@ import { type ServiceManager, type ServiceManagerOptions, scopedId } from "./ser
 /** The caller of a request, and the machine on whose behalf the request is made. */
 export interface Sender {
   readonly caller: Principal;
-  readonly origin: Origin;
+  readonly origin: CallerMachine;
   readonly signal: AbortSignal;
 }
 
@@ -40,12 +40,12 @@ type Maintenance = Pick<Registration, "maintenance" | "nodeMaintenance">;
 export class ConsulAgent {
   readonly #options: ServiceManagerOptions;
   readonly #serviceManager: ServiceManager;
-  readonly #reports: PeerReports;
+  readonly #reports: TtlReportForwarder;
 
   constructor(
     options: ServiceManagerOptions,
     serviceManager: ServiceManager,
-    reports: PeerReports,
+    reports: TtlReportForwarder,
   ) {
     this.#options = options;
     this.#serviceManager = serviceManager;
@@ -87,7 +87,7 @@ export class ConsulAgent {
     const next: Registration = {
       ...given,
       caller: sender.caller.name,
-      callerServices: multipleServicesOf(sender.caller),
+      callerServices: callerServicesOf(sender.caller),
       machine: sender.origin.address,
       results: [],
     };
@@ -206,7 +206,7 @@ export class ConsulAgent {
     const { record, registration } = this.#withCheck(sender, checkId);
     this.#options.registry.checkRight(sender.caller, "register", leaseOf(record));
     if (registration.definition.checks.find(({ id }) => id === checkId)?.ttlMs === undefined) {
-      const description = `${echo(checkId)} has no TTL: the server probes it, and takes no reports`;
+      const description = `${quoteUntrusted(checkId)} has no TTL: the server probes it, and takes no reports`;
       throw invalidArgument([{ field: "CheckID", description }]);
     }
     if (
@@ -331,7 +331,8 @@ export class ConsulAgent {
   #withCheck(sender: Sender, checkId: string): ConsulServiceRecord {
     const found = this.find(sender, checkId, "check");
     // Only a starting replica returns NOT_SYNCED. Later, an "unknown check" error makes the client re-register.
-    if (found === undefined && this.#options.registry.awaitsPeers) throw notSynced(echo(checkId));
+    if (found === undefined && this.#options.registry.awaitsPeers)
+      throw notSynced(quoteUntrusted(checkId));
     return found ?? unknownCheck(checkId);
   }
 
@@ -347,14 +348,15 @@ export class ConsulAgent {
       )
       .filter((record) => this.#serviceManager.index.registrationOf(record) === undefined);
     const [first, second] = others;
-    if (first === undefined && mayLackPeerServices(this.#options)) throw notSynced(echo(id));
+    if (first === undefined && mayLackPeerServices(this.#options))
+      throw notSynced(quoteUntrusted(id));
     if (first === undefined)
       return throwUnknownService(
         id,
         this.#serviceManager.index.first("id", id)?.registration.machine,
       );
     if (second === undefined) return { ...leaseOf(first), registrationId: "" };
-    const description = `${others.map(({ service }) => service.key).join(", ")} each have ${echo(id)}; use \`weir evict\` or \`weir drain\``;
+    const description = `${others.map(({ service }) => service.key).join(", ")} each have ${quoteUntrusted(id)}; use \`weir evict\` or \`weir drain\``;
     throw invalidArgument([{ field: "ID", description }]);
   }
 }
@@ -385,7 +387,7 @@ function maintenanceIn({ record, registration }: ConsulServiceRecord): Maintenan
 /** @param machine another machine that has a service with this ID, named in the error as a hint */
 export function throwUnknownService(id: string, machine = ""): never {
   const advice = machine && ` The machine ${machine} has one: add ?node=${machine} to mean that.`;
-  const message = `Unknown service ID ${echo(id)}. Ensure that the service ID is passed, not the service name.${advice}`;
+  const message = `Unknown service ID ${quoteUntrusted(id)}. Ensure that the service ID is passed, not the service name.${advice}`;
   throw new MeshError("INSTANCE_NOT_FOUND", message);
 }
 
@@ -398,6 +400,6 @@ export function mayLackPeerServices({
 }
 
 function unknownCheck(id: string): never {
-  const message = `Unknown check ID ${echo(id)}: this machine has no such check; register its service again`;
+  const message = `Unknown check ID ${quoteUntrusted(id)}: this machine has no such check; register its service again`;
   throw new MeshError("INSTANCE_NOT_FOUND", message);
 }

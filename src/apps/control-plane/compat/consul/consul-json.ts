@@ -1,15 +1,15 @@
 import { z } from "zod";
-import { limitJson } from "../../../../shared/core/json-limits.ts";
+import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { goDurationMs } from "./go-duration.ts";
 
 /** Parsers for Consul request bodies. Keys ignore case and underscores, and `null` counts as omitted. */
 
-export const text = z.string().default("");
+export const textSchema = z.string().default("");
 
 /** Parses a Go duration such as `10s`, or a number of nanoseconds, to milliseconds. Defaults to 0. */
-export const duration = z
+export const durationSchema = z
   .union([z.string(), z.number()])
   .transform((value, context) => {
     if (value === "") return 0;
@@ -21,7 +21,7 @@ export const duration = z
   .default(0);
 
 /** An object schema that normalizes the keys, and passes unknown fields through. */
-export function object<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
+export function objectSchema<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
   return z.preprocess(plainKeys, z.looseObject(shape));
 }
 
@@ -41,7 +41,7 @@ export function readJson<T>(schema: z.ZodType<T>, body: string): T {
 }
 
 function parsed(body: string): unknown {
-  limitJson(body);
+  checkJsonLimits(body);
   try {
     return body.trim() === "" ? {} : JSON.parse(body);
   } catch (error) {

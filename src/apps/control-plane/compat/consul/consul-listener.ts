@@ -4,7 +4,7 @@ import { ConsulAgent } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
 import { migrateLegacyConsulFile, saveForRollback } from "./legacy-file.ts";
-import { type ConsulPeers, PeerReports } from "./peer-reports.ts";
+import { type ConsulPeers, TtlReportForwarder } from "./peer-reports.ts";
 import { ServiceManager, type ServiceManagerOptions } from "./service-manager.ts";
 
 export interface ConsulListenerOptions
@@ -29,7 +29,7 @@ export function openConsulListener(options: ConsulListenerOptions): ConsulListen
   }
   const serviceManager = new ServiceManager(options);
   const cancelMigration = memory && migrateLegacyConsulFile(memory, serviceManager, options);
-  const reports = new PeerReports(options, serviceManager, peers);
+  const reports = new TtlReportForwarder(options, serviceManager, peers);
   const agent = new ConsulAgent(options, serviceManager, reports);
   return {
     api: consulApi({ ...options, agent, serviceManager, host: serviceManager.host }),

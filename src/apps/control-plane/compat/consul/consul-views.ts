@@ -6,11 +6,11 @@ import {
   CONSUL_CHECKS_KEY,
   CONSUL_ID_KEY,
   CONSUL_NAME_KEY,
+  CONSUL_NATIVE_PREFIX,
   consulMetaFromMetadata,
-  NATIVE_PREFIX,
   tagsFromMetadata,
 } from "../../../../shared/core/consul-metadata.ts";
-import { SERVER_PORT } from "../../../../shared/core/consul-names.ts";
+import { CONSUL_SERVER_PORT } from "../../../../shared/core/consul-names.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
@@ -56,7 +56,7 @@ const units = new WeakMap<
  * Converts any instance to Consul's format, whichever API registered it.
  * @param isWeighed includes the effective weights, which requires reading all of the service's endpoints
  */
-export function instanceOf(
+export function toConsulInstance(
   { view, endpoint }: ServiceEndpointEntry,
   isWeighed: boolean,
 ): InstanceView {
@@ -82,7 +82,7 @@ function weightUnit(view: ServiceView): number | undefined {
   if (known?.version === view.version) return known.unit;
   const endpoints = view.endpoints();
   const isAsGiven = endpoints.every(
-    (one) => one.native?.startsWith(NATIVE_PREFIX) && asRegistered(one) === one,
+    (one) => one.native?.startsWith(CONSUL_NATIVE_PREFIX) && asRegistered(one) === one,
   );
   const isWhole = endpoints.every(({ weight }) => weight % DEFAULT_WEIGHT === 0);
   const step = isWhole ? DEFAULT_WEIGHT : 1;
@@ -130,7 +130,7 @@ export function instanceView(
 }
 
 /** Describes a replica as an instance of the `consul` service, as Consul lists its own servers. */
-export function serverView(host: string): InstanceView {
+export function replicaInstanceView(host: string): InstanceView {
   const address = { kind: "ip", value: host } as const;
   const definition = {
     id: "consul",
@@ -138,7 +138,7 @@ export function serverView(host: string): InstanceView {
     tags: [],
     meta: {},
     address,
-    port: SERVER_PORT,
+    port: CONSUL_SERVER_PORT,
     weight: DEFAULT_WEIGHT,
     region: "",
     zone: "",
@@ -149,16 +149,16 @@ export function serverView(host: string): InstanceView {
 
 /** An instance with every field that a filter can select, used to validate selectors. */
 export const SAMPLE_INSTANCE_VIEW: InstanceView = {
-  ...serverView("127.0.0.1"),
+  ...replicaInstanceView("127.0.0.1"),
   service: {
-    ...serverView("127.0.0.1").service,
+    ...replicaInstanceView("127.0.0.1").service,
     SocketPath: "",
     Locality: { Region: "", Zone: "" },
   },
   checks: [{ ...ALIVE, CheckID: "service:consul" }],
 };
 
-export function statusOf(checks: readonly Pick<CheckView, "Status">[]): CheckStatus {
+export function worstStatus(checks: readonly Pick<CheckView, "Status">[]): CheckStatus {
   const has = (status: CheckStatus) => checks.some(({ Status }) => Status === status);
   if (has("critical")) return "critical";
   return has("warning") ? "warning" : "passing";

@@ -1,4 +1,4 @@
-import { echo } from "../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 
 /** Consul's filter expressions. Source: developer.hashicorp.com/consul/api-docs/features/filtering. */
@@ -37,7 +37,7 @@ function tokensOf(text: string): Token[] {
   for (let at = 0; at < end; at = TOKEN.lastIndex) {
     TOKEN.lastIndex = at;
     const [, quoted, plain = ""] =
-      TOKEN.exec(text) ?? refuse(`cannot be read from ${echo(text.slice(at))} on`);
+      TOKEN.exec(text) ?? refuse(`cannot be read from ${quoteUntrusted(text.slice(at))} on`);
     const inner = quoted?.slice(1, -1);
     const value = quoted?.startsWith('"') ? inner?.replace(/\\(["\\])/g, "$1") : inner;
     if (tokens.push({ text: value ?? plain, isQuoted: quoted !== undefined }) > MAX_TOKENS) {
@@ -93,7 +93,7 @@ class Parser {
     if (isUnequal || this.#takes("==")) {
       const wanted = this.#path().join(".");
       const isNumber = typeof valuesAt(this.#sample, left)[0] === "number";
-      if (isNumber && !/^-?\d+$/.test(wanted)) refuse(`${echo(wanted)} is not a number`);
+      if (isNumber && !/^-?\d+$/.test(wanted)) refuse(`${quoteUntrusted(wanted)} is not a number`);
       return this.#on(
         left,
         isUnequal,
@@ -110,7 +110,8 @@ class Parser {
 
   /** Builds a predicate for the value at `path`. If the path crosses an array, any element may match. */
   #on(path: readonly string[], isNot: boolean, test: Test): Test {
-    if (!isField(this.#sample, path)) refuse(`the selector ${echo(path.join("."))} is not valid`);
+    if (!isField(this.#sample, path))
+      refuse(`the selector ${quoteUntrusted(path.join("."))} is not valid`);
     return (entry) =>
       valuesAt(entry, path).some(
         (value) => (value === undefined ? test === isEmpty : test(value)) !== isNot,
@@ -140,7 +141,9 @@ class Parser {
     try {
       return this.#linearRegExp(source);
     } catch {
-      return refuse(`${echo(source)} is no regular expression without flags and back references`);
+      return refuse(
+        `${quoteUntrusted(source)} is no regular expression without flags and back references`,
+      );
     }
   }
 
@@ -154,7 +157,7 @@ class Parser {
   #expected(what: string): never {
     const token = this.#tokens[this.#at];
     return refuse(
-      `${what} is expected ${token === undefined ? "at the end" : `before ${echo(token.text)}`}`,
+      `${what} is expected ${token === undefined ? "at the end" : `before ${quoteUntrusted(token.text)}`}`,
     );
   }
 }

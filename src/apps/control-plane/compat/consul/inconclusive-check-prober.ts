@@ -1,4 +1,4 @@
-import type { Contact } from "../../../../registry/contact.ts";
+import type { PeerContact } from "../../../../registry/contact.ts";
 import type { InstanceRecord } from "../../../../registry/core/record.ts";
 import { type ScopeCount, SelfPreservation } from "../../../../registry/core/self-preservation.ts";
 import { UNREACHABLE_AFTER_MS } from "../../../../registry/core/unowned.ts";
@@ -17,7 +17,7 @@ const PROBE_TIMEOUT_MS = 2_000;
 export interface InconclusiveCheckProberOptions {
   readonly clock: Clock;
   readonly prober: Prober;
-  readonly contact: Pick<Contact, "isOffline">;
+  readonly contact: Pick<PeerContact, "isOffline">;
   readonly kept: ReadonlyMap<InstanceRecord, OwnedConsulService>;
   /** This machine's advertised host. Loopback addresses registered from this host can be probed. */
   readonly host: string;

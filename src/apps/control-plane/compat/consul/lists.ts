@@ -13,8 +13,8 @@ import {
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
 import { jsonObject } from "../../reads/long-text.ts";
-import { Pace } from "../../reads/pace.ts";
-import { hostOfInstance, instanceOf, nodeView } from "./consul-views.ts";
+import { TurnPacer } from "../../reads/pace.ts";
+import { hostOfInstance, nodeView, toConsulInstance } from "./consul-views.ts";
 import { type CatalogNode, fromNative } from "./registration.ts";
 
 /** Indexes for Consul's cross-service lists, so that a query's cost is proportional to its response. */
@@ -31,7 +31,7 @@ export class CatalogIndexes {
   );
   readonly #byTrouble = new EndpointIndex((view, endpoint) => {
     if (endpoint.state === "healthy" && !endpoint.metadata.has(CONSUL_CHECKS_KEY)) return [];
-    const { nodeChecks, checks } = instanceOf({ view, endpoint }, false);
+    const { nodeChecks, checks } = toConsulInstance({ view, endpoint }, false);
     return [...new Set([...nodeChecks, ...checks].map(({ Status }) => Status))].filter(
       (status) => status !== "passing",
     );
@@ -39,7 +39,7 @@ export class CatalogIndexes {
 
   async names(catalog: Catalog): Promise<TagsByName> {
     const names = new TagsByName();
-    await new Pace().each(await this.#byName.terms(catalog), (term) => {
+    await new TurnPacer().each(await this.#byName.terms(catalog), (term) => {
       const [name = "", ...tags] = JSON.parse(term) as string[];
       names.add(name, tags);
     });
@@ -54,7 +54,7 @@ export class CatalogIndexes {
       .sort()
       .map((term) => JSON.parse(term) as CatalogNode);
     const byName = new Map(given.map((node) => [node.name, node]));
-    const names = await new Pace().sorted(await this.#byNode.terms(catalog), (a, b) => a < b);
+    const names = await new TurnPacer().sorted(await this.#byNode.terms(catalog), (a, b) => a < b);
     return [names, (name) => nodeView(byName.get(name) ?? name)];
   }
 
@@ -69,7 +69,7 @@ export class CatalogIndexes {
   async withStatus(catalog: Catalog, status: string): Promise<Iterable<ServiceEndpointEntry>> {
     if (status !== "any" && status !== "passing") return this.#byTrouble.find(catalog, status);
     return iterateServiceEndpoints(
-      await new Pace().sorted(catalog.services(), (a, b) => a.key < b.key),
+      await new TurnPacer().sorted(catalog.services(), (a, b) => a.key < b.key),
     );
   }
 }
@@ -89,7 +89,7 @@ export class TagsByName {
     return jsonObject(
       [...this.#all.keys()].sort(),
       (name) => [[name, [...(this.#all.get(name) ?? [])].sort()]],
-      new Pace(),
+      new TurnPacer(),
     );
   }
 }
@@ -112,7 +112,7 @@ export function instancesNamed(
     : all;
 }
 
-export function json(value: unknown): Buffer {
+export function jsonBuffer(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value));
 }
 

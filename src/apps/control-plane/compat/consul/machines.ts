@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../../shared/core/loopback.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { RegistryRequest } from "../http/registry-http.ts";
 import type { ProgramHost } from "./check-definition.ts";
@@ -13,7 +13,7 @@ import type { Registration } from "./registration.ts";
  * any machine.
  */
 
-export interface Origin extends ProgramHost {
+export interface CallerMachine extends ProgramHost {
   /** Whether the caller runs on this replica's machine, or behind a proxy on that machine. */
   readonly isLocal: boolean;
   /** The request named the machine with `?node=`. */
@@ -26,7 +26,7 @@ const isLoopbackHost = (host: string): boolean => isLoopback(joinHostPort(host, 
 export function originOf(
   { caller, forwardedFor = "", query }: Pick<RegistryRequest, "caller" | "forwardedFor" | "query">,
   here: string,
-): Origin {
+): CallerMachine {
   const named = query.get("node") ?? "";
   const [forwarded = ""] = forwardedFor.split(",", 1).map((one) => one.trim());
   const given = named || (isIP(forwarded) === 0 ? hostOf(caller.peer) : forwarded);
@@ -69,7 +69,10 @@ function mayPassProbes({ definition, results }: Registration): boolean {
   );
 }
 
-export function isOfMachine({ machine, definition }: Registration, { address }: Origin): boolean {
+export function belongsToMachine(
+  { machine, definition }: Registration,
+  { address }: CallerMachine,
+): boolean {
   return machine === address || definition.address.value === address;
 }
 
@@ -80,13 +83,13 @@ export function isOfMachine({ machine, definition }: Registration, { address }: 
  */
 export function selectServiceForCaller<Found extends { readonly registration: Registration }>(
   all: readonly Found[],
-  origin: Origin,
+  origin: CallerMachine,
   id: string,
 ): Found | undefined {
   const atAddress = all.filter(
     ({ registration }) => registration.definition.address.value === origin.address,
   );
-  const sentFrom = all.filter(({ registration }) => isOfMachine(registration, origin));
+  const sentFrom = all.filter(({ registration }) => belongsToMachine(registration, origin));
   const [own] = [atAddress, sentFrom].find(({ length }) => length === 1) ?? [];
   if (own !== undefined) return own;
   // Clients deregister an ID before they register it. That must not remove a healthy service that another machine
@@ -98,6 +101,6 @@ export function selectServiceForCaller<Found extends { readonly registration: Re
   const addresses = all
     .map(({ registration }) => registration.definition.address.value)
     .slice(0, 5);
-  const description = `${echo(id)} is registered for several machines (${addresses.join(", ")}), and this request comes from ${origin.address}; add ?node=ADDRESS, have the proxy send X-Forwarded-For, or use unique IDs`;
+  const description = `${quoteUntrusted(id)} is registered for several machines (${addresses.join(", ")}), and this request comes from ${origin.address}; add ?node=ADDRESS, have the proxy send X-Forwarded-For, or use unique IDs`;
   throw invalidArgument([{ field: "ID", description }]);
 }

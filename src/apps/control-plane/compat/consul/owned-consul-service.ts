@@ -2,7 +2,7 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../../../../shared/
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import { MAX_CHECKS } from "./check-definition.ts";
-import { multipleServicesOf, type Registration } from "./registration.ts";
+import { callerServicesOf, type Registration } from "./registration.ts";
 import { type CheckOptions, RunningCheck } from "./running-check.ts";
 
 /** The service and instance under which a Consul service is stored in the registry. */
@@ -55,7 +55,7 @@ export class OwnedConsulService {
   /** The registration with the current check results. */
   get registration(): Registration {
     const results = Array.from(this.checks, ([id, { result }]) => [id, result] as const);
-    const callerServices = multipleServicesOf(this.caller);
+    const callerServices = callerServicesOf(this.caller);
     return { ...this.#registration, caller: this.caller.name, callerServices, results };
   }
 

@@ -22,7 +22,7 @@ const report = z.object({
 export type ConsulPeers = TopicPeers;
 
 /** Forwards TTL reports to the replica that runs the check, because only that replica tracks the TTL. */
-export class PeerReports {
+export class TtlReportForwarder {
   readonly stop: () => void;
   readonly #peers: ConsulPeers | undefined;
 

@@ -1,10 +1,10 @@
 import type { Catalog } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
-import { SERVER_PORT } from "../../../../shared/core/consul-names.ts";
+import { CONSUL_SERVER_PORT } from "../../../../shared/core/consul-names.ts";
 import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
 import { iterateServiceEndpoints, type ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { jsonList } from "../../reads/long-text.ts";
-import { Pace } from "../../reads/pace.ts";
+import { TurnPacer } from "../../reads/pace.ts";
 import type { RegistryRequest } from "../http/registry-http.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import {
@@ -14,11 +14,11 @@ import {
   DATACENTER,
   healthEntry,
   type InstanceView,
-  instanceOf,
+  replicaInstanceView,
   SAMPLE_INSTANCE_VIEW,
-  serverView,
+  toConsulInstance,
 } from "./consul-views.ts";
-import { CatalogIndexes, instancesNamed, json, TagsByName } from "./lists.ts";
+import { CatalogIndexes, instancesNamed, jsonBuffer, TagsByName } from "./lists.ts";
 import { originOf } from "./machines.ts";
 import { QuerySelection } from "./selection.ts";
 import type { SharedAnswers } from "./shared-answers.ts";
@@ -34,7 +34,7 @@ export function queryRoutes(
   const lists = new CatalogIndexes();
   const servers = (): InstanceView[] => {
     const hosts = options.replicas().map(({ address }) => hostOf(address));
-    return [...new Set(hosts.length > 0 ? hosts : [host])].sort().map(serverView);
+    return [...new Set(hosts.length > 0 ? hosts : [host])].sort().map(replicaInstanceView);
   };
   const ofService =
     (entriesOf: (instance: InstanceView) => object | object[]): ConsulRoute =>
@@ -45,8 +45,8 @@ export function queryRoutes(
         const all = [...(name === "consul" ? servers() : []), ...instancesNamed(views, name)];
         return jsonList(
           all,
-          (one) => entries("view" in one ? instanceOf(one, true) : one),
-          new Pace(),
+          (one) => entries("view" in one ? toConsulInstance(one, true) : one),
+          new TurnPacer(),
         );
       };
       return answers.answer(request, selection.key, { since: answers.ofService(name, make) });
@@ -62,7 +62,7 @@ export function queryRoutes(
       });
     };
   const constant = (body: unknown) => (request: RegistryRequest) => answers.constant(request, body);
-  const leader = joinHostPort(host, SERVER_PORT);
+  const leader = joinHostPort(host, CONSUL_SERVER_PORT);
   return {
     "GET catalog/services": ofAll((selection) => names(lists, selection, servers)),
     "GET catalog/nodes": ofAll((selection) => nodes(lists, selection)),
@@ -97,8 +97,8 @@ function names(
     };
     servers().forEach(add);
     if (selection.key !== "")
-      await new Pace().each(iterateServiceEndpoints(catalog.services()), (one) =>
-        add(instanceOf(one, true)),
+      await new TurnPacer().each(iterateServiceEndpoints(catalog.services()), (one) =>
+        add(toConsulInstance(one, true)),
       );
     return found.json();
   };
@@ -111,7 +111,7 @@ function nodes(lists: CatalogIndexes, selection: QuerySelection): List {
     return jsonList(
       all,
       (name) => entries({ ...SAMPLE_INSTANCE_VIEW, node: nodeOf(name) }),
-      new Pace(),
+      new TurnPacer(),
     );
   };
 }
@@ -125,12 +125,12 @@ function node(
   const entries = selection.entries(({ service }) => service);
   return async (catalog) => {
     const instances: InstanceView[] = [];
-    await new Pace().each(await lists.at(catalog, name), (one) =>
-      instances.push(instanceOf(one, true)),
+    await new TurnPacer().each(await lists.at(catalog, name), (one) =>
+      instances.push(toConsulInstance(one, true)),
     );
     const services = instances.flatMap(entries);
     const Services = isById ? Object.fromEntries(services.map((one) => [one.ID, one])) : services;
-    return json(instances[0] === undefined ? null : { Node: instances[0].node, Services });
+    return jsonBuffer(instances[0] === undefined ? null : { Node: instances[0].node, Services });
   };
 }
 
@@ -146,11 +146,11 @@ function checks(
     const seen = new Set<string>();
     const isNew = (key: string): boolean => seen.size < seen.add(key).size;
     const entriesOf = (one: ServiceEndpointEntry) =>
-      entries(instanceOf(one, false)).filter(
+      entries(toConsulInstance(one, false)).filter(
         ({ Status, ServiceID, Node, CheckID }) =>
           (status === "any" || Status === status) &&
           (ServiceID !== "" || isNew(`${CheckID} ${Node}`)),
       );
-    return jsonList(await find(catalog), entriesOf, new Pace());
+    return jsonList(await find(catalog), entriesOf, new TurnPacer());
   };
 }

@@ -1,4 +1,4 @@
-import { NATIVE_PREFIX } from "../../../../shared/core/consul-metadata.ts";
+import { CONSUL_NATIVE_PREFIX } from "../../../../shared/core/consul-metadata.ts";
 import { joinHostPort } from "../../../../shared/core/host-port.ts";
 import { MAX_NATIVE_LENGTH } from "../../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
@@ -34,7 +34,7 @@ export interface Registration {
   readonly node?: CatalogNode | undefined;
 }
 
-export function multipleServicesOf({ services = [] }: Principal): Registration["callerServices"] {
+export function callerServicesOf({ services = [] }: Principal): Registration["callerServices"] {
   return services.length > 1 ? services : undefined;
 }
 
@@ -47,18 +47,18 @@ export function callerOf({ caller, callerServices = [], machine }: Registration)
 const SHORT_OUTPUT = 100;
 
 export function toNative(registration: Registration): string {
-  const whole = NATIVE_PREFIX + JSON.stringify(registration);
+  const whole = CONSUL_NATIVE_PREFIX + JSON.stringify(registration);
   if (whole.length <= MAX_NATIVE_LENGTH) return whole;
   const results = registration.results.map(([id, { status, output }]) => [
     id,
     { status, output: output.slice(0, SHORT_OUTPUT) },
   ]);
-  return NATIVE_PREFIX + JSON.stringify({ ...registration, results });
+  return CONSUL_NATIVE_PREFIX + JSON.stringify({ ...registration, results });
 }
 
 /** Returns `undefined` for an instance registered through another API. */
 export function fromNative(native: string | undefined): Registration | undefined {
-  return native?.startsWith(NATIVE_PREFIX)
-    ? JSON.parse(native.slice(NATIVE_PREFIX.length))
+  return native?.startsWith(CONSUL_NATIVE_PREFIX)
+    ? JSON.parse(native.slice(CONSUL_NATIVE_PREFIX.length))
     : undefined;
 }

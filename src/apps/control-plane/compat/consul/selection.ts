@@ -1,6 +1,6 @@
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
-import { type InstanceView, SAMPLE_INSTANCE_VIEW, statusOf } from "./consul-views.ts";
+import { type InstanceView, SAMPLE_INSTANCE_VIEW, worstStatus } from "./consul-views.ts";
 import { parseFilter } from "./filter.ts";
 
 const PARAMETERS = ["tag", "passing", "node-meta", "filter"];
@@ -40,7 +40,7 @@ export class QuerySelection {
       const isChosen =
         pairs.every(([, key = "", value]) => one.node.Meta[key] === value) &&
         tags.every((tag) => one.service.Tags.some((own) => lowerCase(own) === tag)) &&
-        (!isPassing || statusOf([...one.nodeChecks, ...one.checks]) === "passing");
+        (!isPassing || worstStatus([...one.nodeChecks, ...one.checks]) === "passing");
       return isChosen ? ([entriesOf(one)].flat() as Entry[]).filter(passes) : [];
     };
   }

@@ -1,10 +1,10 @@
 import { isIP } from "node:net";
 import { z } from "zod";
-import { isReserved } from "../../../../shared/core/consul-metadata.ts";
+import { isReservedConsulKey } from "../../../../shared/core/consul-metadata.ts";
 import { type Address, DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
 import { MAX_WEIGHT } from "../../../../shared/core/validate-instance.ts";
 import { type CheckDefinition, checkSchema, type ProgramHost } from "./check-definition.ts";
-import { object, readJson, text } from "./consul-json.ts";
+import { objectSchema, readJson, textSchema } from "./consul-json.ts";
 
 /** Consul's limits. Source: hashicorp/consul, agent/structs/structs.go. */
 const MAX_CONSUL_WEIGHT = 65_535;
@@ -38,29 +38,35 @@ const meta = z
     (pairs) => Object.keys(pairs).length <= MAX_META.pairs,
     `has more than ${MAX_META.pairs} pairs`,
   )
-  .refine((pairs) => !Object.keys(pairs).some(isReserved), "keys may not begin with consul-");
+  .refine(
+    (pairs) => !Object.keys(pairs).some(isReservedConsulKey),
+    "keys may not begin with consul-",
+  );
 
 /** The service fields shared by the agent and catalog APIs, excluding the name and checks. */
 export const serviceShape = {
-  id: text,
+  id: textSchema,
   tags: z.array(z.string()).default([]),
-  address: text,
-  socketpath: text,
+  address: textSchema,
+  socketpath: textSchema,
   port: z.number().int().default(0),
   meta: meta.default({}),
-  weights: object({
+  weights: objectSchema({
     passing: z.number().int().min(1).max(MAX_CONSUL_WEIGHT).default(1),
     warning: z.number().int().min(0).max(MAX_CONSUL_WEIGHT).default(0),
   }).optional(),
   taggedaddresses: z
-    .record(z.string(), object({ address: text, port: z.number().int().default(0) }))
+    .record(z.string(), objectSchema({ address: textSchema, port: z.number().int().default(0) }))
     .optional(),
   enabletagoverride: z.boolean().default(false),
-  locality: object({ region: text, zone: text }).default({ region: "", zone: "" }),
+  locality: objectSchema({ region: textSchema, zone: textSchema }).default({
+    region: "",
+    zone: "",
+  }),
   kind: z
     .literal("", "Weir has no proxies or gateways of Consul's kinds; leave it out")
     .default(""),
-  connect: object({
+  connect: objectSchema({
     sidecarservice: z
       .undefined("Weir starts no sidecars; run `weir agent` beside the program, and leave it out")
       .optional(),
@@ -77,7 +83,7 @@ type ServiceFields = z.output<z.ZodObject<typeof serviceShape>> & { readonly nam
 export function readService(body: string, from: ProgramHost): ServiceDefinition {
   const check = checkSchema(from);
   const isSaid = (value: unknown) => value !== null && Object.keys(value ?? {}).length > 0;
-  const schema = object({
+  const schema = objectSchema({
     ...serviceShape,
     name: z.string({ error: "is missing; name the service" }).min(1, "is empty; name the service"),
     check: z.preprocess((value) => (isSaid(value) ? value : undefined), check.optional()),

@@ -1,5 +1,5 @@
 import type { InstanceRecord } from "../../../../registry/core/record.ts";
-import { NATIVE_PREFIX } from "../../../../shared/core/consul-metadata.ts";
+import { CONSUL_NATIVE_PREFIX } from "../../../../shared/core/consul-metadata.ts";
 import { fromNative, type Registration } from "./registration.ts";
 
 /** A registry record with its decoded Consul registration. Any replica may own the record. */
@@ -25,7 +25,7 @@ export class ServiceIndex {
     // A replica of release 0.1 drops `native` when it adopts an instance, so the old index entry is kept.
     if (native === former || (native === undefined && record.isSuspect)) return;
     this.remove(record);
-    if (native?.startsWith(NATIVE_PREFIX) !== true) return;
+    if (native?.startsWith(CONSUL_NATIVE_PREFIX) !== true) return;
     this.#natives.set(record, native);
     for (const key of keysOf(native))
       this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(record));

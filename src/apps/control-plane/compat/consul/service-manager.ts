@@ -1,7 +1,7 @@
 import type { AttachSession, RegistryService } from "../../../../api/registry-service.ts";
 import { leaseOf } from "../../../../registry/attach-sessions.ts";
 import type { AttachSink } from "../../../../registry/attach-sink.ts";
-import type { Contact } from "../../../../registry/contact.ts";
+import type { PeerContact } from "../../../../registry/contact.ts";
 import type { InstanceRecord } from "../../../../registry/core/record.ts";
 import type { JournaledRegistry } from "../../../../registry/journaled-registry.ts";
 import { scopedIdOf } from "../../../../shared/core/consul-names.ts";
@@ -18,7 +18,7 @@ import { consulRegisterInput, LEASE_MS } from "./consul-instance.ts";
 import { InconclusiveCheckProber } from "./inconclusive-check-prober.ts";
 import { isOfAnotherMachine } from "./machines.ts";
 import { OwnedConsulService, type RegistryPlacement } from "./owned-consul-service.ts";
-import { callerOf, multipleServicesOf, type Registration } from "./registration.ts";
+import { callerOf, callerServicesOf, type Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
 import { type ConsulServiceRecord, ServiceIndex } from "./service-index.ts";
 
@@ -34,7 +34,7 @@ const SINK: AttachSink = { isLocal: true, notice() {}, drain() {}, end() {} };
 export interface ServiceManagerOptions {
   readonly registry: RegistryService;
   readonly records: Pick<JournaledRegistry, "records" | "observe" | "save" | "expire">;
-  readonly contact: Contact;
+  readonly contact: PeerContact;
   /** This machine's advertised `host:port`. Omitted if only local clients connect. */
   readonly advertise?: string | undefined;
   readonly clock: Clock;
@@ -346,7 +346,7 @@ export class ServiceManager {
 }
 
 function sessionKey(caller: Principal): string {
-  return `${caller.name} ${multipleServicesOf(caller) ?? ""}`;
+  return `${caller.name} ${callerServicesOf(caller) ?? ""}`;
 }
 
 /** Returns a machine-scoped instance id, used when another machine's service holds the unscoped id. */

@@ -1,6 +1,6 @@
 import type { Catalog, RegistryService } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
-import type { Contact } from "../../../../registry/contact.ts";
+import type { PeerContact } from "../../../../registry/contact.ts";
 import { serviceKeysOf } from "../../../../shared/core/consul-names.ts";
 import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
@@ -8,8 +8,8 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import { WaitingQueries } from "../../waiting-queries.ts";
 import type { RegistryRequest } from "../http/registry-http.ts";
 import { viewsSince } from "../named-services.ts";
-import { answerQuery } from "./blocking-query.ts";
-import { json } from "./lists.ts";
+import { answerBlockingQuery } from "./blocking-query.ts";
+import { jsonBuffer } from "./lists.ts";
 import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
 
 /** The maximum number of cached responses. Only queries for made-up names exceed it. */
@@ -24,11 +24,11 @@ type Since = AnswerSource["since"];
 export class SharedAnswers {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
-  readonly #contact: Contact;
+  readonly #contact: PeerContact;
   readonly #answers = new Map<string, SharedAnswer>();
   readonly #waiting = new WaitingQueries(MAX_WAITING);
 
-  constructor(registry: RegistryService, clock: Clock, contact: Contact) {
+  constructor(registry: RegistryService, clock: Clock, contact: PeerContact) {
     this.#contact = contact;
     this.#registry = registry;
     this.#clock = clock;
@@ -37,7 +37,7 @@ export class SharedAnswers {
   /** Answers a query, and blocks if it is a blocking query. @param variant is added to the path in the cache key */
   answer(request: RegistryRequest, variant: string, source: AnswerSource): Promise<HttpAnswer> {
     const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
-    return answerQuery(answer, request, {
+    return answerBlockingQuery(answer, request, {
       clock: this.#clock,
       waiting: this.#waiting,
       registry: this.#registry,
@@ -46,7 +46,7 @@ export class SharedAnswers {
   }
 
   constant(request: RegistryRequest, body: unknown): Promise<HttpAnswer> {
-    return this.answer(request, "", { since: ofNothing(json(body)) });
+    return this.answer(request, "", { since: ofNothing(jsonBuffer(body)) });
   }
 
   #of(name: string, source: AnswerSource): SharedAnswer {

@@ -4,9 +4,9 @@ import type { Catalog } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
-import { Pace, SharedRuns } from "../../reads/pace.ts";
+import { SharedRuns, TurnPacer } from "../../reads/pace.ts";
 import { type Application, applicationsDocument, applicationsOf } from "./applications.ts";
-import type { Format } from "./formats.ts";
+import type { EurekaFormat } from "./formats.ts";
 
 const zip = promisify(gzip);
 
@@ -35,12 +35,12 @@ interface Encoded {
  * longer can keep a replaced instance, because the hash only counts statuses.
  */
 export class ApplicationList {
-  readonly #format: Format;
+  readonly #format: EurekaFormat;
   readonly #parts = new WeakMap<ServiceView, Part>();
   readonly #updates = new SharedRuns((catalog: Catalog) => this.#update(catalog));
   #encoded: Encoded | undefined;
 
-  constructor(format: Format) {
+  constructor(format: EurekaFormat) {
     this.#format = format;
   }
 
@@ -62,7 +62,7 @@ export class ApplicationList {
 
   async #update(catalog: Catalog): Promise<Encoded> {
     if (this.#encoded?.version === catalog.version) return this.#encoded;
-    const pace = new Pace();
+    const pace = new TurnPacer();
     const applications: Application[] = [];
     for (const view of catalog.services()) {
       const { version } = view;

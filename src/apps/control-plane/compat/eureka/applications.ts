@@ -1,16 +1,16 @@
 import type { Catalog } from "../../../../api/registry-service.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { LongText } from "../../reads/long-text.ts";
-import type { Pace } from "../../reads/pace.ts";
-import { entryOf } from "./entry.ts";
-import type { Status } from "./fields.ts";
-import type { Format, Frame } from "./formats.ts";
+import type { TurnPacer } from "../../reads/pace.ts";
+import { eurekaInstanceOf } from "./entry.ts";
+import type { EurekaStatus } from "./fields.ts";
+import type { EnclosingText, EurekaFormat } from "./formats.ts";
 
 /** A Eureka application: the encoded instances that share a name. */
 export interface Application {
   readonly name: string;
   readonly instances: LongText;
-  readonly counts: Map<Status, number>;
+  readonly counts: Map<EurekaStatus, number>;
 }
 
 /** Excludes unix sockets, because Eureka clients connect over TCP. */
@@ -21,13 +21,13 @@ export function isForEureka({ endpoint }: ServiceEndpointEntry): boolean {
 /** Groups instances into applications. One service can yield several, such as `ORDER_SERVICE` and `ORDER-SERVICE`. */
 export async function applicationsOf(
   listed: Iterable<ServiceEndpointEntry>,
-  format: Format,
-  pace: Pace,
+  format: EurekaFormat,
+  pace: TurnPacer,
 ): Promise<Application[]> {
   const byName = new Map<string, Application>();
   await pace.each(listed, (one) => {
     if (!isForEureka(one)) return;
-    const entry = entryOf(one.view.service, one.endpoint);
+    const entry = eurekaInstanceOf(one.view.service, one.endpoint);
     const { app: name, status } = entry;
     const application = byName.get(name) ?? { name, instances: new LongText(), counts: new Map() };
     byName.set(name, application);
@@ -40,8 +40,8 @@ export async function applicationsOf(
 
 export function applicationDocument(
   application: Application,
-  format: Format,
-  pace: Pace,
+  format: EurekaFormat,
+  pace: TurnPacer,
 ): Promise<Buffer> {
   return written(format.document("application"), [application], format, pace);
 }
@@ -49,8 +49,8 @@ export function applicationDocument(
 export function applicationsDocument(
   catalog: Catalog,
   applications: readonly Application[],
-  format: Format,
-  pace: Pace,
+  format: EurekaFormat,
+  pace: TurnPacer,
 ): Promise<Buffer> {
   const [outer, inner] = [
     format.document("applications"),
@@ -60,10 +60,10 @@ export function applicationsDocument(
 }
 
 async function written(
-  [open, close]: Frame,
+  [open, close]: EnclosingText,
   applications: readonly Application[],
-  format: Format,
-  pace: Pace,
+  format: EurekaFormat,
+  pace: TurnPacer,
 ): Promise<Buffer> {
   const text = new LongText();
   text.add(open);
@@ -89,7 +89,7 @@ function headerOf(
   { epoch, version }: Catalog,
   applications: readonly Application[],
 ): Record<string, string> {
-  const sums = new Map<Status, number>();
+  const sums = new Map<EurekaStatus, number>();
   for (const { counts } of applications) {
     for (const [status, count] of counts) sums.set(status, (sums.get(status) ?? 0) + count);
   }

@@ -1,11 +1,11 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import type { LeaseKey, LeaseResult } from "../../../../registry/core/registry.ts";
-import { renewsAnywhere } from "../../../../shared/core/eureka-native.ts";
+import { renewsAtAnyReplica } from "../../../../shared/core/eureka-native.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { RegistryRequest } from "../http/registry-http.ts";
-import { entryOf, statusOf } from "./entry.ts";
-import { STATUSES, statusIn } from "./fields.ts";
+import { eurekaInstanceOf, statusOf } from "./entry.ts";
+import { EUREKA_STATUSES, parseEurekaStatus } from "./fields.ts";
 import { splitMetadata } from "./kept-fields.ts";
 import { instanceIdOf, serviceOf } from "./names.ts";
 import { fromNative } from "./native.ts";
@@ -65,9 +65,9 @@ export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
   },
   /** Drains or undrains an instance for an operator. Unlike `weir drain`, it does not wait for the agents. */
   async "PUT status"(registry, { caller, query, signal }, lease) {
-    const status = STATUSES.find((known) => known === query.get("value")?.toUpperCase());
+    const status = EUREKA_STATUSES.find((known) => known === query.get("value")?.toUpperCase());
     if (status === undefined) {
-      const description = `must be one of ${STATUSES.join(", ")}`;
+      const description = `must be one of ${EUREKA_STATUSES.join(", ")}`;
       throw invalidArgument([{ field: "value", description }]);
     }
     if (status !== "UP" && status !== "UNKNOWN") await registry.drain(caller, lease, 0, signal);
@@ -76,8 +76,8 @@ export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
   },
   "PUT metadata"(registry, { caller, query }, lease) {
     const record = registry.find(caller, lease);
-    if (record === undefined || !renewsAnywhere(record.instance)) return REGISTER_AGAIN;
-    const entry = entryOf(record.service.name, record.endpoint);
+    if (record === undefined || !renewsAtAnyReplica(record.instance)) return REGISTER_AGAIN;
+    const entry = eurekaInstanceOf(record.service.name, record.endpoint);
     // Keeps the status that the instance reported, ignoring an operator's override.
     const status =
       splitMetadata(record.endpoint).kept.status ??
@@ -114,7 +114,7 @@ function heartbeat(
     const { dirtyMs } = fromNative(record.instance.native);
     if (dirtyMs > 0 && Number(query.get("lastDirtyTimestamp")) > dirtyMs) return REGISTER_AGAIN;
     if (record.isDraining) return DONE;
-    return statusOf(record.endpoint) === statusIn(status) ? DONE : REGISTER_AGAIN;
+    return statusOf(record.endpoint) === parseEurekaStatus(status) ? DONE : REGISTER_AGAIN;
   };
   const results = registry.renew(caller, [lease]);
   return results instanceof Promise ? results.then(answerTo) : answerTo(results);

@@ -1,6 +1,6 @@
 import { hlcWallMs } from "../../../../registry/core/hlc.ts";
 import type { Endpoint, EndpointState } from "../../../../shared/core/endpoint.ts";
-import type { Fields, Status } from "./fields.ts";
+import type { EurekaFields, EurekaStatus } from "./fields.ts";
 import { splitMetadata } from "./kept-fields.ts";
 import { applicationOf } from "./names.ts";
 
@@ -11,9 +11,9 @@ export const SECURE_PORT = "https";
 const USUAL_PORT = 80;
 const USUAL_SECURE_PORT = 443;
 
-export type Entry = ReturnType<typeof entryOf>;
+export type EurekaInstance = ReturnType<typeof eurekaInstanceOf>;
 
-export function entryOf(service: string, endpoint: Endpoint) {
+export function eurekaInstanceOf(service: string, endpoint: Endpoint) {
   const { pairs, kept, dirtyMs } = splitMetadata(endpoint);
   const { dataCenterInfo, ...fields } = Object.assign(defaultEurekaFields(service, endpoint), kept);
   const { zone } = endpoint.locality;
@@ -58,17 +58,17 @@ export function defaultEurekaFields(
     countryId: 1,
     dataCenterInfo: { name: "MyOwn" },
     leaseInfo: { renewalIntervalInSecs: 30, durationInSecs: 90 },
-  } satisfies Fields;
+  } satisfies EurekaFields;
 }
 
-const STATUS: Readonly<Record<EndpointState, Status>> = {
+const STATUS: Readonly<Record<EndpointState, EurekaStatus>> = {
   healthy: "UP",
   suspect: "UP",
   unhealthy: "DOWN",
   draining: "OUT_OF_SERVICE",
 };
 
-export function statusOf(endpoint: Endpoint): Status {
+export function statusOf(endpoint: Endpoint): EurekaStatus {
   const { state, weight } = endpoint;
   if (weight === 0) return "OUT_OF_SERVICE";
   // The status that the instance reported, such as `STARTING`, is more specific than `DOWN`.

@@ -11,13 +11,13 @@ const count = z.union([z.int(), z.string().transform(Number).pipe(z.int())], {
 });
 
 /** The statuses that Eureka clients recognize. They treat any other status as `UNKNOWN`. */
-export const STATUSES = ["UP", "DOWN", "STARTING", "OUT_OF_SERVICE", "UNKNOWN"] as const;
+export const EUREKA_STATUSES = ["UP", "DOWN", "STARTING", "OUT_OF_SERVICE", "UNKNOWN"] as const;
 
-export type Status = (typeof STATUSES)[number];
+export type EurekaStatus = (typeof EUREKA_STATUSES)[number];
 
-export function statusIn(said: string): Status {
+export function parseEurekaStatus(said: string): EurekaStatus {
   const upper = said.toUpperCase();
-  return STATUSES.find((status) => status === upper) ?? "UNKNOWN";
+  return EUREKA_STATUSES.find((status) => status === upper) ?? "UNKNOWN";
 }
 
 /** `{"$":8080,"@enabled":"true"}`, or just the number. */
@@ -48,7 +48,7 @@ export const fieldsSchema = z
     asgName: text,
     hostName: text,
     ipAddr: text,
-    status: text.transform(statusIn),
+    status: text.transform(parseEurekaStatus),
     port,
     securePort: port,
     vipAddress: text,
@@ -71,7 +71,7 @@ export const fieldsSchema = z
   })
   .partial();
 
-export type Fields = z.infer<typeof fieldsSchema>;
+export type EurekaFields = z.infer<typeof fieldsSchema>;
 
 function isObject(value: unknown): boolean {
   return typeof value === "object" && value !== null && !Array.isArray(value);

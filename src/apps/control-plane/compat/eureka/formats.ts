@@ -1,22 +1,22 @@
-import type { Entry } from "./entry.ts";
+import type { EurekaInstance } from "./entry.ts";
 import { xmlOf } from "./xml.ts";
 
-export type Frame = readonly [open: string, close: string];
+export type EnclosingText = readonly [open: string, close: string];
 
 /** A response encoding (JSON or XML) that can be written in parts. */
-export interface Format {
+export interface EurekaFormat {
   readonly contentType: string;
   /** The text between two instances, or between two applications. */
   readonly separator: string;
   /** Returns the text that encloses a whole response. */
-  document(name: "instance" | "application" | "applications"): Frame;
-  instance(entry: Entry): string;
-  application(name: string): Frame;
+  document(name: "instance" | "application" | "applications"): EnclosingText;
+  instance(entry: EurekaInstance): string;
+  application(name: string): EnclosingText;
   /** @param header the fields that precede the applications */
-  applications(header: Readonly<Record<string, string>>): Frame;
+  applications(header: Readonly<Record<string, string>>): EnclosingText;
 }
 
-export const JSON_FORMAT: Format = {
+export const JSON_FORMAT: EurekaFormat = {
   contentType: "application/json",
   separator: ",",
   document: (name) => [`{"${name}":`, "}"],
@@ -25,7 +25,7 @@ export const JSON_FORMAT: Format = {
   applications: (header) => [`${JSON.stringify(header).slice(0, -1)},"application":[`, "]}"],
 };
 
-export const XML_FORMAT: Format = {
+export const XML_FORMAT: EurekaFormat = {
   contentType: "application/xml",
   separator: "",
   document: () => ["", ""],
@@ -38,6 +38,6 @@ export const XML_FORMAT: Format = {
 };
 
 /** Defaults to XML, as Eureka does, because some XML-only clients do not request it explicitly. */
-export function formatFor(accept: string): Format {
+export function formatFor(accept: string): EurekaFormat {
   return accept.includes("json") ? JSON_FORMAT : XML_FORMAT;
 }

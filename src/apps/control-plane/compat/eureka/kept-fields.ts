@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { partsOfMetadata } from "../../../../shared/core/eureka-metadata.ts";
-import { type Fields, fieldsSchema } from "./fields.ts";
+import { type EurekaFields, fieldsSchema } from "./fields.ts";
 import { fromNative } from "./native.ts";
 
 const keptSchema = z.compile(fieldsSchema);
@@ -11,10 +11,10 @@ const keptSchema = z.compile(fieldsSchema);
  * by field, because a loop over the names costs a sixth of a registration's time.
  */
 export function nonDefaultEurekaFields(
-  said: Fields,
+  said: EurekaFields,
   application: string,
-  own: Fields,
-): Record<Exclude<keyof Fields, "metadata" | "lastDirtyTimestamp">, unknown> {
+  own: EurekaFields,
+): Record<Exclude<keyof EurekaFields, "metadata" | "lastDirtyTimestamp">, unknown> {
   const { dataCenterInfo: center, leaseInfo: lease, status } = said;
   const isOwnCenter = center?.name === own.dataCenterInfo?.name && center?.metadata === undefined;
   const isOwnLease =
@@ -46,25 +46,28 @@ function unlessOwn<Value>(said: Value, own: Value): Value | undefined {
   return said === own ? undefined : said;
 }
 
-function unlessOwnPort(said: Fields["port"], own: Fields["port"]): Fields["port"] {
+function unlessOwnPort(
+  said: EurekaFields["port"],
+  own: EurekaFields["port"],
+): EurekaFields["port"] {
   return said?.$ === own?.$ && said?.["@enabled"] === own?.["@enabled"] ? undefined : said;
 }
 
 /** The reverse of `joinMetadata`, for the metadata of any instance. */
 export function splitMetadata({ metadata, native }: Pick<Endpoint, "metadata" | "native">): {
   readonly pairs: Readonly<Record<string, string>>;
-  readonly kept: Omit<Fields, "metadata">;
+  readonly kept: Omit<EurekaFields, "metadata">;
   /** 0 when the client gave no `lastDirtyTimestamp`. */
   readonly dirtyMs: number;
 } {
   const { dirtyMs, overflow } = fromNative(native);
   const { pairs, text } = partsOfMetadata(metadata);
-  const { metadata: others, ...kept } = (overflow as Fields | undefined) ?? fieldsIn(text);
+  const { metadata: others, ...kept } = (overflow as EurekaFields | undefined) ?? fieldsIn(text);
   return { pairs: { ...pairs, ...others }, kept, dirtyMs };
 }
 
 /** Validates the stored fields like a request, because any Weir client can write this metadata. */
-function fieldsIn(text: string): Fields {
+function fieldsIn(text: string): EurekaFields {
   if (text === "") return {};
   try {
     return keptSchema.parse(JSON.parse(text));

@@ -6,7 +6,7 @@ import {
   iterateServiceEndpoints,
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
-import { Pace } from "../../reads/pace.ts";
+import { TurnPacer } from "../../reads/pace.ts";
 import type { RegistryRequest } from "../http/registry-http.ts";
 import { ApplicationList } from "./application-list.ts";
 import {
@@ -15,8 +15,8 @@ import {
   applicationsOf,
   isForEureka,
 } from "./applications.ts";
-import { entryOf } from "./entry.ts";
-import { type Format, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
+import { eurekaInstanceOf } from "./entry.ts";
+import { type EurekaFormat, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
 import { splitMetadata } from "./kept-fields.ts";
 import { eurekaServiceCandidates } from "./names.ts";
 
@@ -38,7 +38,7 @@ export function createEurekaReadHandler(
   const lists = new Map(
     [JSON_FORMAT, XML_FORMAT].map((format) => [format, new ApplicationList(format)]),
   );
-  const lookUps = newLookUps();
+  const lookUps = createEurekaLookups();
   return ({ caller, accept, acceptsGzip }, [resource = "", name = "", id]) => {
     const isList = resource === "apps" && (name === "" || name === "delta");
     const isKnown = name !== "" && Object.hasOwn(lookUps, resource);
@@ -58,7 +58,7 @@ export function createEurekaReadHandler(
 
 interface Question {
   readonly catalog: Catalog;
-  readonly format: Format;
+  readonly format: EurekaFormat;
   readonly name: string;
   readonly id: string | undefined;
 }
@@ -66,7 +66,7 @@ interface Question {
 /** @returns the response body, or `undefined` if nothing matches */
 type LookUp = (question: Question) => Promise<Buffer | string | undefined>;
 
-export function newLookUps(): Readonly<Record<string, LookUp>> {
+export function createEurekaLookups(): Readonly<Record<string, LookUp>> {
   const byId = new EndpointIndex((_view, endpoint) => [
     splitMetadata(endpoint).kept.instanceId ?? endpoint.id,
   ]);
@@ -79,7 +79,7 @@ export function newLookUps(): Readonly<Record<string, LookUp>> {
         const inService = (await byId.find(catalog, id)).filter((one) => views.includes(one.view));
         return instanceDocument(inService, format, name.toUpperCase());
       }
-      const pace = new Pace();
+      const pace = new TurnPacer();
       const applications = await applicationsOf(iterateServiceEndpoints(views), format, pace);
       const application = applications.find((one) => one.name === name.toUpperCase());
       return application && applicationDocument(application, format, pace);
@@ -94,12 +94,12 @@ export function newLookUps(): Readonly<Record<string, LookUp>> {
 /** Encodes the first matching instance. @param application restricts the match to this application name */
 function instanceDocument(
   listed: readonly ServiceEndpointEntry[],
-  format: Format,
+  format: EurekaFormat,
   application?: string,
 ): string | undefined {
   const entries = listed
     .filter(isForEureka)
-    .map(({ view, endpoint }) => entryOf(view.service, endpoint));
+    .map(({ view, endpoint }) => eurekaInstanceOf(view.service, endpoint));
   const entry = entries.find(({ app }) => application === undefined || app === application);
   return entry && format.document("instance").join(format.instance(entry));
 }
@@ -110,7 +110,7 @@ function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
     (splitMetadata(endpoint).kept[field] ?? service).split(","),
   );
   return async ({ catalog, format, name }) => {
-    const pace = new Pace();
+    const pace = new TurnPacer();
     const applications = await applicationsOf(await index.find(catalog, name), format, pace);
     if (applications.length === 0 && catalog.isCutOff) return undefined;
     return applicationsDocument(catalog, applications, format, pace);

@@ -12,7 +12,7 @@ import {
   NO_LOCALITY,
   type Port,
 } from "../../../../shared/core/instance.ts";
-import { limitJson } from "../../../../shared/core/json-limits.ts";
+import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
 import {
   DEFAULT_NAMESPACE,
   type RegistrationId,
@@ -29,7 +29,7 @@ import {
 import { checkMetadata } from "../../../../shared/core/validate-metadata.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { defaultEurekaFields, SECURE_PORT } from "./entry.ts";
-import { type Fields, fieldsSchema } from "./fields.ts";
+import { type EurekaFields, fieldsSchema } from "./fields.ts";
 import { nonDefaultEurekaFields } from "./kept-fields.ts";
 import { instanceIdOf, serviceOf } from "./names.ts";
 import { fromNative, toNative } from "./native.ts";
@@ -96,12 +96,12 @@ export function registrationOf(
 }
 
 /** Source: com.netflix.appinfo.InstanceInfo.getId. */
-function idIn({ instanceId, dataCenterInfo: center, hostName = "" }: Fields): string {
+function idIn({ instanceId, dataCenterInfo: center, hostName = "" }: EurekaFields): string {
   return instanceId || (center?.name === "Amazon" && center.metadata?.["instance-id"]) || hostName;
 }
 
-function fieldsIn(body: string): Fields {
-  limitJson(body);
+function fieldsIn(body: string): EurekaFields {
+  checkJsonLimits(body);
   let sent: unknown;
   try {
     // Some clients send null for omitted fields. The reviver doubles the cost, so it runs only if needed.
@@ -131,7 +131,7 @@ function addressOf(hostName: string, ipAddr: string): Address {
   return isUsable || ipAddr === "" ? address : { kind: "ip", value: ipAddr };
 }
 
-function portsOf({ port, securePort }: Fields): Port[] {
+function portsOf({ port, securePort }: EurekaFields): Port[] {
   const ports: Port[] = [];
   if (port?.["@enabled"] === "true") {
     ports.push({ name: "http", port: port.$, protocol: "http1" });

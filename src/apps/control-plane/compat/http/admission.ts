@@ -1,5 +1,5 @@
 import { appendToCommaList } from "../../../../proxy/http1-parser/connection-options.ts";
-import { HeadFields } from "../../../../proxy/http1-parser/head-fields.ts";
+import { HeadFieldReader } from "../../../../proxy/http1-parser/head-fields.ts";
 import type { RequestHead } from "../../../../proxy/http1-parser/request-head.ts";
 import { hostOf } from "../../../../shared/core/host-port.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
@@ -72,7 +72,7 @@ const FROM_PAGE: HttpAnswer = {
   body: "web pages may not use this port; the admin port has one\n",
 };
 
-const fields = new HeadFields();
+const fields = new HeadFieldReader();
 
 /** Expects a valid head. If a token header repeats, the first one wins. */
 function headersOf(head: string) {

@@ -1,8 +1,8 @@
 import { NO_BODY } from "../../../../proxy/http1-parser/body-framing.ts";
 import {
   type HeadFault,
-  headAt,
   RequestHead,
+  readHeadText,
   skipLeadingEmptyLines,
 } from "../../../../proxy/http1-parser/request-head.ts";
 
@@ -38,7 +38,7 @@ export class RequestReader {
   /** Parses the next request head. @returns `undefined` while the head is incomplete */
   head(): RequestHead | HeadFault | undefined {
     this.#moveTo(skipLeadingEmptyLines(this.#bytes, this.#at));
-    const text = headAt(this.#bytes, this.#at);
+    const text = readHeadText(this.#bytes, this.#at);
     if (typeof text !== "string") return text;
     this.#moveTo(this.#at + text.length);
     const head = RequestHead.read(text);

@@ -3,7 +3,7 @@ import type { RegistryService } from "../../../../api/registry-service.ts";
 import { notSynced } from "../../../../registry/find-record.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
-import { fromNative, namespaceOf, prefixOf, serviceOf } from "./names.ts";
+import { fromNative, groupPrefixOf, namespaceOf, serviceOf } from "./names.ts";
 import type { Registrations } from "./registrations.ts";
 import {
   batchRequest,
@@ -42,7 +42,7 @@ export const NACOS_REQUEST_HANDLERS: ReadonlyMap<string, Answer> = new Map<strin
     {
       type: "ServiceListResponse",
       nothing: { count: 0, serviceNames: [] },
-      answer: (client, body) => serviceNames(client, parseNacosRequest(listRequest, body)),
+      answer: (client, body) => listServiceNames(client, parseNacosRequest(listRequest, body)),
     },
   ],
 ]);
@@ -87,11 +87,11 @@ async function query({ subscriptions }: NacosClient, body: unknown): Promise<obj
   return { serviceInfo: await subscriptions.query(wanted) };
 }
 
-export function serviceNames(
+export function listServiceNames(
   { registry, caller }: Pick<NacosClient, "registry" | "caller">,
   { namespace, groupName, pageNo, pageSize }: z.output<typeof listRequest>,
 ): { readonly count: number; readonly serviceNames: readonly string[] } {
-  const prefix = prefixOf(groupName);
+  const prefix = groupPrefixOf(groupName);
   const catalog = registry.catalog(caller, namespaceOf(namespace));
   const names = catalog
     .services()

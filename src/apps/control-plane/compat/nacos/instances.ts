@@ -25,9 +25,15 @@ import {
 } from "../../../../shared/core/validate-instance.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
-import { Pace } from "../../reads/pace.ts";
-import type { NamedViews } from "../named-services.ts";
-import { fromNative, isOfOtherName, type NacosName, nativePrefixOf, toNative } from "./names.ts";
+import { TurnPacer } from "../../reads/pace.ts";
+import type { CandidateViews } from "../named-services.ts";
+import {
+  fromNative,
+  isOfOtherNacosName,
+  type NacosName,
+  nativePrefixOf,
+  toNative,
+} from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
 const DEFAULT_CLUSTER = "DEFAULT";
@@ -100,15 +106,15 @@ export interface NacosServiceQuery extends NacosName {
  */
 export async function serviceInfoOf(
   wanted: NacosServiceQuery,
-  { views, isComplete }: NamedViews,
+  { views, isComplete }: CandidateViews,
   nowMs: number,
 ) {
   const { serviceName: name, groupName, clusters, isHealthyOnly = false } = wanted;
   const names = clusters.split(",").filter(Boolean);
   const prefix = nativePrefixOf(wanted);
   const hosts: ReturnType<typeof hostOf>[] = [];
-  await new Pace().each(iterateServiceEndpoints(views), ({ endpoint }) => {
-    if (isOfOtherName(endpoint.native, prefix)) return;
+  await new TurnPacer().each(iterateServiceEndpoints(views), ({ endpoint }) => {
+    if (isOfOtherNacosName(endpoint.native, prefix)) return;
     const { address, state, weight } = endpoint;
     if (address.kind === "unix" || state === "draining" || weight === 0) return;
     const host = hostOf(endpoint, `${groupName}@@${name}`);

@@ -1,5 +1,5 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
-import { type Contact, STANDALONE_CONTACT } from "../../../../registry/contact.ts";
+import { type PeerContact, STANDALONE_CONTACT } from "../../../../registry/contact.ts";
 import { hostOf } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
@@ -19,7 +19,7 @@ const NO_HANDLER = 302;
 export function nacosApi(
   registry: RegistryService,
   clock: Clock,
-  contact: Pick<Contact, "hearsAll"> = STANDALONE_CONTACT,
+  contact: Pick<PeerContact, "hearsAll"> = STANDALONE_CONTACT,
 ): NacosApi {
   /** Keyed by peer address, which links a unary request to its client's stream. */
   const clients = new Map<string, NacosClient>();

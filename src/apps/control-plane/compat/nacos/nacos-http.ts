@@ -1,6 +1,6 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
-import { limitJson } from "../../../../shared/core/json-limits.ts";
+import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { RegistrationId } from "../../../../shared/core/names.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
@@ -9,7 +9,7 @@ import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { RegistryApi } from "../http/registry-http.ts";
 import { viewsSince } from "../named-services.ts";
-import { serviceNames } from "./answers.ts";
+import { listServiceNames } from "./answers.ts";
 import { idOf, registrationOf, serviceInfoOf } from "./instances.ts";
 import { atNacosPort } from "./nacos-api.ts";
 import { DEFAULT_GROUP, type NacosName, nacosServiceCandidates, serviceOf } from "./names.ts";
@@ -128,7 +128,7 @@ function services({
     pageNo: Number(pageNo),
     pageSize: Number(pageSize),
   });
-  const { count, serviceNames: doms } = serviceNames({ registry, caller }, page);
+  const { count, serviceNames: doms } = listServiceNames({ registry, caller }, page);
   return json({ count, doms });
 }
 
@@ -173,7 +173,7 @@ function parsed(instance: object): NacosInstance {
 function jsonIn({ parameters }: Call, field: string): unknown {
   const text = parameters[field];
   if (!text) return undefined;
-  limitJson(text);
+  checkJsonLimits(text);
   try {
     return JSON.parse(text);
   } catch {

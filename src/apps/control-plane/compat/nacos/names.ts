@@ -38,7 +38,7 @@ export function nacosServiceCandidates(name: NacosName): ServiceKeyCandidates {
   }
   const [namespace, label] = [
     namespaceOf(name.namespace),
-    prefixOf(groupName) + serviceNameOf(serviceName),
+    groupPrefixOf(groupName) + serviceNameOf(serviceName),
   ];
   const hashed = serviceKey(namespace, hashedNameOf(label, nativePrefixOf(name)));
   const isUsable = isName(label) && !hasNonAsciiCharacters(groupName + serviceName);
@@ -47,7 +47,7 @@ export function nacosServiceCandidates(name: NacosName): ServiceKeyCandidates {
 
 export function serviceOf(registry: RegistryService, name: NacosName): ServiceKey {
   return serviceFor(registry, nacosServiceCandidates(name), ({ instance }) =>
-    isOfOtherName(instance.native, nativePrefixOf(name)),
+    isOfOtherNacosName(instance.native, nativePrefixOf(name)),
   );
 }
 
@@ -57,7 +57,7 @@ export function namespaceOf(namespace: string): string {
   return isName(label) && !hasNonAsciiCharacters(namespace) ? label : hashedNameOf(namespace);
 }
 
-export function prefixOf(groupName: string): string {
+export function groupPrefixOf(groupName: string): string {
   return groupName === DEFAULT_GROUP ? "" : `${serviceNameOf(groupName)}-`;
 }
 
@@ -68,7 +68,7 @@ export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName)
 }
 
 /** False for instances from other APIs. @param prefix the `nativePrefixOf` the requested name */
-export function isOfOtherName(native: string | undefined, prefix: string): boolean {
+export function isOfOtherNacosName(native: string | undefined, prefix: string): boolean {
   return native?.startsWith(NATIVE_PREFIX) === true && !native.startsWith(prefix);
 }
 

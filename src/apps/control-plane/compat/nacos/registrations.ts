@@ -1,5 +1,5 @@
 import type { AttachSession } from "../../../../api/registry-service.ts";
-import type { NoticeKind } from "../../../../registry/attach-sink.ts";
+import type { SessionNoticeKind } from "../../../../registry/attach-sink.ts";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -57,7 +57,7 @@ export class Registrations {
     for (const lease of this.#lost) this.#takeBack(lease);
   }
 
-  handleLeaseNotice(lease: LeaseKey, kind: NoticeKind): void {
+  handleLeaseNotice(lease: LeaseKey, kind: SessionNoticeKind): void {
     if (kind !== "evicted") this.#lost.add(lease);
   }
 

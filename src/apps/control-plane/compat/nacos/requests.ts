@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { limitBatch } from "../../../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../../../shared/core/batch-limit.ts";
 import { jsonText } from "../../../../shared/core/json-limits.ts";
 import type { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
@@ -41,7 +41,7 @@ export const instanceRequest = z.object({ ...name, type: z.string(), instance })
 
 /** Enforces the batch size limit before the entries are validated. */
 function checkBatchSize(value: unknown): unknown {
-  if (Array.isArray(value)) limitBatch(value.length, "instances");
+  if (Array.isArray(value)) checkBatchLimit(value.length, "instances");
   return value;
 }
 

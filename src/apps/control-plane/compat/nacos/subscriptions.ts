@@ -2,7 +2,7 @@ import type { RegistryService } from "../../../../api/registry-service.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { type NamedViews, viewsSince } from "../named-services.ts";
+import { type CandidateViews, viewsSince } from "../named-services.ts";
 import { type NacosServiceQuery, serviceInfoOf } from "./instances.ts";
 import type { NacosSink } from "./nacos-service.ts";
 import { nacosServiceCandidates } from "./names.ts";
@@ -72,7 +72,7 @@ export class Subscriptions {
     }
   }
 
-  #since(wanted: NacosServiceQuery, version: number, signal: AbortSignal): Promise<NamedViews> {
+  #since(wanted: NacosServiceQuery, version: number, signal: AbortSignal): Promise<CandidateViews> {
     return viewsSince(
       this.#registry,
       this.#caller,
@@ -82,7 +82,7 @@ export class Subscriptions {
     );
   }
 
-  #infoOf(wanted: NacosServiceQuery, known: NamedViews) {
+  #infoOf(wanted: NacosServiceQuery, known: CandidateViews) {
     this.#lastMs = Math.max(Math.floor(this.#clock.wallMs()), this.#lastMs + 1);
     return serviceInfoOf(wanted, known, this.#lastMs);
   }

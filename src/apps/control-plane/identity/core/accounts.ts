@@ -1,7 +1,7 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../shared/core/names.ts";
 import type { Role } from "../../../../shared/core/spiffe-id.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import type { Token } from "./authority.ts";
 
 /** A Kubernetes service account, as confirmed by the API server. */
@@ -35,7 +35,7 @@ export function accountOf(status: ReviewStatus, audience: string): Account {
   const { username = "", extra = {} } = user;
   const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(username) ?? [];
   if (namespace === undefined || name === undefined)
-    throw refused(`${echo(username)} is no service account`);
+    throw refused(`${quoteUntrusted(username)} is no service account`);
   const [pod] = extra["authentication.kubernetes.io/pod-name"] ?? [];
   const [uid] = extra["authentication.kubernetes.io/pod-uid"] ?? [];
   return { namespace, name, pod: pod && uid ? { name: pod, uid } : undefined };

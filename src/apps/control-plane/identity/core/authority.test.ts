@@ -30,7 +30,7 @@ import {
   idsOfHolder,
   MAX_TOKENS,
   type TokenOptions,
-  validToken,
+  validateToken,
   withToken,
   withTokenUsed,
 } from "./tokens.ts";
@@ -179,7 +179,7 @@ describe("tokens", () => {
   test("a token is valid only with the right id, secret and kind, and only until it expires", () => {
     const token = aToken();
     const judge = (change: object, nowMs = 0) =>
-      validToken(tidied(holding(token), nowMs), { ...token, ...change }, nowMs);
+      validateToken(tidied(holding(token), nowMs), { ...token, ...change }, nowMs);
     expect(judge({})).toBe(token);
     for (const change of [{ id: "u" }, { secretHash: "guess" }, { isBearer: true }])
       expect(judge(change)).toContain("is not known");

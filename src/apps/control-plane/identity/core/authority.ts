@@ -3,7 +3,7 @@ import type { Role } from "../../../../shared/core/spiffe-id.ts";
 import {
   isRevoked,
   type MemberTrust,
-  type RootLink,
+  type RootCertificateLink,
   type SecurityMode,
 } from "../../../../shared/core/trust.ts";
 
@@ -21,7 +21,7 @@ export const MAX_ROOTS = 6;
 export const MAX_REPLICAS = 16;
 export const MAX_REVOKED = 1_000;
 
-export interface Root extends RootLink {
+export interface Root extends RootCertificateLink {
   readonly pin: string;
   /** The certificate chain from an issuer to `anchor`; `""` when `cert` is the anchor. */
   readonly chain: string;
@@ -57,7 +57,7 @@ export interface NatsMember {
 }
 
 /** The NATS state of a cluster whose replicas run the NATS servers themselves. */
-export interface OwnNats {
+export interface OwnNatsState {
   readonly cluster: string;
   /** The NATS server that stores the data until the data is replicated to three servers. */
   readonly founder: string;
@@ -103,7 +103,7 @@ export interface RefusedName {
 }
 
 /** The number of changes to a store's guard resources (Access, BackendTls and Rights). */
-export interface GuardCount {
+export interface AccessChangeCount {
   /** The store's identity number, which increases with each repair. */
   readonly store: number;
   readonly count: number;
@@ -137,15 +137,15 @@ export interface Authority {
   readonly passedMs?: number;
   /** How far `passedMs` was behind the wall clock when the roots last changed. */
   readonly lagMs?: number;
-  /** The latest token or revocation expiry time that is known to be in the past; see `leastNowMs`. */
+  /** The latest token or revocation expiry time that is known to be in the past; see `expiryCheckTimeMs`. */
   readonly endedMs?: number;
   /** Lets a replica without local resources verify that the store has all Access, BackendTls and Rights changes. */
-  readonly guards?: GuardCount;
+  readonly guards?: AccessChangeCount;
   /** Oldest first. */
   readonly holders?: readonly Holder[];
   /** The number of holder records dropped because of the size limit. */
   readonly unlistedCount?: number;
-  readonly nats?: OwnNats;
+  readonly nats?: OwnNatsState;
   /** When the cluster was last rebuilt from one replica. Each rebuild increases the value, even if the clock is behind. */
   readonly recoveredAtMs?: number;
 }
@@ -209,12 +209,15 @@ export function leavesEndMs({ leafLifeMs, longLeavesUntilMs }: Authority, nowMs:
 }
 
 /** Returns the time for expiry checks, bounded below so that a slow clock cannot revive expired credentials. */
-export function leastNowMs({ endedMs = 0 }: Authority, wallMs: number): number {
+export function expiryCheckTimeMs({ endedMs = 0 }: Authority, wallMs: number): number {
   return Math.max(wallMs, endedMs);
 }
 
 /** Updates the count of access-control changes; only a store repair lowers it. @returns `authority` if unchanged */
-export function withGuardCount(authority: Authority, guards: GuardCount | undefined): Authority {
+export function withAccessChangeCount(
+  authority: Authority,
+  guards: AccessChangeCount | undefined,
+): Authority {
   const { store = 0, count = 0 } = authority.guards ?? {};
   if (guards === undefined || guards.count === count || guards.store < store) return authority;
   return guards.count > count || guards.store > store ? { ...authority, guards } : authority;

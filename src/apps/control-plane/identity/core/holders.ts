@@ -13,7 +13,7 @@ export function holdersOf(authority: Authority): Holder[] {
   const recorded = (authority.holders ?? []).filter((one) => !revoked.has(one));
   const replicas = authority.replicas.map(({ holder, replicaId }): Holder => {
     const record = recorded.find((one) => one.holder === holder);
-    return { ...UNKNOWN_JOIN, ...record, holder, role: "replica", names: [replicaId] };
+    return { ...UNKNOWN_JOIN_FIELDS, ...record, holder, role: "replica", names: [replicaId] };
   });
   const all = [...replicas, ...recorded.filter(({ role }) => role !== "replica")];
   return all.sort((a, b) => a.joinedAtMs - b.joinedAtMs);
@@ -24,7 +24,7 @@ export function revokedHoldersOf(authority: Authority): Holder[] {
   return (authority.holders ?? []).filter((one) => one.wasRevoked || isRevoked(trust, one.holder));
 }
 
-export const UNKNOWN_JOIN = { machine: "", joinedAtMs: 0, createdBy: "" } as const;
+export const UNKNOWN_JOIN_FIELDS = { machine: "", joinedAtMs: 0, createdBy: "" } as const;
 
 /** @returns `authority` itself if the holder is already recorded */
 export function withHolder(authority: Authority, holder: Holder): Authority {

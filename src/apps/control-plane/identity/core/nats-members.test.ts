@@ -5,12 +5,12 @@ import {
 } from "../../../../../test/support/identity/authorities.ts";
 import type { Authority } from "./authority.ts";
 import {
+  advertiseProblem,
   checkNatsMember,
   checkNatsMembersLeft,
   natsAddress,
   natsReplicas,
   removedNatsServerNames,
-  whyNotAdvertised,
   withNatsMember,
 } from "./nats-members.ts";
 
@@ -51,8 +51,8 @@ test.each([
   ['a"b:7400', /is not HOST:PORT/],
   ["0.0.0.0:7400", /names no machine/],
   ["[::]:7400", /names no machine/],
-])("whyNotAdvertised validates the address %s", (address, why) => {
-  expect(whyNotAdvertised(address)).toMatch(why);
+])("advertiseProblem validates the address %s", (address, why) => {
+  expect(advertiseProblem(address)).toMatch(why);
 });
 
 test("a rejoining replica replaces its NATS member, and the last 32 removed names are kept", () => {

@@ -5,8 +5,8 @@ import {
   splitHostPort,
 } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
-import { echo } from "../../../../shared/core/text.ts";
-import type { Authority, NatsMember, OwnNats, Replica } from "./authority.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
+import type { Authority, NatsMember, OwnNatsState, Replica } from "./authority.ts";
 
 /** The offsets of a replica's NATS ports from its gRPC port. */
 const PORT_OFFSETS = { clients: 2, routes: 3 } as const;
@@ -26,20 +26,20 @@ export function natsAddress(address: string, kind: keyof typeof PORT_OFFSETS): s
 }
 
 /** Returns why a replica's NATS server cannot use this address, or `""` if it can. */
-export function whyNoNatsMemberAddress(address: string): string {
+export function natsAddressProblem(address: string): string {
   const { host = "", port = 0 } = parseHostPort(address) ?? {};
-  if (!/^[\w.:-]+$/.test(host)) return `${echo(address)} is not HOST:PORT`;
+  if (!/^[\w.:-]+$/.test(host)) return `${quoteUntrusted(address)} is not HOST:PORT`;
   const most = 65_535 - PORT_OFFSETS.routes;
   return port > 0 && port <= most
     ? ""
     : `needs a port of 1..${most}, because the replica's NATS server uses the second and third after it`;
 }
 
-/** Like `whyNoNatsMemberAddress`, but also rejects a wildcard address, which peers cannot dial. */
-export function whyNotAdvertised(address: string): string {
+/** Like `natsAddressProblem`, but also rejects a wildcard address, which peers cannot dial. */
+export function advertiseProblem(address: string): string {
   return isWildcard(address)
     ? `${address} names no machine; give an address that the other replicas reach`
-    : whyNoNatsMemberAddress(address);
+    : natsAddressProblem(address);
 }
 
 export function natsReplicas({ replicas }: Authority): NatsReplica[] {
@@ -86,7 +86,7 @@ export function checkNatsMember(
     );
   if (requested === undefined) throw refused("this cluster runs its own NATS; leave out --nats");
   const why = PIN.test(requested.pin)
-    ? whyNotAdvertised(requested.address)
+    ? advertiseProblem(requested.address)
     : "the pin is not SHA-256 in hex";
   if (why !== "") throw refused(why);
   for (const other of natsReplicas(authority).filter((one) => one.publicKey !== publicKey))
@@ -97,7 +97,7 @@ export function checkNatsMember(
 function checkNoMemberConflict(
   other: NatsReplica,
   { replicaId, address }: { readonly replicaId: string; readonly address: string },
-  { hasMoved, founder }: OwnNats,
+  { hasMoved, founder }: OwnNatsState,
 ): void {
   const [isSameId, isSamePlace] = [other.replicaId === replicaId, other.nats.address === address];
   if (!isSameId && !isSamePlace) return;

@@ -8,11 +8,11 @@ import { describeAcceptedCallers } from "./accepted.ts";
 import {
   type Authority,
   DAY_MS,
-  leastNowMs,
+  expiryCheckTimeMs,
   withoutExpiredEntries,
   withRevoked,
 } from "./authority.ts";
-import { refusalsOf, withRefusals, withTokensDeleted } from "./refusals.ts";
+import { mergeRevocationState, revocationStateOf, withTokensDeleted } from "./refusals.ts";
 import { RunningTime } from "./running-time.ts";
 
 const BACKUP: Authority = {
@@ -32,13 +32,13 @@ const LOST: Authority = {
 };
 
 test("a restored CA state regains all revocations and deletions of the lost state, idempotently", () => {
-  const healed = withRefusals(BACKUP, refusalsOf(LOST));
+  const healed = mergeRevocationState(BACKUP, revocationStateOf(LOST));
   expect(healed).toEqual(LOST);
-  expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
-  expect(withRefusals(healed, refusalsOf(BACKUP))).toBe(healed);
-  expect(withRefusals(BACKUP, { ...refusalsOf(LOST), id: "another" })).toBe(BACKUP);
+  expect(mergeRevocationState(healed, revocationStateOf(LOST))).toBe(healed);
+  expect(mergeRevocationState(healed, revocationStateOf(BACKUP))).toBe(healed);
+  expect(mergeRevocationState(BACKUP, { ...revocationStateOf(LOST), id: "another" })).toBe(BACKUP);
   expect(
-    withRefusals(BASE_AUTHORITY, refusalsOf(withRevoked(BACKUP, "one", 0))).replicas,
+    mergeRevocationState(BASE_AUTHORITY, revocationStateOf(withRevoked(BACKUP, "one", 0))).replicas,
   ).toHaveLength(1);
 });
 
@@ -49,7 +49,7 @@ test("merging an old revocation list neither undoes a return to permissive mode 
     passedMs,
     passedMs,
   );
-  expect(withRefusals(later, refusalsOf(LOST))).toBe(later);
+  expect(mergeRevocationState(later, revocationStateOf(LOST))).toBe(later);
 });
 
 test("a revocation stays in force even if it was made with a clock that was months behind", () => {
@@ -60,9 +60,9 @@ test("a revocation stays in force even if it was made with a clock that was mont
 
 test("merging into a full list of deleted tokens converges, and still removes a restored token", () => {
   const many = Array.from({ length: 300 }, (_, i) => ({ name: `${i}`, untilMs: 2 * DAY_MS }));
-  const healed = withRefusals(withTokensDeleted(BACKUP, many), refusalsOf(LOST));
+  const healed = mergeRevocationState(withTokensDeleted(BACKUP, many), revocationStateOf(LOST));
   expect([healed.tokens.length, healed.deleted?.length]).toEqual([1, 200]);
-  expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
+  expect(mergeRevocationState(healed, revocationStateOf(LOST))).toBe(healed);
 });
 
 test("a restore lists the callers and credentials that the restored state accepts", () => {
@@ -91,9 +91,9 @@ test.each([
 test("a clock that is behind revives neither an expired token nor a certificate whose revocation has lapsed", () => {
   const token = aToken({}, "kept");
   const expired = withoutExpiredEntries(LOST, token.expiresAtMs, token.expiresAtMs);
-  expect([expired.tokens, leastNowMs(expired, 0)]).toEqual([[token], token.expiresAtMs]);
-  expect(leastNowMs(withoutExpiredEntries(LOST, 99 * DAY_MS, 0), 0)).toBe(0);
-  expect(leastNowMs(withoutExpiredEntries(LOST, 99 * DAY_MS, 99 * DAY_MS), 0)).toBe(
+  expect([expired.tokens, expiryCheckTimeMs(expired, 0)]).toEqual([[token], token.expiresAtMs]);
+  expect(expiryCheckTimeMs(withoutExpiredEntries(LOST, 99 * DAY_MS, 0), 0)).toBe(0);
+  expect(expiryCheckTimeMs(withoutExpiredEntries(LOST, 99 * DAY_MS, 99 * DAY_MS), 0)).toBe(
     LOST.revoked[0]?.untilMs,
   );
 });

@@ -5,14 +5,14 @@ import type { Authority, RefusedName } from "./authority.ts";
 const MAX_DELETED = 200;
 
 /** The revocations and restrictions of a CA state. They only grow, so they can be merged in any order. */
-export interface Refusals
+export interface RevocationState
   extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked" | "recoveredAtMs"> {
   readonly deleted: readonly RefusedName[];
   /** 0 in permissive mode. */
   readonly strictSinceMs: number;
 }
 
-export function refusalsOf(authority: Authority): Refusals {
+export function revocationStateOf(authority: Authority): RevocationState {
   const { id, trustVersion, generation, revoked, deleted = [], mode, recoveredAtMs } = authority;
   const strictSinceMs = mode === "strict" ? (authority.strictSinceMs ?? 0) : 0;
   return {
@@ -36,7 +36,7 @@ export function withTokensDeleted(authority: Authority, ended: readonly RefusedN
 }
 
 /** Merges another state's unexpired revocations and restrictions. @returns `authority` itself if nothing is new */
-export function withRefusals(authority: Authority, other: Refusals): Authority {
+export function mergeRevocationState(authority: Authority, other: RevocationState): Authority {
   if (other.id !== authority.id) return authority;
   const overMs = authority.passedMs ?? 0;
   const missing = (
@@ -61,7 +61,10 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
 }
 
 /** Returns the revocations in `other`. If `other` predates the last rebuild, it cannot revoke the current replicas. */
-function applicableRevocations(authority: Authority, other: Refusals): readonly RefusedName[] {
+function applicableRevocations(
+  authority: Authority,
+  other: RevocationState,
+): readonly RefusedName[] {
   if ((other.recoveredAtMs ?? 0) >= (authority.recoveredAtMs ?? 0)) return other.revoked;
   return other.revoked.filter(
     ({ name }) => !authority.replicas.some(({ holder }) => isRevoked({ revoked: [name] }, holder)),

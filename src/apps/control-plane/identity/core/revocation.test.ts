@@ -5,8 +5,14 @@ import {
   BASE_AUTHORITY,
 } from "../../../../../test/support/identity/authorities.ts";
 import type { Authority, Holder } from "./authority.ts";
-import { creatorChainFor, holdersOf, trimHolders, UNKNOWN_JOIN, withHolder } from "./holders.ts";
-import { revocationOf, withRevocation } from "./revocation.ts";
+import {
+  creatorChainFor,
+  holdersOf,
+  trimHolders,
+  UNKNOWN_JOIN_FIELDS,
+  withHolder,
+} from "./holders.ts";
+import { planRevocation, withRevocation } from "./revocation.ts";
 import type { TokenOptions } from "./tokens.ts";
 
 /** Builds a well-formed token id from one letter. */
@@ -56,7 +62,7 @@ test.each([
 ])(
   "revoking %s selects its holders, and lists the related tokens and holders that stay valid",
   (name, ...expected) => {
-    const { names, tokens, holders } = revocationOf(mesh(), name, 0);
+    const { names, tokens, holders } = planRevocation(mesh(), name, 0);
     expect([names, tokens.map((one) => one.id), holders.map((one) => one.holder)]).toEqual(
       expected,
     );
@@ -65,7 +71,7 @@ test.each([
 
 test("a revocation with `all` also removes the related tokens and holders, and nothing else", () => {
   const left = (name: string, isAll: boolean) => {
-    const after = withRevocation(mesh(), revocationOf(mesh(), name, 0), isAll, 0);
+    const after = withRevocation(mesh(), planRevocation(mesh(), name, 0), isAll, 0);
     const machines = holdersOf(trimHolders(after)).flatMap(({ machine }) => machine || []);
     return `${machines} ${after.tokens.map((one) => one.id[0])}`;
   };
@@ -76,25 +82,25 @@ test("a revocation with `all` also removes the related tokens and holders, and n
 
 test("a revoked holder's tokens can be revoked later, and its record is dropped when the revocation expires", () => {
   const first = trimHolders(
-    withRevocation(mesh(), revocationOf(mesh(), "operator/ann", 0), false, 0),
+    withRevocation(mesh(), planRevocation(mesh(), "operator/ann", 0), false, 0),
   );
-  expect(revocationOf(first, "operator/ann", 0).issued).toEqual([id("c")]);
+  expect(planRevocation(first, "operator/ann", 0).issued).toEqual([id("c")]);
   expect(trimHolders({ ...first, revoked: [] }).holders).toHaveLength(3);
 });
 
 test("a token from an earlier release is attributed to its creator by name", () => {
   const old = { ...mesh(), tokens: [{ ...aToken(), createdBy: ANN }] };
-  expect(revocationOf(old, holder("a"), 0).tokens).toEqual(old.tokens);
+  expect(planRevocation(old, holder("a"), 0).tokens).toEqual(old.tokens);
 });
 
 test("revoking a malformed or unknown name is rejected", () => {
-  expect(() => revocationOf(mesh(), "ann", 0)).toThrow("operator/NAME");
-  expect(() => revocationOf(mesh(), "reader/ann", 0)).toThrow("is on record");
+  expect(() => planRevocation(mesh(), "ann", 0)).toThrow("operator/NAME");
+  expect(() => planRevocation(mesh(), "reader/ann", 0)).toThrow("is on record");
 });
 
 test("trimHolders drops the oldest service holders and counts them", () => {
   const fleet = Array.from({ length: 2_000 }, (_, i): Holder => {
-    return { ...UNKNOWN_JOIN, holder: `f.${i}`, role: "service", names: ["shop/cart"] };
+    return { ...UNKNOWN_JOIN_FIELDS, holder: `f.${i}`, role: "service", names: ["shop/cart"] };
   });
   const { holders = [], unlistedCount = 0 } = trimHolders({
     ...BASE_AUTHORITY,

@@ -1,5 +1,5 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { isRevoked } from "../../../../shared/core/trust.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { type Authority, type Holder, type Token, withRevoked } from "./authority.ts";
@@ -25,7 +25,7 @@ export interface Revocation {
 }
 
 /** @throws MeshError INVALID_ARGUMENT, RESOURCE_NOT_FOUND */
-export function revocationOf(authority: Authority, name: string, nowMs: number): Revocation {
+export function planRevocation(authority: Authority, name: string, nowMs: number): Revocation {
   const [, kind, rest = ""] = NAMED.exec(name) ?? [];
   if (kind === undefined && !HOLDER.test(name)) {
     const description =
@@ -64,7 +64,7 @@ function namesFor(authority: Authority, kind: string, name: string): string[] {
       ? holders
       : [...holders.map(tokenIdOf), ...authority.tokens.filter(isIt).map(({ id }) => id)];
   if (names.length > 0) return [...new Set(names)];
-  const message = `no holder or token of ${echo(`${kind}/${name}`)} is on record; \`weir holders\` lists those that are`;
+  const message = `no holder or token of ${quoteUntrusted(`${kind}/${name}`)} is on record; \`weir holders\` lists those that are`;
   throw new MeshError("RESOURCE_NOT_FOUND", message);
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SharedHolders } from "./shared-holders.ts";
+import { CopiedHolderDetector } from "./shared-holders.ts";
 
 test.each([
   ["one host", "aaaa", []],
@@ -7,7 +7,7 @@ test.each([
   ["two hosts in turn", "abab", ["h"]],
   ["a copy that was stopped", "abaaaaaaaaaa", []],
 ])("only alternating hosts mark a holder as shared: %s", (_, hosts, shared) => {
-  const holders = new SharedHolders();
+  const holders = new CopiedHolderDetector();
   for (const [i, host] of [...hosts].entries()) holders.seen("h", host, i * 12_000);
   expect(holders.list(hosts.length * 12_000)).toEqual(shared);
 });

@@ -10,7 +10,7 @@ interface Sighting {
 }
 
 /** Detects identities that were copied along with a machine: their holder calls alternately from two hosts. */
-export class SharedHolders {
+export class CopiedHolderDetector {
   /** The last sighting of each holder, least recently seen first. */
   readonly #seen = new Map<string, Sighting>();
 

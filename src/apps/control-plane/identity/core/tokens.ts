@@ -1,7 +1,7 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../shared/core/names.ts";
 import { isIdSegment, ROLES, type Role, spiffeId } from "../../../../shared/core/spiffe-id.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { isRevoked } from "../../../../shared/core/trust.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { type Authority, DAY_MS, type Token } from "./authority.ts";
@@ -52,7 +52,8 @@ export function newToken(
 }
 
 function problemOfRole(role: string, isBearer: boolean): string {
-  if (!ROLES.includes(role as Role)) return `${echo(role)} is none of ${ROLES.join(", ")}`;
+  if (!ROLES.includes(role as Role))
+    return `${quoteUntrusted(role)} is none of ${ROLES.join(", ")}`;
   return isBearer && role === "replica" ? "a replica joins, and has no bearer token" : "";
 }
 
@@ -73,7 +74,7 @@ function problemOfNames(role: string, names: readonly string[], isBearer: boolea
   const wrong = names.find(
     (name) => name.split("/").length !== 2 || !name.split("/").every(isName),
   );
-  return wrong === undefined ? "" : `${echo(wrong)} is not NAMESPACE/SERVICE`;
+  return wrong === undefined ? "" : `${quoteUntrusted(wrong)} is not NAMESPACE/SERVICE`;
 }
 
 /** Adds a token. At the limit, drops expired and used-up tokens, oldest first. @throws MeshError LIMIT_REACHED */
@@ -127,7 +128,7 @@ export function idsOfHolder({ tokens, replicas, trustDomain }: Authority, name: 
 export type PresentedToken = Pick<Token, "id" | "secretHash" | "isBearer">;
 
 /** @returns the matching token if it is valid, otherwise the reason for rejection */
-export function validToken(
+export function validateToken(
   { tokens }: Authority,
   shown: PresentedToken,
   nowMs: number,

@@ -11,27 +11,27 @@ import { systemNetwork } from "../../../../shared/network/local-network.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { repeat } from "../../../../shared/timing/repeat.ts";
 import type { Accounts } from "../accounts.ts";
-import type { AuthorityStore, SharedGuards } from "../authority-store.ts";
+import type { AuthorityStore, SharedAccessRules } from "../authority-store.ts";
 import {
   type Authority,
   activeRoot,
   DAY_MS,
   type Holder,
   trustedRoots,
-  withGuardCount,
+  withAccessChangeCount,
   withoutExpiredEntries,
 } from "../core/authority.ts";
-import { UNKNOWN_JOIN, withHolder } from "../core/holders.ts";
-import { SharedHolders } from "../core/shared-holders.ts";
+import { UNKNOWN_JOIN_FIELDS, withHolder } from "../core/holders.ts";
+import { CopiedHolderDetector } from "../core/shared-holders.ts";
 import type { Signer } from "../signer.ts";
-import { Administration, type AdministrationOptions } from "./api/administration.ts";
+import { type AdministrationOptions, CaAdministration } from "./api/administration.ts";
 import type { BusKeys } from "./bus/authenticated-bus.ts";
 import { valueSigner } from "./bus/value-signer.ts";
 import { Issuer } from "./certificates/issuer.ts";
-import { ReplicaCertificate, type ReplicaName } from "./certificates/replica-certificate.ts";
+import { ReplicaCertificate, type ReplicaNames } from "./certificates/replica-certificate.ts";
 import { Enrolment } from "./enrolment/enrolment.ts";
-import { Members } from "./enrolment/members.ts";
-import { TrustWaits } from "./enrolment/trust-waits.ts";
+import { MemberVerifier } from "./enrolment/members.ts";
+import { TrustLongPolls } from "./enrolment/trust-waits.ts";
 import { type RestoreMark, StaleStateGate } from "./revocation/stale-state-gate.ts";
 import type { OpenAuthority } from "./state/sealed-secrets.ts";
 import { SharedAuthority, type SharedAuthorityOptions } from "./state/shared-authority.ts";
@@ -49,7 +49,7 @@ const MAX_UNRECORDED = 100;
 /** The wait before a replica renames its CA entry: long enough to receive the other replicas' heartbeats. */
 const RENAME_AFTER_MS = 5_000;
 
-export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
+export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaNames {
   readonly signer: { readonly sign: Signer; stop(): void };
   readonly allowsStrangers: boolean;
   readonly accounts?: Accounts | undefined;
@@ -58,11 +58,11 @@ export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
 
 export class ClusterCa {
   readonly shared: SharedAuthority;
-  readonly members: Members;
+  readonly members: MemberVerifier;
   readonly enrolment: Enrolment;
-  readonly administration: Administration;
+  readonly administration: CaAdministration;
   readonly callers: MeshCallers;
-  readonly trustWaits: TrustWaits;
+  readonly trustWaits: TrustLongPolls;
   readonly accounts: Accounts | undefined;
   readonly staleStateGate: StaleStateGate;
   readonly valueSigner = valueSigner(
@@ -77,9 +77,9 @@ export class ClusterCa {
   readonly #failures = { certificate: "", store: "", guards: "" };
   readonly #unrenewed = new Map<string, { readonly problem: string; readonly atMs: number }>();
   readonly #unrecorded = new Map<string, Holder>();
-  readonly #sharedHolders = new SharedHolders();
+  readonly #sharedHolders = new CopiedHolderDetector();
   readonly #running = new Set<string>();
-  #guards: SharedGuards | undefined;
+  #guards: SharedAccessRules | undefined;
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
   /** When this replica may rename its key's entry to its own id. Postponed while the entry's id is in use. */
   #renamesAtMs = 0;
@@ -89,7 +89,7 @@ export class ClusterCa {
     const { clock, allowsStrangers, accounts } = options;
     const { sign } = options.signer;
     const shared = new SharedAuthority(options);
-    const members = new Members(() => shared.current.authority, clock);
+    const members = new MemberVerifier(() => shared.current.authority, clock);
     const issuer = new Issuer(sign);
     this.#options = options;
     this.accounts = accounts;
@@ -99,9 +99,9 @@ export class ClusterCa {
     this.shared = shared;
     this.members = members;
     this.staleStateGate = new StaleStateGate(() => shared.current.authority, options.restoreMark);
-    this.trustWaits = new TrustWaits(shared, members, clock);
+    this.trustWaits = new TrustLongPolls(shared, members, clock);
     this.enrolment = new Enrolment({ shared, members, issuer, clock, accounts });
-    this.administration = new Administration({
+    this.administration = new CaAdministration({
       shared,
       sign,
       clock,
@@ -148,7 +148,12 @@ export class ClusterCa {
     const { authority } = this.shared.current;
     if (role === "replica" || !holder.includes(".") || isAccountHolder(holder)) return;
     if (role === "service" && (authority.unlistedCount ?? 0) > 0) return;
-    const record = { ...UNKNOWN_JOIN, holder, role, names: role === "service" ? services : [own] };
+    const record = {
+      ...UNKNOWN_JOIN_FIELDS,
+      holder,
+      role,
+      names: role === "service" ? services : [own],
+    };
     if (withHolder(authority, record) === authority || this.#unrecorded.size >= MAX_UNRECORDED)
       return;
     this.#unrecorded.set(holder, record);
@@ -259,7 +264,7 @@ export class ClusterCa {
   #kept(former: Authority): Authority {
     const { passedMs } = this.shared;
     const isCounted = former.mode === "strict" && this.#guards?.hasCopy() === true;
-    const counted = withGuardCount(former, isCounted ? this.#guards?.count() : undefined);
+    const counted = withAccessChangeCount(former, isCounted ? this.#guards?.count() : undefined);
     const authority = this.#named(withoutExpiredEntries(counted, this.#clock.wallMs(), passedMs));
     // Force a daily write, because a restart loses unsaved running time.
     return passedMs > (former.passedMs ?? passedMs) + DAY_MS ? { ...authority } : authority;

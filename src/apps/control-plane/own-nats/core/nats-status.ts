@@ -1,5 +1,5 @@
 import { natsAddress } from "../../identity/core/nats-members.ts";
-import type { NatsStatus, OwnFault } from "./peer-report.ts";
+import type { FaultDescription, NatsStatus } from "./peer-report.ts";
 import { PHASES, type Phase } from "./phases.ts";
 import { isDiskFull, type ServerHealth } from "./server-health.ts";
 
@@ -28,7 +28,7 @@ export function natsStatusOf(facts: SupervisorFacts): NatsStatus {
   };
 }
 
-function replacementFault({ replicaId, recordFailure }: SupervisorFacts): OwnFault {
+function replacementFault({ replicaId, recordFailure }: SupervisorFacts): FaultDescription {
   const cause = recordFailure === undefined ? "" : ` (${recordFailure})`;
   return {
     description: `replica ${replicaId} is waiting to rejoin NATS, because its ID or address has changed, its NATS data is damaged, or a copy of its disk is running${cause}`,
@@ -41,7 +41,7 @@ function serverFault({
   health,
   startFailure,
   freeBytes,
-}: SupervisorFacts): OwnFault | undefined {
+}: SupervisorFacts): FaultDescription | undefined {
   // A single timeout is common on a busy machine.
   const failing = health.filter(
     ({ status, checks }) => status === "failed" || (status === "unresponsive" && checks > 1),

@@ -1,4 +1,4 @@
-export interface OwnFault {
+export interface FaultDescription {
   readonly description: string;
   readonly fix: string;
 }
@@ -13,12 +13,12 @@ export interface PortFailure {
   readonly isPortOpen?: boolean | undefined;
 }
 
-export class ConnectError extends Error {}
+export class TcpConnectError extends Error {}
 
 export interface NatsStatus {
   /** The addresses on which the server should accept connections from peers. */
   readonly openPorts: readonly string[];
-  readonly fault?: OwnFault | undefined;
+  readonly fault?: FaultDescription | undefined;
   /** NATS' explanation of a possibly transient condition, such as a missing leader. */
   readonly natsReason: string;
 }

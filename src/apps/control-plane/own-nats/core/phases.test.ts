@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type Observation, type Phase, phaseOf } from "./phases.ts";
+import { type Phase, type PhaseInputs, phaseOf } from "./phases.ts";
 
-const MEMBER: Observation = {
+const MEMBER: PhaseInputs = {
   isExcluded: false,
   isFounder: false,
   hasMoved: true,
@@ -14,7 +14,7 @@ const MEMBER: Observation = {
 };
 const FOUNDER = { isFounder: true, hasMoved: false, isSeeded: true };
 
-test.each<[Partial<Observation>, Phase]>([
+test.each<[Partial<PhaseInputs>, Phase]>([
   [{ ...FOUNDER, isSeeded: false }, "seeding"],
   [{ ...FOUNDER, memberCount: 2 }, "standalone"],
   [{ ...FOUNDER, memberCount: 1, isAddressVerified: false, ownsMember: false }, "standalone"],

@@ -1,12 +1,12 @@
-import { COPIES } from "./redundancy.ts";
+import { MIN_COPIES } from "./redundancy.ts";
 
 /** Whether a NATS server runs, and whether the other replicas can connect to it as clients. */
-export type Exposure = "public" | "private" | "off";
+export type ServerExposure = "public" | "private" | "off";
 
 interface PhasePlan {
   /** The founder's standalone server. */
-  readonly single: Exposure;
-  readonly cluster: Exposure;
+  readonly single: ServerExposure;
+  readonly cluster: ServerExposure;
   /** The work on JetStream that the supervisor repeats during the phase. */
   readonly task: "none" | "migrate" | "await-migration" | "maintain";
 }
@@ -27,7 +27,7 @@ export const PHASES = {
 export type Phase = keyof typeof PHASES;
 
 /** The facts that determine the phase. The phase itself is never stored, so a restart resumes from the same facts. */
-export interface Observation {
+export interface PhaseInputs {
   /** A peer has proved that this replica no longer belongs to the cluster. */
   readonly isExcluded: boolean;
   readonly isFounder: boolean;
@@ -41,7 +41,7 @@ export interface Observation {
   readonly ownsMember: boolean;
 }
 
-export function phaseOf(observed: Observation): Phase {
+export function phaseOf(observed: PhaseInputs): Phase {
   if (observed.isExcluded) return "excluded";
   if (observed.isFounder && !observed.hasMoved) return founderPhase(observed);
   // Two servers with one name can lose acknowledged writes, and a moved disk cannot be distinguished from a copy.
@@ -50,8 +50,8 @@ export function phaseOf(observed: Observation): Phase {
   return observed.hasMoved ? "clustered" : "joining";
 }
 
-function founderPhase({ isSeeded, isFrozen, memberCount, hasClusterStore }: Observation): Phase {
+function founderPhase({ isSeeded, isFrozen, memberCount, hasClusterStore }: PhaseInputs): Phase {
   if (!isSeeded) return "seeding";
   if (isFrozen) return "copying";
-  return memberCount >= COPIES || hasClusterStore ? "preparing" : "standalone";
+  return memberCount >= MIN_COPIES || hasClusterStore ? "preparing" : "standalone";
 }

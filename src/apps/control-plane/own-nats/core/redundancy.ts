@@ -4,7 +4,7 @@ import type { NatsReplica } from "../../identity/core/nats-members.ts";
 import { faultsOf, type ReplicaFacts, type ReplicaFault } from "./replica-faults.ts";
 
 /** The minimum number of servers that store each bucket after the migration to a NATS cluster. */
-export const COPIES = 3;
+export const MIN_COPIES = 3;
 
 /** JetStream's maximum number of copies of a stream. */
 const MAX_COPIES = 5;
@@ -52,9 +52,9 @@ export function redundancyOf(situation: RedundancyInputs): RedundancyAssessment 
 
 function whyNot(situation: RedundancyInputs, usable: readonly NatsReplica[]): string {
   const { natsMembers, reports, hasMoved, groups, problem } = situation;
-  if (natsMembers.length < COPIES) {
+  if (natsMembers.length < MIN_COPIES) {
     const how = "`weir server --join` and a token of `weir token create --role replica`";
-    return `it has ${natsMembers.length} of ${COPIES} replicas; add the others with ${how}`;
+    return `it has ${natsMembers.length} of ${MIN_COPIES} replicas; add the others with ${how}`;
   }
   if (hasMoved && groups && toleratedBy(groups, usable, (one) => one.holder) > 0)
     return "its replicas share a machine, and would be lost together";
@@ -108,7 +108,7 @@ export function hasQuorumWithout(groups: readonly RaftGroupStatus[], name: strin
 
 /** Returns how many servers should keep each bucket, or `undefined` while a membership change is incomplete. */
 export function wantedCopies(memberCount: number, meta: RaftGroupStatus): number | undefined {
-  const copies = Math.min(MAX_COPIES, Math.max(COPIES, memberCount));
+  const copies = Math.min(MAX_COPIES, Math.max(MIN_COPIES, memberCount));
   return meta.size === memberCount && meta.current.length >= copies ? copies : undefined;
 }
 

@@ -1,7 +1,7 @@
 import { formatDuration } from "../../../../shared/core/duration-text.ts";
 import { splitHostPort } from "../../../../shared/core/host-port.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
-import type { OwnFault, PeerReport, PortFailure } from "./peer-report.ts";
+import type { FaultDescription, PeerReport, PortFailure } from "./peer-report.ts";
 
 export interface ReplicaFacts {
   readonly natsMembers: readonly NatsReplica[];
@@ -13,7 +13,7 @@ export interface ReplicaFacts {
   readonly hasMoved: boolean;
 }
 
-export interface ReplicaFault extends OwnFault {
+export interface ReplicaFault extends FaultDescription {
   readonly replicaId: string;
 }
 
@@ -55,7 +55,7 @@ export function faultsOf(facts: ReplicaFacts, hasQuorum: boolean): ReplicaFault[
 function clockFault(
   { replicaId, holder }: NatsReplica,
   { reports }: ReplicaFacts,
-): OwnFault | undefined {
+): FaultDescription | undefined {
   const ownMs = reports.get(holder)?.clockOffsetMs;
   if (ownMs === undefined) return undefined;
   const differences = [...reports.values()].flatMap(({ clockOffsetMs }) =>

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import {
   afterCheck,
   afterRestart,
+  INITIAL_HEALTH,
   isBeyondRepair,
   needsRestart,
-  UNCHECKED,
 } from "./server-health.ts";
 
 const reports = (...errors: string[]) => ({ hasResponded: true, errors });
@@ -27,7 +27,7 @@ test.each([
   "the supervisor restarts NATS after the expected numbers of health checks for %s",
   (_, check, hasQuorum, expected) => {
     const restartsAt: number[] = [];
-    let health = UNCHECKED;
+    let health = INITIAL_HEALTH;
     for (let count = 1; count <= 130; count++) {
       health = afterCheck(health, check, hasQuorum);
       if (!needsRestart(health)) continue;
@@ -40,7 +40,7 @@ test.each([
 
 test("a NATS store is replaced after repeated restarts fail, unless the disk is full or the server recovered", () => {
   const damaged = reports("JetStream meta layer apply error: bad entry");
-  let health = { ...UNCHECKED, restarts: 3 };
+  let health = { ...INITIAL_HEALTH, restarts: 3 };
   expect(isBeyondRepair(afterCheck(health, damaged, true), 1e9)).toBe(true);
   expect(isBeyondRepair(afterCheck(health, FULL, true), 1e9)).toBe(false);
   expect(isBeyondRepair(afterCheck(health, reports("JetStream not enabled"), true), 2e6)).toBe(

@@ -45,7 +45,12 @@ export interface ServerHealth {
   readonly restarts: number;
 }
 
-export const UNCHECKED: ServerHealth = { status: "waiting", reason: "", checks: 0, restarts: 0 };
+export const INITIAL_HEALTH: ServerHealth = {
+  status: "waiting",
+  reason: "",
+  checks: 0,
+  restarts: 0,
+};
 
 export function afterCheck(
   health: ServerHealth,
@@ -80,7 +85,7 @@ export function needsRestart({ status, checks, restarts }: ServerHealth): boolea
 }
 
 export function afterRestart({ restarts }: ServerHealth): ServerHealth {
-  return { ...UNCHECKED, restarts: restarts + 1 };
+  return { ...INITIAL_HEALTH, restarts: restarts + 1 };
 }
 
 /** Whether restarts do not repair the server, so that its store must be replaced. A new store does not help a full disk. */

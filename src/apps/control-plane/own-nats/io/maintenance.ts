@@ -6,15 +6,15 @@ import { USERS } from "../core/nats-config.ts";
 import { findDamagedCopy, type RaftGroupStatus, wantedCopies } from "../core/redundancy.ts";
 import { jetStreamAt, type NatsStepContext } from "./move.ts";
 import {
+  bucketRaftGroup,
   copiesOf,
-  groupOf,
-  metaGroup,
+  fetchMetaGroup,
+  raftGroupStatusOf,
   removeFormerNatsServer,
-  streamGroup,
 } from "./peer-groups.ts";
 
 /** Which NATS servers had the cluster's data at one moment. */
-export interface Survey {
+export interface RaftSurvey {
   readonly atMs: number;
   readonly groups: readonly RaftGroupStatus[];
   /** A server that lacks messages although NATS considers it current. */
@@ -22,16 +22,16 @@ export interface Survey {
 }
 
 /** Asks NATS which servers have the data. Rejects while any group has no leader. */
-export async function survey(site: NatsStepContext): Promise<Survey> {
+export async function surveyRaftGroups(site: NatsStepContext): Promise<RaftSurvey> {
   const { servers, wanted, clock, cluster } = site;
   const atMs = clock.nowMs();
   const system = await servers.connect("cluster", USERS.system, wanted);
-  const meta = groupOf(await metaGroup(system));
+  const meta = raftGroupStatusOf(await fetchMetaGroup(system));
   const { manager } = await jetStreamAt(site, "cluster");
   const buckets = bucketsOf(cluster);
   const [resources, leader] = await Promise.all([
-    streamGroup(manager, buckets.policies),
-    streamGroup(manager, buckets.leader),
+    bucketRaftGroup(manager, buckets.policies),
+    bucketRaftGroup(manager, buckets.leader),
   ]);
   const damaged = findDamagedCopy(await copiesOf(system, resources.current, buckets.policies));
   const current = resources.current.filter((name) => name !== damaged);
@@ -42,15 +42,15 @@ export async function survey(site: NatsStepContext): Promise<Survey> {
 export async function reconcileMembers(site: NatsStepContext, authority: Authority): Promise<void> {
   const { servers, wanted, cluster, log } = site;
   const system = await servers.connect("cluster", USERS.system, wanted);
-  const meta = await metaGroup(system);
+  const meta = await fetchMetaGroup(system);
   if (meta.leader !== servers.name) return;
   const server = await removeFormerNatsServer(system, meta, removedNatsServerNames(authority));
   if (server !== undefined) return log.info({ server }, "a NATS server has left the cluster");
-  const copies = wantedCopies(natsReplicas(authority).length, groupOf(meta));
+  const copies = wantedCopies(natsReplicas(authority).length, raftGroupStatusOf(meta));
   if (copies === undefined) return;
   const { manager } = await jetStreamAt(site, "cluster");
   for (const bucket of Object.values(bucketsOf(cluster))) {
-    const group = await streamGroup(manager, bucket);
+    const group = await bucketRaftGroup(manager, bucket);
     if (group.copies === copies || group.current.length < group.size) continue;
     await manager.streams.update(bucketStreamName(bucket), { num_replicas: copies });
     log.info({ bucket, copies }, "the number of copies of a bucket was changed");

@@ -3,10 +3,10 @@ import type { Log } from "../../../../shared/log/log.ts";
 import { ensureLeaseBucket } from "../../../../shared/nats/lease-cell.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { USERS } from "../core/nats-config.ts";
-import { COPIES } from "../core/redundancy.ts";
+import { MIN_COPIES } from "../core/redundancy.ts";
 import type { DesiredNatsServers, NatsMemberServers } from "./nats-member-servers.ts";
-import { groupOf, metaGroup, streamGroup } from "./peer-groups.ts";
-import { ANSWER_WITHIN_MS, ResourceStream, type StreamContent } from "./stream-copy.ts";
+import { bucketRaftGroup, fetchMetaGroup, raftGroupStatusOf } from "./peer-groups.ts";
+import { JETSTREAM_TIMEOUT_MS, ResourceStream, type StreamContent } from "./stream-copy.ts";
 
 export interface NatsStepContext {
   readonly servers: NatsMemberServers;
@@ -21,8 +21,14 @@ export async function jetStreamAt(
   kind: "single" | "cluster",
 ) {
   const connection = await servers.connect(kind, USERS[kind], wanted);
-  const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS, checkAPI: false });
-  const options = { bucket: bucketsOf(cluster).policies, replicas: kind === "single" ? 1 : COPIES };
+  const manager = await connection.jetstreamManager({
+    timeout: JETSTREAM_TIMEOUT_MS,
+    checkAPI: false,
+  });
+  const options = {
+    bucket: bucketsOf(cluster).policies,
+    replicas: kind === "single" ? 1 : MIN_COPIES,
+  };
   return { connection, manager, resources: new ResourceStream(connection, manager, options) };
 }
 
@@ -30,24 +36,28 @@ export async function jetStreamAt(
  * Runs the next idempotent step of the founder's migration from a single NATS server to a cluster
  * (docs/internals/adr/0014-own-nats.md). Writes are paused only after all steps that need all three servers.
  */
-export async function advanceMove(site: NatsStepContext): Promise<void> {
+export async function advanceMigration(site: NatsStepContext): Promise<void> {
   const { servers, wanted, cluster, clock, log } = site;
   const { connection, manager, resources } = await jetStreamAt(site, "cluster");
   if (wanted.single === "private") {
     const source = await jetStreamAt(site, "single");
     return resources.write(await source.resources.read());
   }
-  const { current } = groupOf(
-    await metaGroup(await servers.connect("cluster", USERS.system, wanted)),
+  const { current } = raftGroupStatusOf(
+    await fetchMetaGroup(await servers.connect("cluster", USERS.system, wanted)),
   );
-  if (current.length < COPIES)
+  if (current.length < MIN_COPIES)
     throw new Error(`only ${current.length} NATS servers reach each other`);
   const buckets = bucketsOf(cluster);
   await resources.prepare();
-  await ensureLeaseBucket(connection, manager, { bucket: buckets.leader, replicas: COPIES, clock });
+  await ensureLeaseBucket(connection, manager, {
+    bucket: buckets.leader,
+    replicas: MIN_COPIES,
+    clock,
+  });
   for (const bucket of Object.values(buckets)) {
-    if ((await streamGroup(manager, bucket)).current.length < COPIES)
-      throw new Error(`the bucket ${bucket} is not at ${COPIES} servers yet`);
+    if ((await bucketRaftGroup(manager, bucket)).current.length < MIN_COPIES)
+      throw new Error(`the bucket ${bucket} is not at ${MIN_COPIES} servers yet`);
   }
   await servers.mark("frozen");
   log.info({}, "three NATS servers are ready; changes wait while the data moves to them");
@@ -63,7 +73,7 @@ export async function isMigrated(site: NatsStepContext, isExpected: boolean): Pr
 }
 
 /** Stores the founder's earlier resources. The server stays private, so that no replica creates an empty bucket. */
-export async function seed(
+export async function seedSingleServer(
   site: NatsStepContext,
   content: StreamContent | undefined,
 ): Promise<void> {

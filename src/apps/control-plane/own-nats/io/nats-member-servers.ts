@@ -18,13 +18,13 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 import { natsAddress } from "../../identity/core/nats-members.ts";
 import { natsConfigOf, type ServerPlan, TLS_FILES, USERS } from "../core/nats-config.ts";
-import type { Exposure } from "../core/phases.ts";
+import type { ServerExposure } from "../core/phases.ts";
 import {
   afterCheck,
   afterRestart,
+  INITIAL_HEALTH,
   needsRestart,
   type ServerHealth,
-  UNCHECKED,
 } from "../core/server-health.ts";
 import type { Credentials } from "./credentials.ts";
 import { type NatsConfig, NatsProcess } from "./nats-process.ts";
@@ -56,8 +56,8 @@ export interface NatsMemberOptions {
 }
 
 export interface DesiredNatsServers extends Pick<ServerPlan, "peers" | "pins"> {
-  readonly single: Exposure;
-  readonly cluster: Exposure;
+  readonly single: ServerExposure;
+  readonly cluster: ServerExposure;
 }
 
 /** The processes and files of one NATS member. Only the founder runs two servers, during the migration to a cluster. */
@@ -68,7 +68,10 @@ export class NatsMemberServers {
   readonly #folder: string;
   readonly #processes: Readonly<Record<Kind, NatsProcess>>;
   readonly #connections = new Map<string, NatsConnection>();
-  readonly #health: Record<Kind, ServerHealth> = { single: UNCHECKED, cluster: UNCHECKED };
+  readonly #health: Record<Kind, ServerHealth> = {
+    single: INITIAL_HEALTH,
+    cluster: INITIAL_HEALTH,
+  };
   #hasFiles = false;
   #owner: string | undefined;
 

@@ -5,7 +5,7 @@ import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { LocalNetwork } from "../../../../shared/network/local-network-types.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { OwnFault } from "../core/peer-report.ts";
+import type { FaultDescription } from "../core/peer-report.ts";
 
 /** An empty marker file: the advertised address was a local interface address, not a host name or NAT address. */
 const IS_LOCAL = "address-is-local";
@@ -54,7 +54,7 @@ export class OwnAddress {
     return this.#isVerified;
   }
 
-  get fault(): OwnFault | undefined {
+  get fault(): FaultDescription | undefined {
     const { replicaId, configured, peers } = this.#options;
     if (this.#isUsable) return undefined;
     const cause = this.#whyUnverified === "" ? "" : ` (${this.#whyUnverified})`;
@@ -80,7 +80,7 @@ export class OwnAddress {
     if (this.#isUsable) {
       [this.#isVerified, this.#missingSinceMs, this.#whyUnverified] = [true, undefined, ""];
       const isLocal = network.has(hostOf(this.#current));
-      if (isLocal || this.#current !== stored()) noteAddress(stateDir, isLocal);
+      if (isLocal || this.#current !== stored()) saveAddressIsLocal(stateDir, isLocal);
       return;
     }
     try {
@@ -91,7 +91,7 @@ export class OwnAddress {
         "a peer has reached this replica at a new address, which replaces the stored address",
       );
       [this.#current, this.#isVerified] = [candidate, true];
-      noteAddress(stateDir, network.has(hostOf(candidate)));
+      saveAddressIsLocal(stateDir, network.has(hostOf(candidate)));
     } catch (cause) {
       this.#whyUnverified = errorMessage(cause);
       const { fault } = this;
@@ -117,7 +117,7 @@ export class OwnAddress {
   }
 }
 
-export function noteAddress(stateDir: string, isLocal: boolean): void {
+export function saveAddressIsLocal(stateDir: string, isLocal: boolean): void {
   const path = join(stateDir, IS_LOCAL);
   if (!isLocal) rmSync(path, { force: true });
   else if (!existsSync(path)) writeFileSync(path, "");

@@ -3,7 +3,7 @@ import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { LiveServers } from "../../../../shared/nats/nats-settings.ts";
 import { repeat } from "../../../../shared/timing/repeat.ts";
 import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
-import type { Authority, OwnNats, Replica } from "../../identity/core/authority.ts";
+import type { Authority, OwnNatsState, Replica } from "../../identity/core/authority.ts";
 import {
   checkNatsMember,
   natsAddress,
@@ -16,12 +16,12 @@ import { USERS } from "../core/nats-config.ts";
 import { natsStatusOf } from "../core/nats-status.ts";
 import type { NatsStatus } from "../core/peer-report.ts";
 import { PHASES, type Phase, phaseOf } from "../core/phases.ts";
-import { COPIES, hasQuorumWithout, type RaftGroupStatus } from "../core/redundancy.ts";
+import { hasQuorumWithout, MIN_COPIES, type RaftGroupStatus } from "../core/redundancy.ts";
 import { isBeyondRepair, isStoreUnreadable } from "../core/server-health.ts";
 import type { Credentials } from "./credentials.ts";
 import { Jobs } from "./jobs.ts";
-import { reconcileMembers, type Survey, survey } from "./maintenance.ts";
-import { advanceMove, isMigrated, type NatsStepContext, seed } from "./move.ts";
+import { type RaftSurvey, reconcileMembers, surveyRaftGroups } from "./maintenance.ts";
+import { advanceMigration, isMigrated, type NatsStepContext, seedSingleServer } from "./move.ts";
 import {
   type DesiredNatsServers,
   type NatsMemberOptions,
@@ -68,7 +68,7 @@ export class OwnNatsServer {
   #lacksSinceMs: number | undefined;
   #damagedNatsMember: string | undefined;
   #interrupted: Promise<void> | undefined;
-  #survey: Survey | undefined;
+  #survey: RaftSurvey | undefined;
 
   constructor(options: OwnNatsOptions, credentials: Credentials) {
     this.#options = options;
@@ -118,7 +118,8 @@ export class OwnNatsServer {
     signal?.throwIfAborted();
     signal?.addEventListener("abort", interrupt);
     try {
-      if (this.#phase() === "seeding") await seed(this.#site("seeding"), await founding());
+      if (this.#phase() === "seeding")
+        await seedSingleServer(this.#site("seeding"), await founding());
       await this.#keepServers().catch((error: Error) => {
         // Only a port conflict is fatal. After other faults, such as a full disk, the replica can use the other
         // servers.
@@ -150,8 +151,8 @@ export class OwnNatsServer {
     return this.#options.ca.shared.current.authority;
   }
 
-  get #nats(): OwnNats {
-    return this.#authority.nats as OwnNats;
+  get #nats(): OwnNatsState {
+    return this.#authority.nats as OwnNatsState;
   }
 
   get #own(): Replica | undefined {
@@ -220,7 +221,10 @@ export class OwnNatsServer {
     }
     const others = this.#others.map((address) => natsAddress(address, "clients"));
     const addresses = [own, ...others];
-    return { servers: addresses.map((one) => servers.urlOf(USERS.cluster, one)), replicas: COPIES };
+    return {
+      servers: addresses.map((one) => servers.urlOf(USERS.cluster, one)),
+      replicas: MIN_COPIES,
+    };
   }
 
   #site(phase: Phase): NatsStepContext {
@@ -280,10 +284,10 @@ export class OwnNatsServer {
   }
 
   async #followMove(site: NatsStepContext, phase: Phase): Promise<void> {
-    const canMigrate = site.wanted.peers.length >= COPIES || phase === "copying";
+    const canMigrate = site.wanted.peers.length >= MIN_COPIES || phase === "copying";
     let isDone = await isMigrated(site, canMigrate);
     if (!isDone && canMigrate && PHASES[phase].task === "migrate") {
-      await advanceMove(site);
+      await advanceMigration(site);
       isDone = await isMigrated(site, canMigrate);
     }
     this.#sawMove ||= isDone;
@@ -293,7 +297,7 @@ export class OwnNatsServer {
 
   async #takeSurvey(site: NatsStepContext): Promise<void> {
     const { servers, wanted } = site;
-    const result = await survey(site);
+    const result = await surveyRaftGroups(site);
     if (servers !== this.#servers) return;
     if (this.#survey === undefined) await servers.clearEarlierNatsMembers();
     this.#survey = result;
@@ -324,7 +328,7 @@ export class OwnNatsServer {
 
   #recorded(former: Authority): Authority {
     const { ca, address, replicaId } = this.#options;
-    const nats = former.nats as OwnNats;
+    const nats = former.nats as OwnNatsState;
     const isNews = this.#sawMove && !nats.hasMoved;
     const next = isNews ? { ...former, nats: { ...nats, hasMoved: true } } : former;
     const own = next.replicas.find((one) => ca.shared.isOwn(one));

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import type { JetStreamManager, NatsConnection } from "nats";
 import { z } from "zod";
 import { bucketStreamName } from "../../../../shared/nats/kv-bucket.ts";
-import { COPIES, type RaftGroupStatus, type StreamCopy } from "../core/redundancy.ts";
+import { MIN_COPIES, type RaftGroupStatus, type StreamCopy } from "../core/redundancy.ts";
 
 /** The inactivity after which a follower is not current. Followers answer a heartbeat every second. */
 const SILENT_NS = 2.5e9;
@@ -48,7 +48,7 @@ const healthz = z.object({
 type RaftGroupReport = z.infer<typeof led>;
 
 /** Returns JetStream's meta group. Rejects while it has no leader. @param system a system account connection */
-export async function metaGroup(system: NatsConnection): Promise<RaftGroupReport> {
+export async function fetchMetaGroup(system: NatsConnection): Promise<RaftGroupReport> {
   const answer = await ask(system, "$SYS.REQ.SERVER.PING.JSZ", { leader_only: true }).catch(
     () => undefined,
   );
@@ -66,15 +66,15 @@ export async function healthErrors(system: NatsConnection): Promise<string[]> {
 }
 
 /** Returns the servers of a bucket, and the configured number of copies. Rejects while the bucket has no leader. */
-export async function streamGroup(
+export async function bucketRaftGroup(
   { streams }: JetStreamManager,
   bucket: string,
 ): Promise<RaftGroupStatus & { readonly copies: number }> {
   const { cluster, config } = await streams.info(bucketStreamName(bucket));
   const { data } = led.safeParse(cluster);
   if (data === undefined) throw new Error(`the bucket ${bucket} has no leader`);
-  const { size, current } = groupOf(data);
-  return { size: Math.max(size, COPIES), current, copies: config.num_replicas };
+  const { size, current } = raftGroupStatusOf(data);
+  return { size: Math.max(size, MIN_COPIES), current, copies: config.num_replicas };
 }
 
 /** Returns each named server's copy of a bucket. Servers that do not respond are omitted. */
@@ -94,7 +94,7 @@ export async function copiesOf(
   return (await Promise.all(names.map(copyAt))).flat();
 }
 
-export function groupOf({ leader, replicas }: RaftGroupReport): RaftGroupStatus {
+export function raftGroupStatusOf({ leader, replicas }: RaftGroupReport): RaftGroupStatus {
   const current = replicas.filter(
     (one) =>
       one.current && !one.offline && !one.pending && one.active > 0 && one.active < SILENT_NS,

@@ -5,7 +5,7 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { systemNetwork } from "../../../../shared/network/local-network.ts";
 import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
 import { repeat } from "../../../../shared/timing/repeat.ts";
-import type { OwnNats } from "../../identity/core/authority.ts";
+import type { OwnNatsState } from "../../identity/core/authority.ts";
 import { natsReplicas } from "../../identity/core/nats-members.ts";
 import type { PeerReport } from "../core/peer-report.ts";
 import { redundancyOf } from "../core/redundancy.ts";
@@ -78,7 +78,7 @@ export async function startSelfManaged(
     respond: (request) => protocol.respond(request, report),
     redundancy(aliveIds) {
       const { authority } = shared.current;
-      const { founder, hasMoved } = authority.nats as OwnNats;
+      const { founder, hasMoved } = authority.nats as OwnNatsState;
       const { holder = "" } = authority.replicas.find((one) => shared.isOwn(one)) ?? {};
       const reports = checks.reports.set(holder, { ...report(), clockOffsetMs: 0 });
       const { groups, problem } = server;

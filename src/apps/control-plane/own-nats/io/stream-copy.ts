@@ -5,7 +5,7 @@ import {
   isMissingStream,
   nextMessage,
 } from "../../../../shared/nats/kv-bucket.ts";
-import { descriptionOf, entryKey } from "../../resources/io/nats-bucket.ts";
+import { entryKey, streamDescription } from "../../resources/io/nats-bucket.ts";
 import { ensureResourceBucket, type StreamOptions } from "../../resources/io/nats-stream.ts";
 import { revisionToJson } from "../../resources/io/stored-json.ts";
 import type { SavedResources, ValueSigner } from "../../resources/resource-store.ts";
@@ -19,7 +19,7 @@ const GAP_KEY = "gap";
 const GAP_BATCH = 200;
 
 /** The JetStream request timeout. It allows for each write to be synced to disk on two servers. */
-export const ANSWER_WITHIN_MS = 5_000;
+export const JETSTREAM_TIMEOUT_MS = 5_000;
 
 /** The header that `nats kv del` and `purge` set. Other headers are write conditions, and are not copied. */
 const OPERATION = "KV-Operation";
@@ -56,7 +56,7 @@ export function contentOfFile(
       operation: "",
     }));
   const lastRevision = entries.at(-1)?.revision ?? 0;
-  return { description: descriptionOf(identity), lastRevision, entries };
+  return { description: streamDescription(identity), lastRevision, entries };
 }
 
 /** The resource stream on one NATS server or cluster, as the source or target of a copy. Methods reject on NATS errors. */
@@ -153,7 +153,7 @@ export class ResourceStream {
   async #publish({ subject, value, operation }: Omit<Entry, "revision">): Promise<number> {
     const marks = headers();
     if (operation !== "") marks.set(OPERATION, operation);
-    const client = this.#connection.jetstream({ timeout: ANSWER_WITHIN_MS });
+    const client = this.#connection.jetstream({ timeout: JETSTREAM_TIMEOUT_MS });
     return (await client.publish(subject, Buffer.from(value), { headers: marks })).seq;
   }
 }

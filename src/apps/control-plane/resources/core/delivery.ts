@@ -4,7 +4,7 @@ import type {
 } from "../../../../discovery/core/drain-state/drain-barrier.ts";
 
 /** The first versions of a service's record and endpoints that include a resource change. */
-export interface CarryingVersions {
+export interface VersionsWithChange {
   readonly record: number;
   readonly endpoints: number;
   /** The capability that agents need to apply the resource; `undefined` if the resource needs none. */
@@ -13,7 +13,7 @@ export interface CarryingVersions {
 
 export function pendingDelivery(
   agents: readonly ServiceAgent[],
-  versions: CarryingVersions,
+  versions: VersionsWithChange,
 ): PendingAgent[] {
   return agents.flatMap((agent): PendingAgent[] => {
     const { agentId, lostForMs } = agent;

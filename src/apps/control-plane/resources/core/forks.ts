@@ -1,4 +1,4 @@
-import { changeCountOf, isUndone, totalGuardChanges } from "./guards.ts";
+import { changeCountOf, revertsGuard, totalGuardChanges } from "./guards.ts";
 import type { ResourceHistory } from "./resource-history.ts";
 import { describeResourceKey, type NewRevision, type Revision } from "./revision.ts";
 
@@ -36,12 +36,12 @@ export function whyForked(known: KnownStoreState, found: FetchedStoreState): str
  * have replaced its content or marked it as repaired.
  * @param leastCount the number of guard changes that the cluster is known to have made
  */
-export function whyUnguarded(
+export function whyGuardsMissing(
   known: KnownStoreState,
   { history }: FetchedStoreState,
   leastCount: number,
 ): string {
-  const undone = known.latest.find((own) => isUndone(own, history.newest(own.key)));
+  const undone = known.latest.find((own) => revertsGuard(own, history.newest(own.key)));
   if (undone !== undefined) return `lacks the last change of ${describeResourceKey(undone.key)}`;
   const missing = known.lastRevision === 0 ? leastCount - totalGuardChanges(history) : 0;
   return missing > 0 ? `lacks changes of an Access, a BackendTls or Rights (${missing})` : "";

@@ -1,7 +1,12 @@
 import { expect, test } from "vitest";
 import { keyOfName } from "../../../../shared/core/resource.ts";
 import { planRepairWrites } from "./forks.ts";
-import { isGenuine, isUndone, totalGuardChanges, withNextChangeCount } from "./guards.ts";
+import {
+  isAuthenticRevision,
+  revertsGuard,
+  totalGuardChanges,
+  withNextChangeCount,
+} from "./guards.ts";
 import { ResourceHistory } from "./resource-history.ts";
 import { assignRevision } from "./revision.ts";
 
@@ -26,9 +31,9 @@ test.each([
   ["an unsigned deletion", at(3, "nats-3", undefined), false, OF_AN_EARLIER_RELEASE, false, false],
   ["an unsigned deletion of nothing", at(3, "nats-3", undefined), false, [], false, true],
 ])(
-  "isGenuine accepts or rejects a stored guard revision: %s",
+  "isAuthenticRevision accepts or rejects a stored guard revision: %s",
   (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
-    expect(isGenuine({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
+    expect(isAuthenticRevision({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
   },
 );
 
@@ -54,6 +59,10 @@ test("a repair neither reverts nor removes a guard resource", () => {
   expect(
     planRepairWrites(new ResourceHistory([later]), new ResourceHistory([earlier])),
   ).toHaveLength(1);
-  const undone = [isUndone(later, earlier), isUndone(later, undefined), isUndone(earlier, later)];
+  const undone = [
+    revertsGuard(later, earlier),
+    revertsGuard(later, undefined),
+    revertsGuard(earlier, later),
+  ];
   expect(undone).toEqual([true, true, false]);
 });

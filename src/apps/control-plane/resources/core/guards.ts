@@ -24,11 +24,11 @@ export function changeCountOf({ changeId }: Pick<NewRevision, "changeId">): numb
   return Number(COUNT.exec(changeId)?.[1] ?? 0);
 }
 
-export function withoutCount(changeId: string): string {
+export function withoutChangeCount(changeId: string): string {
   return changeId.replace(COUNT, "");
 }
 
-export function highestCount(revisions: readonly Revision[]): number {
+export function maxChangeCount(revisions: readonly Revision[]): number {
   return Math.max(0, ...revisions.map(changeCountOf));
 }
 
@@ -38,13 +38,13 @@ export function withNextChangeCount(
   key: ResourceKey,
   history: RetainedRevisions,
 ): string {
-  return isGuard(key) ? `${changeId}#${highestCount(history.kept(key)) + 1}` : changeId;
+  return isGuard(key) ? `${changeId}#${maxChangeCount(history.kept(key)) + 1}` : changeId;
 }
 
 /** Sums the change counts of all guards. Deletions are retained, so a lower sum reveals a missing change. */
 export function totalGuardChanges(history: RetainedRevisions & { latest(): Revision[] }): number {
   const guards = history.latest().filter(({ key }) => isGuard(key));
-  return guards.reduce((sum, { key }) => sum + highestCount(history.kept(key)), 0);
+  return guards.reduce((sum, { key }) => sum + maxChangeCount(history.kept(key)), 0);
 }
 
 export interface IncomingGuardRevision {
@@ -58,7 +58,7 @@ export interface IncomingGuardRevision {
 }
 
 /** Whether a stored revision of a guard resource was written by a replica and is not a replay of an old one. */
-export function isGenuine({
+export function isAuthenticRevision({
   revision,
   isSigned,
   known,
@@ -67,7 +67,7 @@ export function isGenuine({
   if (known.some((one) => one.revision === revision.revision && one.spec === revision.spec))
     return true;
   const below = known.filter((one) => one.revision < revision.revision);
-  const [count, former] = [changeCountOf(revision), highestCount(below)];
+  const [count, former] = [changeCountOf(revision), maxChangeCount(below)];
   if (count > 0) return isSigned && count >= former;
   if (hasEarlierReplica) return true;
   if (isSigned) return former === 0;
@@ -75,7 +75,7 @@ export function isGenuine({
 }
 
 /** Whether replacing `own` with `stored` would remove or revert a guard resource. */
-export function isUndone(own: Revision, stored: Revision | undefined): boolean {
+export function revertsGuard(own: Revision, stored: Revision | undefined): boolean {
   if (!isGuard(own.key) || own.spec === stored?.spec) return false;
   return stored === undefined || changeCountOf(stored) < changeCountOf(own);
 }

@@ -1,12 +1,12 @@
 import { hash64 } from "../../../../shared/core/hash.ts";
-import { MAX_TOTAL_BYTES, type ResourceKey } from "../../../../shared/core/resource.ts";
+import { MAX_TOTAL_SPEC_BYTES, type ResourceKey } from "../../../../shared/core/resource.ts";
 import { utf8Length } from "../../../../shared/core/text.ts";
-import { withoutCount } from "./guards.ts";
+import { withoutChangeCount } from "./guards.ts";
 import { MAX_REVISIONS, type Revision } from "./revision.ts";
 import { TermGate } from "./term-gate.ts";
 
 /** The byte budget for superseded revisions. The oldest are evicted when it is exceeded. */
-export const MAX_HISTORY_BYTES = MAX_TOTAL_BYTES;
+export const MAX_HISTORY_BYTES = MAX_TOTAL_SPEC_BYTES;
 
 /** The size of a revision, excluding its spec. */
 const REVISION_BYTES = 200;
@@ -70,7 +70,7 @@ export class ResourceHistory {
   /** Finds the revision that an earlier attempt of this change stored, even if the resource has changed since. */
   findByChangeId({ key, changeId }: Pick<Revision, "key" | "changeId">): Revision | undefined {
     if (changeId === "") return undefined;
-    return this.of(key).find((one) => withoutCount(one.changeId) === changeId);
+    return this.of(key).find((one) => withoutChangeCount(one.changeId) === changeId);
   }
 
   /** Returns all retained revisions, oldest first, so that replaying them rejects none for its leader term. */

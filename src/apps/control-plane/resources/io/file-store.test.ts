@@ -2,9 +2,9 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import {
-  balancingIn,
+  balancingPolicyIn,
   policyChange,
-  policyOf,
+  policyKeyOf,
 } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
@@ -43,7 +43,7 @@ test.each([
   expect(store.state.problem).toContain(`${path}.corrupt-1`);
   expect(existsSync(path)).toBe(false);
   await write(store, "2");
-  expect(readResourceFile(path)).toMatchObject([{ key: policyOf(key), changeId: "2" }]);
+  expect(readResourceFile(path)).toMatchObject([{ key: policyKeyOf(key), changeId: "2" }]);
 });
 
 test.each([
@@ -101,7 +101,7 @@ test("a change that could not be written has no effect and notifies no listener"
   const other = serviceKey("default", "carts");
   const change = policyChange(other, "random");
   await expect(store.write(change)).rejects.toMatchObject({ code: "STORAGE_FAILED" });
-  expect(balancingIn(store, other)).toBeUndefined();
+  expect(balancingPolicyIn(store, other)).toBeUndefined();
   expect(told).toEqual([]);
 });
 

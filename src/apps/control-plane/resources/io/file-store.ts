@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { hasGuardFields, hasGuards } from "../../../../routing/core/guarded-route.ts";
 import { ROUTE_KIND } from "../../../../routing/core/route-spec.ts";
 import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
-import { SET_ASIDE } from "../../../../shared/core/problem-phrases.ts";
+import { SET_ASIDE_PHRASE } from "../../../../shared/core/problem-phrases.ts";
 import { splitResourceKey } from "../../../../shared/core/resource.ts";
 import {
   checksummedBytes,
@@ -127,7 +127,7 @@ export async function shedHistoryIfFull(
   }
 }
 
-export function fileBytes(content: SavedResources): Promise<Buffer> {
+export function encodeResourceFile(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), fileChunks(content));
 }
 
@@ -146,7 +146,7 @@ function formatFor({ revisions }: SavedResources): FileFormat {
 function load(path: string, problem: (reason: string) => void): SavedResources | undefined {
   const saved = read(path);
   if (typeof saved !== "string") return saved;
-  problem(`${path} cannot be used: ${saved}; ${SET_ASIDE} ${setAsideCorruptFile(path)}`);
+  problem(`${path} cannot be used: ${saved}; ${SET_ASIDE_PHRASE} ${setAsideCorruptFile(path)}`);
   return undefined;
 }
 

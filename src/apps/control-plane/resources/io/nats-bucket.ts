@@ -34,7 +34,7 @@ const MESSAGE_BYTES = 128;
  */
 const DESCRIPTION = /^Weir policies (\d{1,16})( repaired)?$/;
 
-export function descriptionOf(identity: number): string {
+export function streamDescription(identity: number): string {
   return `Weir policies ${identity}`;
 }
 
@@ -86,7 +86,7 @@ export class NatsBucket {
 
   /** Fetches the bucket's state, and creates the bucket if it does not exist. */
   async state(): Promise<BucketState> {
-    const facts = await this.stream.facts(descriptionOf(this.#newIdentity()));
+    const facts = await this.stream.facts(streamDescription(this.#newIdentity()));
     const state = { ...facts, ...identityOf(facts) };
     this.#identity = state.identity;
     this.limits = facts;
@@ -96,7 +96,7 @@ export class NatsBucket {
   /** Gives the stream an identity above `former`, so that replicas accept its content even if theirs differs. */
   async markRepaired(former: number): Promise<void> {
     const identity = Math.max(this.#newIdentity(), this.#identity + 1, former + 1);
-    await this.stream.update({ description: `${descriptionOf(identity)} repaired` });
+    await this.stream.update({ description: `${streamDescription(identity)} repaired` });
   }
 
   /** Sets the number of revisions that NATS keeps per resource. */

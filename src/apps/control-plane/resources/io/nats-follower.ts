@@ -7,9 +7,9 @@ import {
   type FetchedStoreState,
   type KnownStoreState,
   whyForked,
-  whyUnguarded,
+  whyGuardsMissing,
 } from "../core/forks.ts";
-import { isGenuine, isGuard } from "../core/guards.ts";
+import { isAuthenticRevision, isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import type { Revision } from "../core/revision.ts";
 import type { LastGoodCopy, SavedResources, ValueSigner } from "../resource-store.ts";
@@ -127,7 +127,7 @@ export class NatsFollower {
       const guarding = isGuard(revision.key) ? this.#options.signer?.guarding?.() : undefined;
       if (guarding === undefined) return true;
       const known = histories.flatMap((one) => one.kept(revision.key));
-      return isGenuine({ ...guarding, revision, isSigned, known });
+      return isAuthenticRevision({ ...guarding, revision, isSigned, known });
     };
   }
 
@@ -182,7 +182,7 @@ export class NatsFollower {
     const guarding = this.#options.signer?.guarding?.();
     const why = whyForked(known, found);
     if (why !== "" || guarding === undefined) return why;
-    return whyUnguarded(known, found, this.isVouchedFor ? 0 : guarding.leastCount);
+    return whyGuardsMissing(known, found, this.isVouchedFor ? 0 : guarding.leastCount);
   }
 
   /** Starts the watch, and resolves when it has delivered all of the stream's existing messages. */

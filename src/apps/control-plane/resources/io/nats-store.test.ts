@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import {
   appendToStream,
   emptyStream,
-  factsOf,
+  streamFactsOf,
 } from "../../../../../test/simulation/jetstream/sim-stream.ts";
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
@@ -24,8 +24,8 @@ async function openStore() {
   const save = vi.fn(async () => undefined);
   const stream = {
     miscountsTrimming: false,
-    facts: vi.fn(async () => factsOf(content, true)),
-    peek: vi.fn(async () => factsOf(content, true)),
+    facts: vi.fn(async () => streamFactsOf(content, true)),
+    peek: vi.fn(async () => streamFactsOf(content, true)),
     after: async (revision) => content.messages.find((one) => one.revision > revision),
     last: vi.fn(async () => undefined),
     publish: vi.fn(async () => 1),

@@ -1,4 +1,4 @@
-import type { SharedBucket } from "../../../../replication/bus/cluster-bus.ts";
+import type { KvBucketOptions } from "../../../../replication/bus/cluster-bus.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { outageInfo } from "../../../../shared/core/quorum-outage.ts";
 import type { ResourceKey } from "../../../../shared/core/resource.ts";
@@ -43,7 +43,7 @@ const MAX_ATTEMPTS = 3;
 /** More writes in flight would only queue in NATS and time out there. */
 const MAX_WRITING = 16;
 
-export interface NatsStoreOptions extends SharedBucket, FollowerOptions, StreamStorageOptions {
+export interface NatsStoreOptions extends KvBucketOptions, FollowerOptions, StreamStorageOptions {
   /** Connects to the stream. Default: a link to the NATS servers in these options. */
   readonly link?: StreamLink;
   readonly verifyIntervalMs?: number;

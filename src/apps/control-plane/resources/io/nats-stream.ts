@@ -8,7 +8,7 @@ import {
   type StoredMsg,
   type StreamInfo,
 } from "nats";
-import { MAX_TOTAL_BYTES } from "../../../../shared/core/resource.ts";
+import { MAX_TOTAL_SPEC_BYTES } from "../../../../shared/core/resource.ts";
 import {
   bucketStreamName,
   ensureBucket,
@@ -42,7 +42,7 @@ export function ensureResourceBucket(
   options: StreamOptions,
   description: string,
 ): Promise<StreamInfo> {
-  const limits = { history: MAX_REVISIONS, maxBytes: 2 * MAX_TOTAL_BYTES };
+  const limits = { history: MAX_REVISIONS, maxBytes: 2 * MAX_TOTAL_SPEC_BYTES };
   return ensureBucket(manager, {
     ...options,
     ...limits,

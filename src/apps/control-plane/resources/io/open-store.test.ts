@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import {
-  balancingIn,
+  balancingPolicyIn,
   policyChange,
-  policyOf,
+  policyKeyOf,
 } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
@@ -49,7 +49,7 @@ test("a server with its own policies refuses to start with NATS, and names the f
   const moved = join(folder, "policies.old");
   renameSync(join(folder, "policies"), moved);
   expect(open(folder, CLUSTER).state.kind).toBe("nats");
-  expect(readResourceFile(moved)).toMatchObject([{ key: policyOf(key) }]);
+  expect(readResourceFile(moved)).toMatchObject([{ key: policyKeyOf(key) }]);
 });
 
 test("a standalone server refuses to start with the policy file of a cluster", async () => {
@@ -58,5 +58,5 @@ test("a standalone server refuses to start with the policy file of a cluster", a
   await apply(alone);
   renameSync(join(folder, "policies"), join(folder, "policies-last-good"));
   expect(() => open(folder)).toThrow(/policies of a cluster/);
-  expect(balancingIn(open(folder, CLUSTER), key)).toBe("random");
+  expect(balancingPolicyIn(open(folder, CLUSTER), key)).toBe("random");
 });

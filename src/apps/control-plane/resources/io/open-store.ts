@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { SharedBucket } from "../../../../replication/bus/cluster-bus.ts";
+import type { KvBucketOptions } from "../../../../replication/bus/cluster-bus.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
@@ -11,7 +11,7 @@ import type {
   SavedResources,
   ValueSigner,
 } from "../resource-store.ts";
-import { fileBytes, lastGoodFile, openFileStore } from "./file-store.ts";
+import { encodeResourceFile, lastGoodFile, openFileStore } from "./file-store.ts";
 import { memoryStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";
 
@@ -24,7 +24,7 @@ const COPY_FILE = "policies-last-good";
 export interface StoreOptions {
   readonly stateDir: string | undefined;
   /** The cluster's store; `undefined` for a single server. */
-  readonly cluster?: Omit<SharedBucket, "clock"> & { readonly signer?: ValueSigner | undefined };
+  readonly cluster?: Omit<KvBucketOptions, "clock"> & { readonly signer?: ValueSigner | undefined };
   readonly clock: Clock;
   readonly log: Log;
   /** Receives the reason why the last good copy was moved aside. Default: logs a warning. */
@@ -97,7 +97,7 @@ const NO_COPY: LastGoodCopy = { load: () => undefined, save: async () => undefin
 
 /** Builds the store's backup file from memory, because a cluster replica may have no state directory. */
 export async function resourceFileOf(store: ResourceStore): Promise<[name: string, Uint8Array]> {
-  return [store.shared ? COPY_FILE : OWN_FILE, await fileBytes(store.content())];
+  return [store.shared ? COPY_FILE : OWN_FILE, await encodeResourceFile(store.content())];
 }
 
 function alsoOwn(path: string): MeshError {

@@ -6,7 +6,7 @@ import {
   type ResourceServiceServer,
   ResourceServiceService,
 } from "../../../../gen/weir/v1/resource.ts";
-import { limitBatch } from "../../../../shared/core/batch-limit.ts";
+import { checkBatchLimit } from "../../../../shared/core/batch-limit.ts";
 import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
 import { type ResourceName, splitResourceKey } from "../../../../shared/core/resource.ts";
 import { checkName } from "../../../../shared/core/validate-names.ts";
@@ -25,7 +25,7 @@ const MAX_DEADLINE_MS = 600_000;
 export function resourceService(resources: ResourceService): GrpcService {
   const handlers: ResourceServiceServer = {
     applyResources: unary(async (request, { principal }) => {
-      limitBatch(request.resources.length, "resources");
+      checkBatchLimit(request.resources.length, "resources");
       const wanted = request.resources.map(({ name, spec, etag }, i) => {
         const source = request.sources[i]?.slice(-200) ?? "";
         return { ...nameFromWire(name, `${source || `resources[${i}]`}: `), spec, etag, source };

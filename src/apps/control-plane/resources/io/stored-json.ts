@@ -3,7 +3,7 @@ import { MAX_BALANCING_CHARACTERS } from "../../../../balancing/core/balancing.t
 import { LaterFormatError } from "../../../../shared/core/later-format.ts";
 import { isName } from "../../../../shared/core/names.ts";
 import { isKindName, keyOfName, splitResourceKey } from "../../../../shared/core/resource.ts";
-import { withoutCount } from "../core/guards.ts";
+import { withoutChangeCount } from "../core/guards.ts";
 import { assignRevision, isPlainPolicy, type NewRevision, POLICY_KIND } from "../core/revision.ts";
 import type { SavedResources, ValueSigner } from "../resource-store.ts";
 
@@ -89,7 +89,7 @@ export function revisionFromJson(
   const revision = fromStored(stored.parse(value));
   if (signer?.accepts(revision, mac) !== false) return revision;
   if (revision.spec !== undefined) throw new Error("no replica has signed it");
-  return { ...revision, changeId: withoutCount(revision.changeId), isUnsigned: true };
+  return { ...revision, changeId: withoutChangeCount(revision.changeId), isUnsigned: true };
 }
 
 function toStored(revision: NewRevision): z.input<typeof stored> {

@@ -1,11 +1,11 @@
-import { MAX_TOTAL_BYTES } from "../../../../shared/core/resource.ts";
+import { MAX_TOTAL_SPEC_BYTES } from "../../../../shared/core/resource.ts";
 import { isStorageFull, natsStorageFullError } from "../../../../shared/nats/jetstream-trouble.ts";
 import type { NatsBucket } from "./nats-bucket.ts";
 
 const MIB = 2 ** 20;
 
 /** Holds the largest mesh and its history, with a margin. */
-const ENOUGH_BYTES = 3 * MAX_TOTAL_BYTES;
+const ENOUGH_BYTES = 3 * MAX_TOTAL_SPEC_BYTES;
 
 /** The capacity is not measured while the stream is smaller than this, as it is in most meshes. */
 const MEASURE_FROM_BYTES = 64 * 1024;

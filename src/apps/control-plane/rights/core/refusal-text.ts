@@ -1,4 +1,4 @@
-import { type PermissionRequest, type Rulebook, roleOf } from "./rulebook.ts";
+import { type PermissionRequest, type Rulebook, roleText } from "./rulebook.ts";
 import type { Subject } from "./subject.ts";
 
 /** Formats the request's target in the notation of a grant: `NAMESPACE/SERVICE` or `*`. */
@@ -23,7 +23,7 @@ export function refusalText(
   const grant = `add {to: [${subject.names[0]}], verbs: [${request.verb}], on: ["${targetOf(request)}"]} to the grants of a Rights resource`;
   if (subject.role !== undefined) {
     const role = rulebook.describeRole(subject).join(" and ");
-    return `${what}: ${roleOf(subject)} allows ${role}, and no grant gives more; ${grant}`;
+    return `${what}: ${roleText(subject)} allows ${role}, and no grant gives more; ${grant}`;
   }
   // A grant to anonymous callers would apply to everyone who can reach the port.
   const mayGrant = port === undefined && subject.names[0] !== "caller/anonymous";

@@ -62,7 +62,7 @@ const UNLIMITED: Quotas = {
   requestsPerSecond: Number.POSITIVE_INFINITY,
 };
 
-export function roleOf({ role, isController }: Subject): string {
+export function roleText({ role, isController }: Subject): string {
   return `the role ${isController ? "controller" : role}`;
 }
 
@@ -83,7 +83,7 @@ export class Rulebook {
 
   /** Returns the name of the rule that allows the request; `undefined` if no rule does. */
   ruleFor(subject: Subject, request: PermissionRequest): string | undefined {
-    return this.#isInRole(subject, request) ? roleOf(subject) : this.grantFor(subject, request);
+    return this.#isInRole(subject, request) ? roleText(subject) : this.grantFor(subject, request);
   }
 
   grantFor(subject: Subject, { verb, namespace, service }: PermissionRequest): string | undefined {
@@ -104,7 +104,7 @@ export class Rulebook {
     const granted = this.#grants
       .filter(({ to }) => isNamedBy(to, subject))
       .map(({ verbs, on, rule }) => ({ right: `${verbs.join(", ")} on ${on.join(", ")}`, rule }));
-    const rule = roleOf(subject);
+    const rule = roleText(subject);
     return [...this.describeRole(subject).map((right) => ({ right, rule })), ...granted];
   }
 

@@ -28,10 +28,10 @@ export type Verdict =
   | { readonly kind: "fail"; readonly why: string; readonly operation: string };
 
 /** The probability that a test fails a version that is as good as the old version. Split among the operations. */
-export const FALSE_ALARM = 0.001;
+export const FALSE_ALARM_RATE = 0.001;
 
 /** The false alarm probability for tests of the last minute, which are repeated throughout a rollout. */
-export const RECENT_FALSE_ALARM = 0.000_001;
+export const RECENT_ALARM_RATE = 0.000_001;
 
 /** The log-likelihood ratio needed to pass. A version at the tolerance limit passes a test with a 1 in 20 chance. */
 const PASS_EVIDENCE = Math.log(20);
@@ -84,7 +84,7 @@ export function compareVersionSamples(
   fresh: Samples,
   old: Samples,
   tolerance: Tolerance,
-  { falseAlarm = FALSE_ALARM, needsEach = false }: TestOptions = {},
+  { falseAlarm = FALSE_ALARM_RATE, needsEach = false }: TestOptions = {},
 ): Verdict {
   const oldTotal = totalOf(old);
   const pairs: Pair[] = [];

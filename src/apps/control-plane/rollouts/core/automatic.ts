@@ -17,9 +17,9 @@ import {
 import {
   appendRetiredVersions,
   hasHealthyInstance,
+  instancesInRole,
   roleOf,
   versionsOf,
-  withRole,
 } from "./versions.ts";
 
 /** The `rollout` field of a Policy. */
@@ -30,7 +30,7 @@ export interface RolloutPolicy extends RolloutSettings {
 }
 
 /** Whether an instance's version must wait for its own rollout before it receives traffic. */
-export function isWaiting(
+export function isWaitingForRollout(
   spec: RolloutSpec | undefined,
   policy: RolloutPolicy | undefined,
   metadata: Metadata,
@@ -50,11 +50,15 @@ export function nextRolloutUnderPolicy(
   const { label } = policy;
   const { members } = context;
   if (!spec?.from || ![spec.to, ...spec.from].some((one) => Object.hasOwn(one, label))) {
-    const earlier = members.filter(({ metadata }) => !isWaiting(undefined, policy, metadata));
+    const earlier = members.filter(
+      ({ metadata }) => !isWaitingForRollout(undefined, policy, metadata),
+    );
     const then = earlier.some(isUp) ? { ...context, members: earlier } : context;
     return spec === undefined ? adoptFirstVersion(policy, then) : withKnown(spec, label, then);
   }
-  const waiting = withRole(spec, "waiting", members).filter(({ state }) => state !== "draining");
+  const waiting = instancesInRole(spec, "waiting", members).filter(
+    ({ state }) => state !== "draining",
+  );
   const versions = versionsOf([label], waiting);
   const to = versions.pop();
   if (to === undefined || spec.state === "paused" || isStandingIn(spec, context)) return undefined;
@@ -63,7 +67,7 @@ export function nextRolloutUnderPolicy(
     : toWithdrawnRollout(spec, "aborted", `superseded by ${labelsText(to)}`, context);
   const retired = appendRetiredVersions(former, versions, members);
   const next = toStartedRollout({ ...settingsOf(policy), to }, { ...former, retired }, context);
-  if (withRole(next, "old", members).length > 0) return next;
+  if (instancesInRole(next, "old", members).length > 0) return next;
   // Adopt only a healthy new version, because the old version may only be restarting.
   return waiting.some(isUp)
     ? toAdoptedRollout(next, "no other version had an instance", context)
@@ -82,7 +86,8 @@ function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
     ? (["retired"] as const)
     : (["fresh", "retired"] as const);
   if (!standIns.some((role) => hasHealthyInstance(spec, role, members))) return false;
-  const mayReturn = withRole(spec, isPromotedOrAdopted(spec) ? "fresh" : "old", members).length > 0;
+  const mayReturn =
+    instancesInRole(spec, isPromotedOrAdopted(spec) ? "fresh" : "old", members).length > 0;
   return mayReturn || (!isRolloutFinished(spec) && spec.percent !== 100);
 }
 

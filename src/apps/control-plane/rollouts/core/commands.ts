@@ -13,7 +13,7 @@ export const ROLLOUT_ACTIONS = ["pause", "resume", "promote", "abort", "undo"] a
 
 export type RolloutAction = (typeof ROLLOUT_ACTIONS)[number];
 
-export interface Command extends RolloutContext {
+export interface RolloutCommand extends RolloutContext {
   readonly action: RolloutAction;
   readonly by: string;
   /** The service name as shown in messages. */
@@ -25,7 +25,10 @@ export interface Command extends RolloutContext {
 }
 
 /** @returns the next state, or the reason why the command is rejected */
-export function applyRolloutCommand(spec: RolloutSpec, command: Command): RolloutSpec | string {
+export function applyRolloutCommand(
+  spec: RolloutSpec,
+  command: RolloutCommand,
+): RolloutSpec | string {
   const { action, by, service, members, wallMs } = command;
   if (isRolloutFinished(spec)) return afterEnd(spec, command);
   if (action === "abort" || action === "undo")
@@ -39,7 +42,7 @@ export function applyRolloutCommand(spec: RolloutSpec, command: Command): Rollou
   return { ...spec, state: action === "pause" ? "paused" : "delivering", changedAtMs: wallMs };
 }
 
-function afterEnd(spec: RolloutSpec, command: Command): RolloutSpec | string {
+function afterEnd(spec: RolloutSpec, command: RolloutCommand): RolloutSpec | string {
   const { action, service, by } = command;
   const already = `the rollout of ${service} is ${spec.state} already`;
   // A pipeline's cleanup may abort a rollout that has already failed, but must not revert a successful rollout.
@@ -66,7 +69,7 @@ function replacedBy(
 function revertToOldVersion(
   spec: RolloutSpec,
   reason: string,
-  command: Command,
+  command: RolloutCommand,
 ): RolloutSpec | string {
   const { members, service } = command;
   if (hasHealthyInstance(spec, "old", members) || !hasHealthyInstance(spec, "fresh", members))

@@ -2,7 +2,7 @@ import {
   type ConnectionCounts,
   closedCount,
 } from "../../../../telemetry/core/connection-counts.ts";
-import { COARSE_GAP, FALSE_ALARM, type Tolerance, type Verdict } from "./analysis.ts";
+import { COARSE_GAP, FALSE_ALARM_RATE, type Tolerance, type Verdict } from "./analysis.ts";
 import { evidenceOfBad, type Share } from "./share-test.ts";
 
 /**
@@ -13,7 +13,7 @@ export function connectionFailure(
   fresh: ConnectionCounts,
   old: ConnectionCounts,
   { errorIncrease }: Tolerance,
-  falseAlarm: number = FALSE_ALARM,
+  falseAlarm: number = FALSE_ALARM_RATE,
 ): Verdict | undefined {
   const isOneWay = old.sentBytes > 0 && old.receivedBytes === 0;
   // No verdict: if both sides close after one message, only timing makes a connection `dropped` or `unanswered`.

@@ -1,16 +1,16 @@
 import type { ConnectionCounts } from "../../../../telemetry/core/connection-counts.ts";
 import { type Samples, totalOf } from "./sample.ts";
-import { SIDES, type Side, type Version } from "./step-traffic.ts";
+import { type CountingSide, SIDES, type Version } from "./step-traffic.ts";
 
 export interface InstanceSamples {
-  readonly side: Side;
+  readonly side: CountingSide;
   readonly version: Version;
   readonly samples: Samples;
   readonly connections?: ConnectionCounts | undefined;
 }
 
 /** The reports that arrived between two evaluations of a rollout. */
-export interface Batch {
+export interface ReportBatch {
   readonly atMs: number;
   readonly counted: readonly InstanceSamples[];
   /** Callers have ejected every healthy instance of the old version. */
@@ -41,9 +41,9 @@ const [DOWN, DEGRADED] = [0.9, 0.1];
  * to the new version. A far larger part of the new version's requests then falls into the outage, so that it would look worse.
  */
 export class OutageFilter {
-  #held: Batch[] = [];
+  #held: ReportBatch[] = [];
   /** The totals of the latest batches, newest first. */
-  #recent: Record<Side, Tallies>[] = [];
+  #recent: Record<CountingSide, Tallies>[] = [];
   #outageAtMs = Number.NEGATIVE_INFINITY;
 
   isInOutage(nowMs: number): boolean {
@@ -55,7 +55,7 @@ export class OutageFilter {
    * @param percent the new version's share, below 100
    * @returns the batches to include in the comparison, in order
    */
-  pass(batch: Batch, percent: number): Batch[] {
+  pass(batch: ReportBatch, percent: number): ReportBatch[] {
     const { atMs: nowMs } = batch;
     if (batch.counted.some(({ samples }) => samples.size > 0)) {
       const tallies = { callers: talliesOf(batch, "callers"), served: talliesOf(batch, "served") };
@@ -68,7 +68,7 @@ export class OutageFilter {
     return this.#held.splice(0, first === -1 ? this.#held.length : first);
   }
 
-  #showsOutage(side: Side, { atMs, isOldEjected }: Batch, percent: number): boolean {
+  #showsOutage(side: CountingSide, { atMs, isOldEjected }: ReportBatch, percent: number): boolean {
     const sum = noTallies();
     const { fresh, old } = sum;
     return this.#recent.some((tallies) => {
@@ -100,11 +100,11 @@ function rateOf({ requests, failed }: Tally): number {
   return requests === 0 ? 1 : failed / requests;
 }
 
-function hasFailures({ counted }: Batch): boolean {
+function hasFailures({ counted }: ReportBatch): boolean {
   return counted.some(({ samples }) => totalOf(samples).failed > 0);
 }
 
-function talliesOf({ counted }: Batch, side: Side): Tallies {
+function talliesOf({ counted }: ReportBatch, side: CountingSide): Tallies {
   const tallies = noTallies();
   for (const one of counted)
     if (one.side === side)

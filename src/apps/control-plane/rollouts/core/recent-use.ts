@@ -1,6 +1,6 @@
 import { SlidingWindow } from "../../../../telemetry/core/sliding-window.ts";
 import type { EndpointTraffic } from "../../../../telemetry/core/traffic-report.ts";
-import type { Side } from "./step-traffic.ts";
+import type { CountingSide } from "./step-traffic.ts";
 
 export interface InstanceTrafficTotals {
   /** The number of finished attempts and closed connections. */
@@ -9,7 +9,7 @@ export interface InstanceTrafficTotals {
   openSeconds: number;
 }
 
-type Slice = Record<Side, Map<string, InstanceTrafficTotals>>;
+type Slice = Record<CountingSide, Map<string, InstanceTrafficTotals>>;
 
 /** Requests that stay open this long on average are connections or streams. */
 const LONG_LIVED_SECONDS = 5;
@@ -32,7 +32,7 @@ export class RecentUse {
     this.#fromMs = fromMs;
   }
 
-  add(side: Side, endpoints: readonly EndpointTraffic[], nowMs: number): void {
+  add(side: CountingSide, endpoints: readonly EndpointTraffic[], nowMs: number): void {
     if (nowMs < this.#fromMs) return;
     const byId = this.#window.current(nowMs)[side];
     for (const { id, succeeded, failed, cancelled, inFlight } of endpoints) {

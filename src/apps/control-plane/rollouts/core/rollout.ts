@@ -12,7 +12,7 @@ import { hasHealthyInstance } from "./versions.ts";
 const MAX_GONE_MS = 60_000;
 
 /** How long each version has lacked a healthy instance, in milliseconds; 0 if the condition does not hold. */
-export interface Absences {
+export interface VersionDowntimes {
   /** The new version has never had a healthy instance, although the old version has one. */
   readonly neverMs: number;
   /** The new version has lost its healthy instances, while the old version has one. */
@@ -21,7 +21,7 @@ export interface Absences {
   readonly oldGoneMs: number;
 }
 
-export interface RolloutFacts extends RolloutContext, Absences {
+export interface RolloutFacts extends RolloutContext, VersionDowntimes {
   readonly nowMs: number;
   readonly traffic: StepTraffic;
   /** Every agent has applied the stored revision. */
@@ -30,7 +30,11 @@ export interface RolloutFacts extends RolloutContext, Absences {
   readonly isOverruled: boolean;
 }
 
-export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic, nowMs: number): Comparison {
+export function compareStepTraffic(
+  spec: RolloutSpec,
+  traffic: StepTraffic,
+  nowMs: number,
+): Comparison {
   const last = spec.steps.length - 1;
   return traffic.compare(
     {
@@ -55,7 +59,7 @@ export function lacksEvidence(
 /** @returns the rollout's next state; `undefined` if it does not change */
 export function advanceRollout(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | undefined {
   const { wallMs: changedAtMs, nowMs, traffic, members } = facts;
-  const { verdict } = comparisonOf(spec, traffic, nowMs);
+  const { verdict } = compareStepTraffic(spec, traffic, nowMs);
   // A failing version is not rolled back while the old version has no healthy instance.
   if (verdict.kind === "fail" && hasHealthyInstance(spec, "old", members))
     return handleFailedVerdict(spec, verdict.why, facts);

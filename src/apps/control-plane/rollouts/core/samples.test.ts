@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
 import { resultOfStatus } from "../../../../proxy/core/outcome.ts";
 import { ABANDONED } from "../../../../shared/core/request-outcome.ts";
 import { RequestCounter } from "../../../../telemetry/core/request-counter.ts";
 import { compareVersionSamples } from "./analysis.ts";
 import { DEFAULT_PLAN } from "./rollout-spec.ts";
 import type { Samples } from "./sample.ts";
-import { samplesOf } from "./samples.ts";
+import { samplesByInstance } from "./samples.ts";
 
 /** Builds 300 requests that cycle through `statuses`, where 0 means abandoned. Only successes have a latency. */
 function version(statuses: readonly number[], retriedCount = 0): Samples {
@@ -22,7 +22,9 @@ function version(statuses: readonly number[], retriedCount = 0): Samples {
     { id: "a", ...attempts, latency: [], latencySumMs: 0, inFlight: 0, ejectedBy: 0 },
   ];
   const names = { namespace: "default", service: "orders", source: "", retries: 0, unavailable: 0 };
-  return samplesOf(aReport({ ...names, endpoints, requests: counter.take() }))[0]?.[1] as Samples;
+  return samplesByInstance(
+    aTrafficReport({ ...names, endpoints, requests: counter.take() }),
+  )[0]?.[1] as Samples;
 }
 
 test.each([

@@ -1,7 +1,7 @@
 import { isAnswered, RESULT_OF_ATTEMPT } from "../../../../shared/core/request-outcome.ts";
 import { addLatencies, type LatencySum } from "../../../../telemetry/core/latency-histogram.ts";
 import { requestsOfAttempts, scaleCounts } from "../../../../telemetry/core/request-rows.ts";
-import { countOf } from "../../../../telemetry/core/request-stats.ts";
+import { totalCount } from "../../../../telemetry/core/request-stats.ts";
 import type { RequestCount, ServiceTraffic } from "../../../../telemetry/core/traffic-report.ts";
 import type { Sample, Samples } from "./sample.ts";
 
@@ -9,16 +9,16 @@ import type { Sample, Samples } from "./sample.ts";
  * Converts a traffic report to samples per instance. A failed attempt that was retried also counts against its
  * instance, because at 100 % no other version would receive the retry.
  */
-export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples][] {
+export function samplesByInstance(traffic: ServiceTraffic): [instanceId: string, Samples][] {
   const all = traffic.requests;
   const rowsAt = Map.groupBy(all, ({ endpoint }) => endpoint);
   return traffic.endpoints.map((attempts) => {
     const own = rowsAt.get(attempts.id) ?? [];
     // Very large reports have no request rows per endpoint, so fall back to the endpoint's attempt counts.
-    const isWhole = countOf(own) >= attempts.succeeded - attempts.clientErrors;
+    const isWhole = totalCount(own) >= attempts.succeeded - attempts.clientErrors;
     const rows = isWhole ? own : requestsOfAttempts([attempts]);
     const lastFailures = rows.filter(({ outcome: how }) => !isAnswered(how) && how !== "abandoned");
-    const retried = retriedRows(attempts.failed - countOf(lastFailures), isWhole ? all : []);
+    const retried = retriedRows(attempts.failed - totalCount(lastFailures), isWhole ? all : []);
     const byOperation = Map.groupBy([...rows, ...retried], ({ operation }) => operation);
     return [attempts.id, new Map([...byOperation].map(([name, those]) => [name, sampleOf(those)]))];
   });
@@ -28,10 +28,10 @@ export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples
 function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[] {
   if (count <= 0) return [];
   const row = { ...RESULT_OF_ATTEMPT.failure, endpoint: "", latency: [], latencySumMs: 0 };
-  if (countOf(all) === 0) return [{ ...row, operation: "", count }];
+  if (totalCount(all) === 0) return [{ ...row, operation: "", count }];
   const shares = scaleCounts(
     all.map((one) => one.count),
-    count / countOf(all),
+    count / totalCount(all),
   );
   return all.flatMap(({ operation }, i) =>
     shares[i] ? { ...row, operation, count: shares[i] } : [],
@@ -41,6 +41,6 @@ function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[
 function sampleOf(rows: readonly RequestCount[]): Sample {
   const times: LatencySum = { latency: [], latencySumMs: 0 };
   for (const row of rows) addLatencies(times, row);
-  const failed = countOf(rows.filter(({ outcome }) => !isAnswered(outcome)));
-  return { requests: countOf(rows), failed, latency: times.latency };
+  const failed = totalCount(rows.filter(({ outcome }) => !isAnswered(outcome)));
+  return { requests: totalCount(rows), failed, latency: times.latency };
 }

@@ -7,7 +7,7 @@ import {
 import { SlidingWindow, type WindowOptions } from "../../../../telemetry/core/sliding-window.ts";
 import {
   compareVersionSamples,
-  RECENT_FALSE_ALARM,
+  RECENT_ALARM_RATE,
   type Tolerance,
   type Verdict,
 } from "./analysis.ts";
@@ -16,12 +16,12 @@ import { mergeSamples, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } fr
 import { StepTime } from "./step-time.ts";
 
 /** Where requests were counted: by the calling agents, or at the serving instances. The two are never mixed. */
-export type Side = "callers" | "served";
+export type CountingSide = "callers" | "served";
 
-export const SIDES: readonly Side[] = ["callers", "served"];
+export const SIDES: readonly CountingSide[] = ["callers", "served"];
 
 /** The old version's samples from the completed steps. Used at 100 %, when the old version receives no requests. */
-export type Baseline = Readonly<Record<Side, Sample>>;
+export type Baseline = Readonly<Record<CountingSide, Sample>>;
 
 export const NO_BASELINE: Baseline = { callers: NO_SAMPLE, served: NO_SAMPLE };
 
@@ -51,7 +51,7 @@ interface SideCounts extends Record<Version, Map<string, Sample>> {
   readonly connections: Record<Version, ConnectionCounts>;
 }
 
-type Counts = Record<Side, SideCounts>;
+type Counts = Record<CountingSide, SideCounts>;
 
 function noCounts(): Counts {
   const side = (): SideCounts => ({
@@ -68,8 +68,8 @@ export class StepTraffic {
   readonly #stepTimeMs: number;
   readonly #all = noCounts();
   /** The baseline by operation, limited to the requests that this replica has counted. */
-  #earlier: Readonly<Record<Side, Samples>> = { callers: new Map(), served: new Map() };
-  #earlierConnections: Record<Side, ConnectionCounts> = {
+  #earlier: Readonly<Record<CountingSide, Samples>> = { callers: new Map(), served: new Map() };
+  #earlierConnections: Record<CountingSide, ConnectionCounts> = {
     callers: NO_CONNECTIONS,
     served: NO_CONNECTIONS,
   };
@@ -95,7 +95,8 @@ export class StepTraffic {
   /** Returns empty counts whose baseline includes the old version's requests so far. */
   next(nowMs: number): StepTraffic {
     const next = this.restarted(nowMs);
-    const earlier = (side: Side): Samples => mergeSamples(this.#earlier[side], this.#all[side].old);
+    const earlier = (side: CountingSide): Samples =>
+      mergeSamples(this.#earlier[side], this.#all[side].old);
     next.#earlier = { callers: earlier("callers"), served: earlier("served") };
     for (const side of SIDES)
       next.#earlierConnections[side] = sumOfConnections(
@@ -105,7 +106,7 @@ export class StepTraffic {
     return next;
   }
 
-  add(side: Side, version: Version, samples: Samples, nowMs: number): void {
+  add(side: CountingSide, version: Version, samples: Samples, nowMs: number): void {
     const present = this.#recent.current(nowMs);
     for (const [name, sample] of samples) {
       if (version === "fresh" && sample.requests > sample.failed) this.time.answered(nowMs);
@@ -117,7 +118,7 @@ export class StepTraffic {
   }
 
   addConnections(
-    side: Side,
+    side: CountingSide,
     version: Version,
     counts: ConnectionCounts | undefined,
     nowMs: number,
@@ -132,7 +133,7 @@ export class StepTraffic {
       Comparison,
     ];
     const failed = [callers, served].find(({ verdict }) => verdict.kind === "fail");
-    const countOf = (side: Side): number =>
+    const countOf = (side: CountingSide): number =>
       totalOf(this.#all[side].fresh).requests + totalOf(this.#all[side].old).requests;
     return failed ?? (countOf("served") > SERVED_LEAD * countOf("callers") ? served : callers);
   }
@@ -147,7 +148,7 @@ export class StepTraffic {
 
   /** The last minute is judged separately, because a long healthy period would mask a version that breaks. */
   #compare(
-    side: Side,
+    side: CountingSide,
     { baseline, needsEach, ...tolerance }: ComparisonOptions,
     nowMs: number,
   ): Comparison {
@@ -166,7 +167,7 @@ export class StepTraffic {
       before ?? recent("old"),
       tolerance,
       {
-        falseAlarm: RECENT_FALSE_ALARM,
+        falseAlarm: RECENT_ALARM_RATE,
       },
     );
     const verdict =
@@ -177,7 +178,7 @@ export class StepTraffic {
   }
 
   #connectionFailure(
-    side: Side,
+    side: CountingSide,
     usesBaseline: boolean,
     tolerance: Tolerance,
     nowMs: number,
@@ -193,7 +194,7 @@ export class StepTraffic {
         );
     return (
       connectionFailure(fresh, before ?? old, tolerance) ??
-      connectionFailure(recent("fresh"), before ?? recent("old"), tolerance, RECENT_FALSE_ALARM)
+      connectionFailure(recent("fresh"), before ?? recent("old"), tolerance, RECENT_ALARM_RATE)
     );
   }
 }

@@ -3,18 +3,18 @@ import { isPromotedOrAdopted, type RolloutPlan, type RolloutSpec } from "./rollo
 import {
   appendRetiredVersions,
   distinctVersions,
+  instancesInRole,
+  instancesWithLabels,
   isHealthy,
-  type Member,
-  membersOf,
+  type RolloutInstance,
   versionsDisjointFrom,
   versionsOf,
   withoutVersions,
-  withRole,
 } from "./versions.ts";
 
 export interface RolloutContext {
   readonly wallMs: number;
-  readonly members: readonly Member[];
+  readonly members: readonly RolloutInstance[];
   /** Old versions that this replica saw during the rollout. They may be down now. */
   readonly seen?: readonly Labels[];
 }
@@ -34,10 +34,10 @@ export function toStartedRollout(
   // If no old version runs, the version retired last may have been redeployed by hand, and must serve again.
   const isBack =
     former?.state === "promoted" &&
-    withRole({ to, retired: kept, from: known }, "old", members).length === 0;
+    instancesInRole({ to, retired: kept, from: known }, "old", members).length === 0;
   const replaced = isBack ? (former.retired?.slice(-1) ?? []) : [];
   const serving = versionsDisjointFrom(to, replaced, members).filter((one) =>
-    membersOf(one, members).some(isHealthy),
+    instancesWithLabels(one, members).some(isHealthy),
   );
   return {
     ...plan,
@@ -59,7 +59,7 @@ export function toPromotedRollout(
   context: RolloutContext,
 ): RolloutSpec {
   const { members, seen = [] } = context;
-  const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", members));
+  const present = versionsOf(Object.keys(spec.to), instancesInRole(spec, "old", members));
   const old = [...(spec.from ?? []), ...seen, ...present];
   const retired = versionsDisjointFrom(spec.to, appendRetiredVersions(spec, old, members), members);
   return {

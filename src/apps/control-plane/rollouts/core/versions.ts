@@ -1,49 +1,56 @@
-import { endpointClass, ORDINARY } from "../../../../balancing/core/endpoint-class.ts";
+import { endpointClass, ORDINARY_CLASS } from "../../../../balancing/core/endpoint-class.ts";
 import { hasLabels, labelsText } from "../../../../routing/core/label-subset.ts";
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import type { Metadata } from "../../../../shared/core/instance.ts";
 import type { RolloutSpec } from "./rollout-spec.ts";
 
-export type Member = Pick<Endpoint, "metadata" | "state" | "weight" | "firstRegistered">;
+export type RolloutInstance = Pick<Endpoint, "metadata" | "state" | "weight" | "firstRegistered">;
 
 /** An instance's role in a rollout. `fresh`: the new version. `waiting`: its automatic rollout has not begun. */
-export type Role = "fresh" | "old" | "retired" | "waiting";
+export type RolloutRole = "fresh" | "old" | "retired" | "waiting";
 
 type Roles = Pick<RolloutSpec, "to" | "retired" | "from">;
 
 /** Limited because agents match every instance against each retired version. The oldest unused ones are dropped. */
 const MAX_RETIRED = 50;
 
-export function roleOf({ to, retired = [], from }: Roles, metadata: Metadata): Role {
+export function roleOf({ to, retired = [], from }: Roles, metadata: Metadata): RolloutRole {
   if (hasLabels(metadata, to)) return "fresh";
   const isAmong = (all: readonly Labels[]): boolean => all.some((one) => hasLabels(metadata, one));
   if (isAmong(retired)) return "retired";
   return from === undefined || isAmong(from) ? "old" : "waiting";
 }
 
-export function withRole<One extends Member>(
+export function instancesInRole<One extends RolloutInstance>(
   spec: Roles,
-  role: Role,
+  role: RolloutRole,
   members: readonly One[],
 ): One[] {
   return members.filter(({ metadata }) => roleOf(spec, metadata) === role);
 }
 
-export function isHealthy(member: Member): boolean {
-  return endpointClass(member) === ORDINARY;
+export function isHealthy(member: RolloutInstance): boolean {
+  return endpointClass(member) === ORDINARY_CLASS;
 }
 
-export function hasHealthyInstance(spec: Roles, role: Role, members: readonly Member[]): boolean {
-  return withRole(spec, role, members).some(isHealthy);
+export function hasHealthyInstance(
+  spec: Roles,
+  role: RolloutRole,
+  members: readonly RolloutInstance[],
+): boolean {
+  return instancesInRole(spec, role, members).some(isHealthy);
 }
 
-export function membersOf<One extends Member>(labels: Labels, members: readonly One[]): One[] {
+export function instancesWithLabels<One extends RolloutInstance>(
+  labels: Labels,
+  members: readonly One[],
+): One[] {
   return members.filter(({ metadata }) => hasLabels(metadata, labels));
 }
 
 /** Returns the instances' distinct label values for `keys`, in order of first registration. */
-export function versionsOf(keys: readonly string[], members: readonly Member[]): Labels[] {
+export function versionsOf(keys: readonly string[], members: readonly RolloutInstance[]): Labels[] {
   return distinctVersions(
     members
       .toSorted((a, b) => (a.firstRegistered ?? 0) - (b.firstRegistered ?? 0))
@@ -64,20 +71,22 @@ export function withoutVersions(all: readonly Labels[], others: readonly Labels[
 export function versionsDisjointFrom(
   to: Labels,
   all: readonly Labels[],
-  members: readonly Member[],
+  members: readonly RolloutInstance[],
 ): Labels[] {
-  const fresh = membersOf(to, members);
-  return withoutVersions(all, [to]).filter((labels) => membersOf(labels, fresh).length === 0);
+  const fresh = instancesWithLabels(to, members);
+  return withoutVersions(all, [to]).filter(
+    (labels) => instancesWithLabels(labels, fresh).length === 0,
+  );
 }
 
 /** Returns the retired versions with `more` appended, oldest first and limited in number. */
 export function appendRetiredVersions(
   { retired = [] }: Pick<RolloutSpec, "retired">,
   more: readonly Labels[],
-  members: readonly Member[],
+  members: readonly RolloutInstance[],
 ): Labels[] {
   const all = [...withoutVersions(retired, more), ...distinctVersions(more)];
-  const gone = all.filter((labels) => membersOf(labels, members).length === 0);
+  const gone = all.filter((labels) => instancesWithLabels(labels, members).length === 0);
   return withoutVersions(
     all,
     withoutVersions(gone, more).slice(0, Math.max(0, all.length - MAX_RETIRED)),

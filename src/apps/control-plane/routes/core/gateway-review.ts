@@ -7,14 +7,14 @@ import { guardName, type SpecReaders } from "../../../../routing/core/route-spec
 import { normalMatch } from "../../../../routing/core/rule-path.ts";
 import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { coversOverlap } from "./match-overlap.ts";
-import { type EndpointsOf, namesOf } from "./review.ts";
+import { type EndpointsLookup, formatNames } from "./review.ts";
 
 const PLACEHOLDER = /\{\{ {0,9}[\w.-]{1,64} {0,9}\}\}/g;
 
 /** A guard host that no rule serves suggests a typo. */
-export function unservedGuards(
+export function unservedGuardHosts(
   { spec, index, service }: ServiceRules,
-  known: EndpointsOf,
+  known: EndpointsLookup,
 ): string[] {
   // The service's own instances receive the requests that no rule matches.
   if (index.matches.length === 0 || (known(service) ?? []).length > 0) return [];
@@ -81,6 +81,6 @@ export function unknownPlaceholders({ spec }: ServiceRules): string[] {
   return (spec.errorPages ?? []).flatMap(({ body }, i) => {
     const unknown = [...new Set(renderErrorPage(body, 500, "").match(PLACEHOLDER))];
     if (unknown.length === 0) return [];
-    return `error page ${i + 1} sends ${namesOf(unknown)} as text; the only placeholders are {{status}} and {{reason}}, without spaces`;
+    return `error page ${i + 1} sends ${formatNames(unknown)} as text; the only placeholders are {{status}} and {{reason}}, without spaces`;
   });
 }

@@ -7,7 +7,7 @@ import {
   type RouteRequest,
 } from "../../../../routing/core/request-match.ts";
 import { normalPath } from "../../../../shared/core/normal-path.ts";
-import { literalStart, samplesOf } from "./pattern-samples.ts";
+import { literalStart, sampleMatches } from "./pattern-samples.ts";
 
 /** Compares the sets of requests that matches select. */
 
@@ -98,7 +98,7 @@ export function examplesOf(one: AnyMatch, other: AnyMatch): ExampleRequest[] {
 
 function valueFor(conditions: readonly Condition[]): string | undefined {
   const proposals = conditions.flatMap(
-    ({ text: { exact, prefix, regex } }) => exact ?? prefix ?? samplesOf(regex ?? "a?"),
+    ({ text: { exact, prefix, regex } }) => exact ?? prefix ?? sampleMatches(regex ?? "a?"),
   );
   return proposals.find((value) => conditions.every(({ holds }) => holds(value)));
 }
@@ -115,7 +115,7 @@ function commonPaths(one: AnyMatch, other: AnyMatch): string[] {
 }
 
 function pathSamples({ pathKind, path }: AnyMatch): string[] {
-  if (pathKind === "regex") return samplesOf(path);
+  if (pathKind === "regex") return sampleMatches(path);
   return pathKind === "exact" ? [path] : [path, `${path}/example`];
 }
 

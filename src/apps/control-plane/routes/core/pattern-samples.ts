@@ -13,7 +13,7 @@ const CHARACTERS = [
 const MAX_SAMPLES = 8;
 
 /** Generates a few short strings that the regular expression probably matches. */
-export function samplesOf(source: string): string[] {
+export function sampleMatches(source: string): string[] {
   return alternatives([...(source.match(TOKEN) ?? [])]);
 }
 

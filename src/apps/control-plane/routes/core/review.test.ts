@@ -8,14 +8,14 @@ import {
   scopesWithSpaces,
   unknownPlaceholders,
   unreachablePages,
-  unservedGuards,
+  unservedGuardHosts,
 } from "./gateway-review.ts";
 import {
   emptyBackends,
-  extendedTimeouts,
   failingBackends,
   missingPorts,
   mistakenSyntax,
+  overriddenTimeouts,
   unknownBackends,
 } from "./review.ts";
 
@@ -39,7 +39,7 @@ test.each([
       rules: [{ name: "short", timeout: "500ms", backends: [{ service: "orders" }] }],
     });
     const orders = rulesOf("orders", { rules: [{ name: "own", timeout }] });
-    expect(extendedTimeouts(edge, () => orders)).toEqual(warnings);
+    expect(overriddenTimeouts(edge, () => orders)).toEqual(warnings);
   },
 );
 
@@ -104,8 +104,8 @@ test.each([
     guards: [{ matches: [{ host, path: { prefix: "/a" } }], networks: { allow: [] } }],
     rules: [{ matches: [{ host: "admin.test" }] }],
   });
-  expect(unservedGuards(rules, () => [])).toHaveLength(count);
-  expect(unservedGuards(rules, () => [{} as Endpoint])).toEqual([]);
+  expect(unservedGuardHosts(rules, () => [])).toHaveLength(count);
+  expect(unservedGuardHosts(rules, () => [{} as Endpoint])).toEqual([]);
 });
 
 test("a required scope with a space causes a warning for each issuer", () => {

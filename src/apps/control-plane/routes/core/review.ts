@@ -1,4 +1,4 @@
-import { endpointClass, ORDINARY } from "../../../../balancing/core/endpoint-class.ts";
+import { endpointClass, ORDINARY_CLASS } from "../../../../balancing/core/endpoint-class.ts";
 import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import { findForeignRegexSyntax } from "../../../../routing/core/foreign-syntax.ts";
 import { isInSubset } from "../../../../routing/core/label-subset.ts";
@@ -13,7 +13,7 @@ import { implies } from "./match-overlap.ts";
 
 /** Looks up a service's endpoints for the checks below, which find valid but probably unintended Route settings. */
 
-export type EndpointsOf = (service: ServiceKey) => readonly Endpoint[] | undefined;
+export type EndpointsLookup = (service: ServiceKey) => readonly Endpoint[] | undefined;
 
 /** Regular expressions that match every path. They take precedence over all prefix matches. */
 const ANY_PATH = /^\^?\/?\.\*\$?$/;
@@ -37,7 +37,7 @@ export function unreachableRules({ index }: ServiceRules): string[] {
   }
   return [...Map.groupBy(hiders, ([{ target }]) => target)].map(([rule, hidden]) => {
     const isWhole = hidden.length === (rule.spec.matches?.length ?? 1);
-    const by = namesOf([...new Set(hidden.map(([, hider]) => hider.name))]);
+    const by = formatNames([...new Set(hidden.map(([, hider]) => hider.name))]);
     return `${isWhole ? "" : "a match of "}rule ${rule.name} is unreachable: ${by} takes all of its requests`;
   });
 }
@@ -62,8 +62,8 @@ export function mistakenSyntax({ rules, index }: ServiceRules): string[] {
  */
 export function weakGuardWarnings(
   rules: ServiceRules,
-  known: EndpointsOf,
-  judged: EndpointsOf,
+  known: EndpointsLookup,
+  judged: EndpointsLookup,
 ): string[] {
   const { service: own, spec: route } = rules;
   const guarded = [...rules.guards, ...rules.rules].filter(
@@ -76,7 +76,7 @@ export function weakGuardWarnings(
     const ports = (known(service) ?? []).flatMap((endpoint) => endpoint.ports);
     if (port !== undefined && ports.length > 0 && ports.every((one) => one.name !== port))
       return `no instance of ${service} has the port ${port}, so requests fail (in ${name})`;
-    const isDown = judged(service)?.every((one) => endpointClass(one) !== ORDINARY);
+    const isDown = judged(service)?.every((one) => endpointClass(one) !== ORDINARY_CLASS);
     return isDown ? `${service} has no healthy instance to ask, so requests fail (in ${name})` : [];
   });
   const isOpen = [route, ...(route.rules ?? [])].some(
@@ -86,14 +86,14 @@ export function weakGuardWarnings(
   if (isOpen) lines.push("cors lets every web page act with a visitor's cookies; name the origins");
   if (isReachable)
     lines.push(
-      `the guards of ${namesOf(guarded.map(({ name }) => name))} do not hold for callers that reach the instances without these rules; put them into a gateway's Route, and admit only the gateway by an Access`,
+      `the guards of ${formatNames(guarded.map(({ name }) => name))} do not hold for callers that reach the instances without these rules; put them into a gateway's Route, and admit only the gateway by an Access`,
     );
   return lines;
 }
 
 export function ineffectiveFields(
   { service, spec: route }: ServiceRules,
-  known: EndpointsOf,
+  known: EndpointsLookup,
 ): string[] {
   const lines: string[] = [];
   if (
@@ -119,9 +119,9 @@ export function isTcpOnly(endpoints: readonly Endpoint[] = []): boolean {
   );
 }
 
-export function skippedByTcp(
+export function rulesIgnoredForTcp(
   { index, guards, service }: ServiceRules,
-  endpointsOf: EndpointsOf,
+  endpointsOf: EndpointsLookup,
 ): string[] {
   if (index.matches.length + guards.length === 0 || !isTcpOnly(endpointsOf(service))) return [];
   return [
@@ -131,7 +131,7 @@ export function skippedByTcp(
 
 export function healthyCount({ subset }: Backend, endpoints: readonly Endpoint[]): number {
   return endpoints.filter(
-    (one) => endpointClass(one) === ORDINARY && isInSubset(one.metadata, subset),
+    (one) => endpointClass(one) === ORDINARY_CLASS && isInSubset(one.metadata, subset),
   ).length;
 }
 
@@ -144,7 +144,7 @@ function effectOfEmpty(backend: Backend, { split }: Rule, own: ServiceKey): stri
 }
 
 /** Warns about backends without a healthy instance. @param endpointsOf returns `undefined` to skip a service */
-export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
+export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
   const own = rules.spec.backends === undefined ? [] : [rules.fallback];
   const uses = [...own, ...rules.rules].flatMap((rule) => {
     const { spec, split, handling } = rule;
@@ -167,11 +167,11 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): st
     const { backend } = those[0] ?? {};
     const endpoints = backend && endpointsOf(backend.service);
     if (!backend || !endpoints || healthyCount(backend, endpoints) > 0) return [];
-    return `the backend ${text} (in ${namesOf(those.map(({ rule }) => rule.name))})`;
+    return `the backend ${text} (in ${formatNames(those.map(({ rule }) => rule.name))})`;
   });
 }
 
-export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
+export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
   const mirrors = rules.rules.flatMap((rule) =>
     rule.handling.mirror ? { rule, backend: rule.handling.mirror.backend } : [],
   );
@@ -183,18 +183,18 @@ export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsOf): str
     if (!isMissing) return [];
     const effect =
       backend === rule.handling.mirror?.backend ? "it gets no copies" : "requests fail";
-    const names = namesOf([...new Set(ports.map(({ name }) => name))]);
+    const names = formatNames([...new Set(ports.map(({ name }) => name))]);
     return `no instance of ${service} has the port ${port}, so ${effect} (in ${rule.name}); ports go by name, and theirs are called ${names}`;
   });
   return [...new Set(lines)];
 }
 
 /** Warns about backends whose requests fail, although their service has healthy instances. */
-export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
+export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
   const lines = backendsIn(rules).flatMap(({ rule, backend }) => {
     if (!rule.split.failsWhenEmpty || backend.status !== undefined) return [];
     const endpoints = endpointsOf(backend.service) ?? [];
-    const isUp = endpoints.some((one) => endpointClass(one) === ORDINARY);
+    const isUp = endpoints.some((one) => endpointClass(one) === ORDINARY_CLASS);
     if (!isUp || healthyCount(backend, endpoints) > 0) return [];
     return `no healthy instance is in the backend ${backend.name}, so requests fail (in ${rule.name})`;
   });
@@ -208,13 +208,13 @@ export function unknownBackends(
 ): string[] {
   return [fallback, ...rules].flatMap(({ name, split: { backends } }) => {
     const isLost = backends.every(({ service }) => service !== own && !exists(service));
-    const services = namesOf(backends.map(({ service }) => service));
+    const services = formatNames(backends.map(({ service }) => service));
     return isLost ? `rule ${name} sends its requests to ${services}, which does not exist` : [];
   });
 }
 
 /** Warns about timeouts that a backend's own Route overrides with a longer timeout. */
-export function extendedTimeouts(
+export function overriddenTimeouts(
   rules: ServiceRules,
   rulesOf: (service: ServiceKey) => ServiceRules | undefined,
 ): string[] {
@@ -224,7 +224,7 @@ export function extendedTimeouts(
     const longer =
       next?.rules.filter(({ handling }) => (handling.timeoutMs ?? 0) > timeoutMs) ?? [];
     if (longer.length === 0) return [];
-    const names = namesOf(longer.map(({ name }) => name));
+    const names = formatNames(longer.map(({ name }) => name));
     return `the timeout of rule ${rule.name} does not hold where the Route of ${service} sets a longer one (in ${names})`;
   });
   return [...new Set(lines)];
@@ -250,20 +250,20 @@ export function ignoredParts(rules: ServiceRules, clients: readonly RoutedClient
   const kinds = Map.groupBy(clients, ({ kind, takesRoutes }) => `${kind} ${takesRoutes}`);
   return [...kinds.values()].flatMap((those) => {
     const [first] = those as [RoutedClient];
-    const subject = `${CLIENT_NAMES[first.kind]} (${namesOf([...new Set(those.map(({ id }) => id.slice(0, 100)))])})`;
+    const subject = `${CLIENT_NAMES[first.kind]} (${formatNames([...new Set(those.map(({ id }) => id.slice(0, 100)))])})`;
     const parts = [...settingsIgnoredByClient(first, rules)].flatMap(([rule, all]) =>
       all.map((part) => ({ rule, part })),
     );
     return [...Map.groupBy(parts, ({ part }) => part)].map(
       ([part, where]) =>
-        `${subject} ignores, in ${namesOf(where.map(({ rule }) => rule))}: ${part}`,
+        `${subject} ignores, in ${formatNames(where.map(({ rule }) => rule))}: ${part}`,
     );
   });
 }
 
 const MAX_NAMED = 3;
 
-export function namesOf(names: readonly string[]): string {
+export function formatNames(names: readonly string[]): string {
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   return names.slice(0, MAX_NAMED).join(", ") + more;
 }

@@ -74,7 +74,12 @@ export function slowStartWeightScale(parts: readonly WeightParts[]): number {
 }
 
 /** Returns the effective weight. The result is 0, which excludes the instance, only if the base weight is 0. */
-export function weightOf({ base, loadFactor = 1, startFactor, scale = 1 }: WeightParts): number {
+export function effectiveWeightOf({
+  base,
+  loadFactor = 1,
+  startFactor,
+  scale = 1,
+}: WeightParts): number {
   if (base === 0) return 0;
   return Math.min(MAX_WEIGHT, Math.max(1, Math.round(base * scale * loadFactor * startFactor)));
 }
@@ -92,5 +97,5 @@ export function explainWeight(parts: WeightParts, isAuto: boolean): ExplainedWei
   else if (isAuto) why.push("no recent load figures");
   if (startFactor < 1) why.push(`x ${startFactor} in slow start`);
   if (scale > 1) why.push(`x ${scale} for all instances during a slow start`);
-  return { weight: weightOf(parts), source, why: why.join(", ") };
+  return { weight: effectiveWeightOf(parts), source, why: why.join(", ") };
 }

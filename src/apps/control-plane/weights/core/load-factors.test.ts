@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../../test/support/determinism/seeded-random.ts";
-import { aReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
+import { aTrafficReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
-import { ServedCounter } from "../../../../telemetry/core/served-counter.ts";
+import { InboundCounter } from "../../../../telemetry/core/served-counter.ts";
 import type { EndpointTraffic } from "../../../../telemetry/core/traffic-report.ts";
 import { type LoadFactor, MAX_FACTOR, MIN_FACTOR, nextFactors } from "./load-factors.ts";
 import { RequestCosts } from "./request-costs.ts";
@@ -27,7 +27,7 @@ function run(fleet: Fleet, seconds: number, seed: number): number[][] {
   const instances = fleet.ms.map((ms, i) => ({
     id: `i${i}`,
     ms,
-    counter: new ServedCounter(),
+    counter: new InboundCounter(),
     freeAtMs: Array<number>(slots).fill(0),
     open: [] as { endMs: number; tookMs: number; outcome: AttemptOutcome }[],
   }));
@@ -57,7 +57,7 @@ function run(fleet: Fleet, seconds: number, seed: number): number[][] {
     }
     const names = { namespace: "default", service: "orders", source: "" };
     costs.add(
-      aReport({ ...names, endpoints: late, retries: 0, unavailable: 0, isServed: true }),
+      aTrafficReport({ ...names, endpoints: late, retries: 0, unavailable: 0, isServed: true }),
       nowMs,
     );
     late = instances.flatMap((one) => {

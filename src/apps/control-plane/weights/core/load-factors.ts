@@ -1,4 +1,4 @@
-import type { Cost } from "./request-costs.ts";
+import type { RequestCost } from "./request-costs.ts";
 
 /** A slow instance keeps enough requests to show that it has recovered. */
 export const MIN_FACTOR = 0.1;
@@ -37,7 +37,7 @@ const NEUTRAL: LoadFactor = { level: 0, error: 0, factor: 1 };
  * @returns the next factors of the instances measured at `nowMs`; empty if there are fewer than two costs
  */
 export function nextFactors(
-  costs: ReadonlyMap<string, Cost>,
+  costs: ReadonlyMap<string, RequestCost>,
   present: (id: string) => LoadFactor | undefined,
   nowMs: number,
 ): Map<string, LoadFactor> {

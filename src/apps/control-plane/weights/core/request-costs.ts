@@ -16,7 +16,7 @@ const CORRELATION = 4;
 const MIN_SUCCESS_SHARE = 0.01;
 
 /** How long an instance is busy for one successful request: its mean requests in flight, divided by its rate. */
-export interface Cost {
+export interface RequestCost {
   /** Natural logarithm of milliseconds. */
   readonly logMs: number;
   /** The estimated variance of `logMs`. */
@@ -27,7 +27,7 @@ export interface Cost {
 interface Meter {
   sum: AttemptCounter;
   sinceMs: number;
-  cost: Cost | undefined;
+  cost: RequestCost | undefined;
 }
 
 export class RequestCosts {
@@ -61,14 +61,14 @@ export class RequestCosts {
    * Ends a round and returns the server-side or the client-side costs, whichever cover more instances. The two are
    * never mixed, because client-side latencies include the network.
    */
-  measure(nowMs: number): ReadonlyMap<string, Cost> {
+  measure(nowMs: number): ReadonlyMap<string, RequestCost> {
     const [served, sent] = [costsOf(this.#served, nowMs), costsOf(this.#sent, nowMs)];
     return served.size >= sent.size ? served : sent;
   }
 }
 
-function costsOf(meters: Map<string, Meter>, nowMs: number): Map<string, Cost> {
-  const costs = new Map<string, Cost>();
+function costsOf(meters: Map<string, Meter>, nowMs: number): Map<string, RequestCost> {
+  const costs = new Map<string, RequestCost>();
   for (const [id, meter] of meters) {
     if (meter.sum.ended >= MIN_REQUESTS) {
       meter.cost = costOf(meter.sum, nowMs);
@@ -82,7 +82,7 @@ function costsOf(meters: Map<string, Meter>, nowMs: number): Map<string, Cost> {
 }
 
 /** Divides the mean latency by the squared success rate, so that fast errors never lower the cost. */
-function costOf(sum: AttemptCounter, atMs: number): Cost | undefined {
+function costOf(sum: AttemptCounter, atMs: number): RequestCost | undefined {
   const { succeeded, clientErrors, failed, ended, latencySumMs } = sum;
   const meanMs = latencySumMs / Math.max(1, succeeded + failed);
   const successShare = Math.max(MIN_SUCCESS_SHARE, Math.max(0, succeeded - clientErrors) / ended);

@@ -1,11 +1,11 @@
 import {
-  DRAINING,
+  DRAINING_CLASS,
   endpointClass,
-  ORDINARY,
-  UNUSABLE,
+  ORDINARY_CLASS,
+  UNUSABLE_CLASS,
 } from "../../../../balancing/core/endpoint-class.ts";
-import type { Share } from "../../../../discovery/core/split-shares.ts";
-import { choosePort, type Traffic } from "../../../../routing/core/port-choice.ts";
+import type { SplitShare } from "../../../../discovery/core/split-shares.ts";
+import { choosePort, type TrafficKind } from "../../../../routing/core/port-choice.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { hash32 } from "../../../../shared/core/hash.ts";
 import type { Address, Locality } from "../../../../shared/core/instance.ts";
@@ -36,7 +36,7 @@ export interface GroupMember {
 }
 
 export interface AssignmentRules {
-  readonly traffic: Traffic;
+  readonly traffic: TrafficKind;
   /** The port's name. If `undefined`, the port is chosen by the kind of traffic. */
   readonly port: string | undefined;
   /**
@@ -49,7 +49,9 @@ export interface AssignmentRules {
   /** Whether a rollout has removed the endpoint from the split. It may stay listed for its existing sessions. */
   readonly isReplaced?: (endpoint: Endpoint) => boolean;
   /** Returns each endpoint's share of a traffic split. Default: all endpoints are used with their own weights. */
-  readonly sharesOf?: (usable: readonly Endpoint[]) => ReadonlyMap<Endpoint, Share> | undefined;
+  readonly sharesOf?: (
+    usable: readonly Endpoint[],
+  ) => ReadonlyMap<Endpoint, SplitShare> | undefined;
   /** The address to connect to, or `undefined` if it is unusable for this client or not resolved yet. */
   addressOf(address: Address): Address | undefined;
 }
@@ -57,7 +59,7 @@ export interface AssignmentRules {
 /** Whether two serving endpoints share a priority. gRPC clients fail calls if every endpoint is ejected. */
 export function hasSpareEndpoint(endpoints: readonly Endpoint[]): boolean {
   const priorities = endpoints
-    .filter((one) => endpointClass(one) === ORDINARY)
+    .filter((one) => endpointClass(one) === ORDINARY_CLASS)
     .map(({ priority }) => priority);
   return new Set(priorities).size < priorities.length;
 }
@@ -76,13 +78,14 @@ export interface Assignment {
  */
 export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRules): Assignment {
   const usable = usableOf(endpoints, rules);
-  const best = usable.reduce((least, { rank }) => Math.min(least, rank), UNUSABLE);
+  const best = usable.reduce((least, { rank }) => Math.min(least, rank), UNUSABLE_CLASS);
   const seen = new Set<string>();
   const groups = new Map<string, EndpointGroup & { weight: number; members: GroupMember[] }>();
-  const serving = usable.filter(({ rank }) => rank === best && rank < UNUSABLE);
+  const serving = usable.filter(({ rank }) => rank === best && rank < UNUSABLE_CLASS);
   const staying = usable
     .filter(
-      ({ endpoint, rank }) => rank > best && rank < UNUSABLE && rules.keepsSessions?.(endpoint),
+      ({ endpoint, rank }) =>
+        rank > best && rank < UNUSABLE_CLASS && rules.keepsSessions?.(endpoint),
     )
     .map((one) => ({ ...one, member: { ...one.member, isForSessions: true } }));
   // A duplicate address is listed once, at its most preferred priority.
@@ -104,9 +107,9 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
     else if (rules.weighsLocalities) group.weight += member.weight;
     groups.set(key, group);
   }
-  const keepsDraining = best >= DRAINING && best < UNUSABLE;
+  const keepsDraining = best >= DRAINING_CLASS && best < UNUSABLE_CLASS;
   const sessionsAt = staying.flatMap(({ endpoint, rank }) =>
-    rank >= DRAINING ? [endpoint.registrationId] : [],
+    rank >= DRAINING_CLASS ? [endpoint.registrationId] : [],
   );
   return { groups: withoutGaps([...groups.values()]), keepsDraining, sessionsAt };
 }

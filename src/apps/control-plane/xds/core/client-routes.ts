@@ -3,7 +3,7 @@ import { isFailClosedRule } from "../../../../routing/core/guarded-route.ts";
 import type { Condition, Match } from "../../../../routing/core/request-match.ts";
 import { ignoredFields, mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
 import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
-import { clusterName, type NamedPort } from "../../../../routing/core/xds-resource-name.ts";
+import { clusterName, type XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
 
 /** Decides which routing rules each kind of xDS client supports. Clients ACK even the settings they ignore. */
 
@@ -32,7 +32,7 @@ export interface WeightedName {
 }
 
 /** Returns a rule's weighted clusters: one for the service's own backends, and one per other service. */
-export function clustersOf({ split }: Rule, named: NamedPort): WeightedName[] {
+export function clustersOf({ split }: Rule, named: XdsResourceName): WeightedName[] {
   const total = split.backends.reduce((sum, { weight }) => sum + weight, 0);
   return [...Map.groupBy(split.backends, ({ service }) => service)].map(([key, backends]) => {
     const share = backends.reduce((sum, { weight }) => sum + weight, 0) / total;

@@ -1,4 +1,4 @@
-import type { NamedPort } from "../../../../routing/core/xds-resource-name.ts";
+import type { XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
 import { hash32 } from "../../../../shared/core/hash.ts";
 import { serviceKey, splitServiceKey } from "../../../../shared/core/names.ts";
 import type { EndpointGroup } from "./assignment.ts";
@@ -14,7 +14,7 @@ const ANY_PORT = "-";
 
 /** Returns the name of a group's collection. A member's name has its id in place of the trailing `*`. */
 export function collectionName(
-  { key, port = ANY_PORT, split }: NamedPort,
+  { key, port = ANY_PORT, split }: XdsResourceName,
   group: EndpointGroup,
 ): string {
   const { namespace, service } = splitServiceKey(key);
@@ -25,7 +25,7 @@ export function collectionName(
 /** @returns `undefined` if `name` is not a collection name */
 export function parseCollectionName(
   name: string,
-): (NamedPort & { readonly groupId: string }) | undefined {
+): (XdsResourceName & { readonly groupId: string }) | undefined {
   if (!name.startsWith(PREFIX)) return undefined;
   const [, namespace, service, port, split, id] = COLLECTION.exec(name.slice(PREFIX.length)) ?? [];
   if (namespace === undefined || service === undefined || id === undefined) return undefined;

@@ -1,7 +1,7 @@
 import type { Balancing } from "../../../../balancing/core/balancing.ts";
 import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
-import type { NamedPort } from "../../../../routing/core/xds-resource-name.ts";
+import type { XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
 import type { Protocol } from "../../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import type { EndpointGroup, GroupMember } from "./assignment.ts";
@@ -39,7 +39,7 @@ export type XdsContent =
       readonly routing?:
         | {
             readonly rules: ServiceRules;
-            readonly named: NamedPort;
+            readonly named: XdsResourceName;
             readonly client: XdsClientKind;
           }
         | undefined;

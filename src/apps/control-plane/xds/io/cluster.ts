@@ -17,7 +17,7 @@ import { packEnvoyAny } from "./any.ts";
 import { THIS_SERVER, THIS_STREAM } from "./config-source.ts";
 import { hashPolicies } from "./hash-policy.ts";
 import { CIRCUIT_BREAKERS, ENVOY_OUTLIERS, GRPC_OUTLIERS } from "./resilience.ts";
-import { envoySockets, grpcSockets } from "./transport-socket.ts";
+import { envoyTransportSockets, grpcTransportSockets } from "./transport-socket.ts";
 
 const CONNECT_TIMEOUT = { seconds: 5n, nanos: 0 };
 
@@ -43,7 +43,7 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
     typedExtensionProtocolOptions: isProxy
       ? new Map([[HTTP_OPTIONS, httpOptions(protocol, balancing)]])
       : new Map(),
-    ...(isProxy ? envoySockets(content.tls, protocol) : grpcSockets(content.tls)),
+    ...(isProxy ? envoyTransportSockets(content.tls, protocol) : grpcTransportSockets(content.tls)),
     lrsServer: isProxy || client === "node" ? undefined : THIS_SERVER,
   }).finish();
 }

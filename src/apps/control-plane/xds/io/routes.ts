@@ -25,7 +25,7 @@ import {
 import type { RedirectSpec, RewriteSpec, TextSpec } from "../../../../routing/core/route-spec.ts";
 import { groupCount } from "../../../../routing/core/rule-path.ts";
 import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
-import { clusterName, type NamedPort } from "../../../../routing/core/xds-resource-name.ts";
+import { clusterName, type XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
 import { msToDuration } from "../../../../shared/wire/duration.ts";
 import {
   clustersOf,
@@ -46,7 +46,7 @@ const NO_ACTION = RouteAction.decode(Buffer.alloc(0));
 
 interface Translation {
   readonly client: XdsClientKind;
-  readonly named: NamedPort;
+  readonly named: XdsResourceName;
   readonly rules: ServiceRules;
   /** The base settings that all route actions share. */
   readonly action: RouteAction;

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { IDENTITY_SOURCE, SECRET_NAMES } from "../../../../discovery/core/xds/workload.ts";
+import { CERT_PROVIDER_NAME, SECRET_NAMES } from "../../../../discovery/core/xds/workload.ts";
 import type { Cluster } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
 import type { Metadata, TransportSocket } from "../../../../gen/envoy/config/core/v3/base.ts";
 import {
@@ -50,7 +50,7 @@ const AGENT: ConfigSource = {
     $case: "apiConfigSource",
     value: {
       apiType: ApiType.GRPC,
-      grpcServices: [{ envoyGrpc: { clusterName: IDENTITY_SOURCE } }],
+      grpcServices: [{ envoyGrpc: { clusterName: CERT_PROVIDER_NAME } }],
       transportApiVersion: ApiVersion.V3,
     },
   },
@@ -80,9 +80,9 @@ const UP_TO_1_3 = { tlsMaximumProtocolVersion: TlsProtocol.TLSv1_3 };
  * to accept it. They reject `tls_params` and SDS, and ignore `match_typed_subject_alt_names`, so
  * `match_subject_alt_names` must verify the service.
  */
-export function grpcSockets(tls: ClusterTls | undefined): Sockets {
+export function grpcTransportSockets(tls: ClusterTls | undefined): Sockets {
   if (tls?.serverId === undefined || !tls.isMutualOnly) return NONE;
-  const provider = { instanceName: IDENTITY_SOURCE };
+  const provider = { instanceName: CERT_PROVIDER_NAME };
   const value = {
     ...ANY_PEER,
     caCertificateProviderInstance: provider,
@@ -99,7 +99,7 @@ export function grpcSockets(tls: ClusterTls | undefined): Sockets {
 }
 
 /** Envoy selects a transport socket per endpoint. */
-export function envoySockets(tls: ClusterTls | undefined, protocol: Protocol): Sockets {
+export function envoyTransportSockets(tls: ClusterTls | undefined, protocol: Protocol): Sockets {
   if (tls === undefined || (tls.serverId ?? tls.backend) === undefined) return NONE;
   const marked = tls.serverId === undefined ? PLAINTEXT : mutualSocket(tls.serverId, protocol);
   return {

@@ -1,4 +1,4 @@
-import { IDENTITY_SOURCE } from "../../../../discovery/core/xds/workload.ts";
+import { CERT_PROVIDER_NAME } from "../../../../discovery/core/xds/workload.ts";
 import type { Node } from "../../../../gen/envoy/config/core/v3/base.ts";
 import type { ClusterStats } from "../../../../gen/envoy/config/endpoint/v3/load_report.ts";
 import {
@@ -182,7 +182,7 @@ function nodeFromWire(node: Node | undefined): XdsNode {
     userAgent: node.userAgentName.slice(0, MAX_NODE_TEXT),
     version: (node.userAgentVersion || built || "").slice(0, MAX_NODE_TEXT),
     locality: localityFromWire(node.locality),
-    hasIdentity: node.cluster === IDENTITY_SOURCE,
+    hasIdentity: node.cluster === CERT_PROVIDER_NAME,
   };
 }
 

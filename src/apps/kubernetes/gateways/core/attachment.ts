@@ -8,7 +8,7 @@ import {
   type Reference,
   type Route,
   type Service,
-  unsupported,
+  unsupportedValue,
 } from "./objects.ts";
 import { tcpPorts } from "./references.ts";
 import type { RouteDocument } from "./route-document.ts";
@@ -24,7 +24,7 @@ export interface GatewayPlan {
   readonly documents: ReadonlyMap<number, RouteDocument>;
 }
 
-export const TOO_LARGE = unsupported(
+export const ROUTE_TOO_LARGE = unsupportedValue(
   "its rules, once for each hostname, exceed what older routes left of the 256 KiB of a Weir Route",
 );
 
@@ -43,7 +43,7 @@ export function attachToGateway(
     const hosts = served.flatMap((listener) => ownHosts(plan, listener, translated.route));
     return hosts.length === 0 ? () => undefined : document.prepare(translated, hosts);
   });
-  if (steps.includes(undefined)) return TOO_LARGE;
+  if (steps.includes(undefined)) return ROUTE_TOO_LARGE;
   for (const step of steps) step?.();
   for (const listener of takers) listener.routes.add(translated.route);
   return undefined;
@@ -130,11 +130,13 @@ export function serviceParentProblem(
   if (service === undefined)
     return { reason: "NoMatchingParent", message: `there is no Service ${name}` };
   if (service.metadata.namespace !== route.metadata.namespace)
-    return unsupported("a route must be in the namespace of the Service that is its parent");
+    return unsupportedValue("a route must be in the namespace of the Service that is its parent");
   if (service.spec.type === "ExternalName")
-    return unsupported("a Service of the type ExternalName cannot be a parent");
+    return unsupportedValue("a Service of the type ExternalName cannot be a parent");
   if (route.spec.hostnames?.length)
-    return unsupported("a route of a Service applies whatever the host is; leave hostnames out");
+    return unsupportedValue(
+      "a route of a Service applies whatever the host is; leave hostnames out",
+    );
   const ports = tcpPorts(service);
   const named = ports.filter(
     (one) => (port ?? one.port) === one.port && (sectionName ?? one.name) === one.name,
@@ -142,6 +144,8 @@ export function serviceParentProblem(
   if (named.length === 0)
     return { reason: "NoMatchingParent", message: "the Service has no such TCP port" };
   if (named.length < ports.length)
-    return unsupported("a route applies to all ports of a Service; leave port and sectionName out");
+    return unsupportedValue(
+      "a route applies to all ports of a Service; leave port and sectionName out",
+    );
   return undefined;
 }

@@ -1,5 +1,5 @@
 import type { KubernetesKind } from "../../../../shared/kubernetes/core/object.ts";
-import { GROUP } from "./objects.ts";
+import { GATEWAY_API_GROUP } from "./objects.ts";
 
 function kindOf(
   apiVersion: string,
@@ -9,13 +9,13 @@ function kindOf(
   return { apiVersion, kind, plural };
 }
 
-export const KINDS = {
-  GatewayClass: kindOf(`${GROUP}/v1`, "GatewayClass", "gatewayclasses"),
-  Gateway: kindOf(`${GROUP}/v1`, "Gateway"),
-  HTTPRoute: kindOf(`${GROUP}/v1`, "HTTPRoute"),
-  GRPCRoute: kindOf(`${GROUP}/v1`, "GRPCRoute"),
+export const WATCHED_KINDS = {
+  GatewayClass: kindOf(`${GATEWAY_API_GROUP}/v1`, "GatewayClass", "gatewayclasses"),
+  Gateway: kindOf(`${GATEWAY_API_GROUP}/v1`, "Gateway"),
+  HTTPRoute: kindOf(`${GATEWAY_API_GROUP}/v1`, "HTTPRoute"),
+  GRPCRoute: kindOf(`${GATEWAY_API_GROUP}/v1`, "GRPCRoute"),
   // Older releases of the CRDs have no v1 ReferenceGrant.
-  ReferenceGrant: kindOf(`${GROUP}/v1beta1`, "ReferenceGrant"),
+  ReferenceGrant: kindOf(`${GATEWAY_API_GROUP}/v1beta1`, "ReferenceGrant"),
   Namespace: kindOf("v1", "Namespace"),
   Service: kindOf("v1", "Service"),
   Secret: kindOf("v1", "Secret"),

@@ -1,9 +1,9 @@
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import {
   type Cluster,
+  GATEWAY_API_GROUP,
   type Gateway,
   type GatewayClass,
-  GROUP,
   type ListenerSpec,
   type Problem,
   type Reference,
@@ -12,7 +12,7 @@ import {
   type Secret,
   type Selector,
   unknownFields,
-  unsupported,
+  unsupportedValue,
 } from "./objects.ts";
 import { isCoreKind, whyNotGranted } from "./references.ts";
 
@@ -22,7 +22,7 @@ export const PROBE_PORT = 15_003;
 const ADMIN_PORT = 15_002;
 
 /** The Gateway annotation that sets the type of the Gateway's Service. */
-export const SERVICE_TYPE = "weir.mesh/service-type";
+export const SERVICE_TYPE_ANNOTATION = "weir.mesh/service-type";
 
 export interface Listener {
   readonly spec: ListenerSpec;
@@ -60,9 +60,9 @@ export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined
     return { reason: "UnsupportedAddress", message: "spec.addresses is not supported" };
   if (spec.infrastructure?.parametersRef !== undefined)
     return { reason: "InvalidParameters", message: "Weir takes no parametersRef" };
-  const type = metadata.annotations?.[SERVICE_TYPE] ?? "LoadBalancer";
+  const type = metadata.annotations?.[SERVICE_TYPE_ANNOTATION] ?? "LoadBalancer";
   if (!["LoadBalancer", "NodePort", "ClusterIP"].includes(type)) {
-    const message = `the annotation ${SERVICE_TYPE} must be LoadBalancer, NodePort or ClusterIP`;
+    const message = `the annotation ${SERVICE_TYPE_ANNOTATION} must be LoadBalancer, NodePort or ClusterIP`;
     return { reason: "InvalidParameters", message };
   }
   const takesSets = (spec.allowedListeners?.namespaces?.from ?? "None") !== "None";
@@ -115,16 +115,16 @@ function listenerRefusal(spec: ListenerSpec, all: readonly ListenerSpec[]): Prob
     return { reason: "ProtocolConflict", message: `the port ${port} has both HTTP and HTTPS` };
   if (protocol === "HTTP") return undefined;
   if (Object.keys(tls?.options ?? {}).length > 0)
-    return unsupported("tls.options is not supported");
+    return unsupportedValue("tls.options is not supported");
   if (tls?.mode === "Passthrough" || !tls?.certificateRefs?.length)
-    return unsupported("HTTPS needs tls.certificateRefs, and the mode Terminate");
+    return unsupportedValue("HTTPS needs tls.certificateRefs, and the mode Terminate");
   return undefined;
 }
 
 function kindsOf(spec: ListenerSpec): { kinds: string[]; problem?: Problem } {
   const possible: string[] = isSupported(spec) ? [...ROUTE_KINDS] : [];
-  const named = (spec.allowedRoutes?.kinds ?? []).map(({ group = GROUP, kind }) =>
-    group === GROUP ? kind : `${kind}.${group}`,
+  const named = (spec.allowedRoutes?.kinds ?? []).map(({ group = GATEWAY_API_GROUP, kind }) =>
+    group === GATEWAY_API_GROUP ? kind : `${kind}.${group}`,
   );
   if (named.length === 0) return { kinds: possible };
   const kinds = possible.filter((kind) => named.includes(kind));

@@ -4,7 +4,7 @@ import type { CorsSpec } from "../../../../routing/core/filter-spec.ts";
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import { type KubernetesObject, objectKey } from "../../../../shared/kubernetes/core/object.ts";
 
-export const GROUP = "gateway.networking.k8s.io";
+export const GATEWAY_API_GROUP = "gateway.networking.k8s.io";
 
 /** Returns an object's `NAMESPACE/NAME`. */
 export function keyOf({ metadata }: KubernetesObject): string {
@@ -220,6 +220,6 @@ export function unknownFields(object: object, known: readonly string[]): string[
   return Object.keys(object).filter((field) => !known.includes(field));
 }
 
-export function unsupported(message: string): Problem {
+export function unsupportedValue(message: string): Problem {
   return { reason: "UnsupportedValue", message };
 }

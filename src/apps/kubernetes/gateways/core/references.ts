@@ -1,6 +1,6 @@
 import {
   type Cluster,
-  GROUP,
+  GATEWAY_API_GROUP,
   type Problem,
   type Reference,
   type Route,
@@ -31,7 +31,9 @@ export function whyNotGranted(
         metadata.namespace === to.namespace &&
         spec.from.some(
           (one) =>
-            one.group === GROUP && one.kind === from.kind && one.namespace === from.namespace,
+            one.group === GATEWAY_API_GROUP &&
+            one.kind === from.kind &&
+            one.namespace === from.namespace,
         ) &&
         spec.to.some(
           (one) => !one.group && one.kind === to.kind && (one.name ?? to.name) === to.name,

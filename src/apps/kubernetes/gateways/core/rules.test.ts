@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
   aRoute,
-  ruleToServices,
+  aRuleForServices,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import type { Route, RouteRule } from "./objects.ts";
@@ -69,7 +69,7 @@ test.each([
 ])(
   "the gRPC match %o translates to %o, and an invalid backend responds with 503",
   (method, match) => {
-    const rule = ruleOf({ matches: [{ method }], ...ruleToServices("none") }, "GRPCRoute");
+    const rule = ruleOf({ matches: [{ method }], ...aRuleForServices("none") }, "GRPCRoute");
     expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });
   },
 );
@@ -77,7 +77,9 @@ test.each([
 test("a CORS filter keeps its fields, also when combined with a redirect", () => {
   const cors = { allowOrigins: ["https://*.example.com"], allowMethods: ["*"], maxAge: 5 };
   const redirect = { type: "RequestRedirect", requestRedirect: { hostname: "other" } };
-  expect(ruleOf({ ...ruleToServices("a"), filters: [{ type: "CORS", cors }] })?.cors).toEqual(cors);
+  expect(ruleOf({ ...aRuleForServices("a"), filters: [{ type: "CORS", cors }] })?.cors).toEqual(
+    cors,
+  );
   expect(ruleOf({ filters: [{ type: "CORS", cors: {} }, redirect] })).toMatchObject({
     cors: { allowOrigins: [] },
     redirect: { host: "other" },

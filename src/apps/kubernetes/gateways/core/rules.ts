@@ -17,7 +17,7 @@ import {
   type RouteRule,
   type UrlFilter,
   unknownFields,
-  unsupported,
+  unsupportedValue,
 } from "./objects.ts";
 import { type ResolvedBackend, resolveBackend } from "./references.ts";
 
@@ -57,7 +57,7 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
   const isWhole = faults.length === given.length;
   // The specification requires the "Dropped Rule" prefix for partially invalid routes.
   const text = faults.map((fault) => `${isWhole ? "rule" : "Dropped Rule"} ${fault}`).join("; ");
-  const problem = text === "" ? undefined : unsupported(text);
+  const problem = text === "" ? undefined : unsupportedValue(text);
   return {
     route,
     rules,

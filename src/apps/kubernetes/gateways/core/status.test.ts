@@ -3,13 +3,13 @@ import {
   aGateway,
   aGrant,
   aRoute,
+  aRuleForServices,
   aService,
-  CLASS,
   type ClusterObjects,
-  CONTROLLER,
-  HTTP,
+  CONTROLLER_NAME,
+  GATEWAY_CLASS,
+  HTTP_LISTENER,
   httpsListener,
-  ruleToServices,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import type { GatewayPlan } from "./attachment.ts";
@@ -82,7 +82,7 @@ test.each([
 ])("the listener %j reports the problem conditions %j", (listener, wanted) => {
   const grants = [aGrant("Gateway", "Secret", "good")];
   expect(
-    faults(statusOf(aGateway([listener, HTTP]), {}, { grants }).listeners[0]?.conditions),
+    faults(statusOf(aGateway([listener, HTTP_LISTENER]), {}, { grants }).listeners[0]?.conditions),
   ).toBe(wanted);
 });
 
@@ -93,17 +93,21 @@ const annotated = {
 
 test.each([
   [aGateway(), {}, ""],
-  [aGateway([HTTP, httpsListener("bad")]), {}, "Accepted=True/ListenersNotValid"],
-  [aGateway([{ ...HTTP, protocol: "UDP" }]), {}, `Accepted=False/ListenersNotValid ${OFF}`],
-  [aGateway([HTTP], { addresses: [{}] }), {}, `Accepted=False/UnsupportedAddress ${OFF}`],
-  [aGateway([HTTP], { tls: { frontend: {} } }), {}, `Accepted=False/Invalid ${OFF}`],
+  [aGateway([HTTP_LISTENER, httpsListener("bad")]), {}, "Accepted=True/ListenersNotValid"],
   [
-    aGateway([HTTP], { allowedListeners: { namespaces: { from: "All" } } }),
+    aGateway([{ ...HTTP_LISTENER, protocol: "UDP" }]),
+    {},
+    `Accepted=False/ListenersNotValid ${OFF}`,
+  ],
+  [aGateway([HTTP_LISTENER], { addresses: [{}] }), {}, `Accepted=False/UnsupportedAddress ${OFF}`],
+  [aGateway([HTTP_LISTENER], { tls: { frontend: {} } }), {}, `Accepted=False/Invalid ${OFF}`],
+  [
+    aGateway([HTTP_LISTENER], { allowedListeners: { namespaces: { from: "All" } } }),
     {},
     `Accepted=False/Invalid ${OFF}`,
   ],
   [
-    aGateway([HTTP], { infrastructure: { parametersRef: {} } }),
+    aGateway([HTTP_LISTENER], { infrastructure: { parametersRef: {} } }),
     {},
     `Accepted=False/InvalidParameters ${OFF}`,
   ],
@@ -130,7 +134,7 @@ test("a Gateway stays Programmed during a pod rollout that no Gateway change cau
 
 test("a Gateway's status lists its Service's addresses, and counts each attached route once", () => {
   const routes = [
-    aRoute("web", [ruleToServices("a")], {
+    aRoute("web", [aRuleForServices("a")], {
       parentRefs: [{ name: "edge" }, { name: "edge", port: 80 }],
     }),
   ];
@@ -149,7 +153,7 @@ test("a Gateway's status lists its Service's addresses, and counts each attached
 });
 
 test("a GatewayClass with parametersRef is rejected, and so are its Gateways", () => {
-  const own = { ...CLASS, spec: { ...CLASS.spec, parametersRef: { name: "a" } } };
+  const own = { ...GATEWAY_CLASS, spec: { ...GATEWAY_CLASS.spec, parametersRef: { name: "a" } } };
   expect(faults(classStatus(own, "now").conditions)).toBe("Accepted=False/InvalidParameters");
   expect(faults(statusOf(aGateway(), {}, { classes: [own] }).conditions)).toContain(
     "InvalidParameters",
@@ -161,7 +165,7 @@ test("a route status update keeps other controllers' entries, and the transition
     routeStatus(
       route,
       translateObjects({ routes: [route] }).verdicts.get(route) ?? [],
-      CONTROLLER,
+      CONTROLLER_NAME,
       now,
     );
   const theirs = {
@@ -170,13 +174,13 @@ test("a route status update keeps other controllers' entries, and the transition
     conditions: [],
   };
   const first = statusAt(
-    aRoute("web", [ruleToServices("a"), { filters: [{ type: "ExternalAuth" }] }]),
+    aRoute("web", [aRuleForServices("a"), { filters: [{ type: "ExternalAuth" }] }]),
     "first",
   );
   expect(faults(first.parents[0]?.conditions)).toBe("PartiallyInvalid=True/UnsupportedValue");
   const status = { parents: [...first.parents, theirs] };
   const [own, other] = statusAt(
-    { ...aRoute("web", [ruleToServices("none")]), status },
+    { ...aRoute("web", [aRuleForServices("none")]), status },
     "second",
   ).parents;
   expect(own?.conditions.map((one) => `${one.type} ${one.lastTransitionTime}`)).toEqual([

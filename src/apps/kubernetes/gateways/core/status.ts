@@ -4,15 +4,15 @@ import { classRefusal, type Listener } from "./listeners.ts";
 import {
   type Condition,
   type Deployment,
+  GATEWAY_API_GROUP,
   type GatewayClass,
-  GROUP,
   type ParentStatus,
   type Problem,
   type Reference,
   type Route,
   type Service,
 } from "./objects.ts";
-import type { ParentVerdict } from "./translate.ts";
+import type { ParentResult } from "./translate.ts";
 
 /** The condition types that this controller sets. Status updates preserve the entries of other controllers. */
 
@@ -94,7 +94,7 @@ export function classStatus(own: GatewayClass, now: string) {
 
 export function routeStatus(
   route: Route,
-  verdicts: readonly ParentVerdict[],
+  verdicts: readonly ParentResult[],
   controllerName: string,
   now: string,
 ): { parents: ParentStatus[] } {
@@ -144,7 +144,7 @@ export function gatewayStatus(plan: GatewayPlan, provisioned: ProvisionedWorkloa
       const former = gateway.status?.listeners?.find((one) => one.name === name)?.conditions;
       return {
         name,
-        supportedKinds: listener.kinds.map((kind) => ({ group: GROUP, kind })),
+        supportedKinds: listener.kinds.map((kind) => ({ group: GATEWAY_API_GROUP, kind })),
         attachedRoutes: listener.routes.size,
         conditions: mergeStampedConditions(
           gateway,

@@ -3,11 +3,11 @@ import {
   aGateway,
   aGrant,
   aRoute,
+  aRuleForServices,
   aService,
-  CLASS,
   type ClusterObjects,
-  HTTP,
-  ruleToServices,
+  GATEWAY_CLASS,
+  HTTP_LISTENER,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import { readRules } from "../../../../routing/schema/route-documents.ts";
@@ -44,14 +44,18 @@ const since = (year: number, route: Route): Route => ({
 
 describe("a request is routed by the most specific listener on its port", () => {
   const hosts = { exact: "a.example.com", wild: "*.example.com" };
-  const listeners = Object.entries(hosts).map(([name, hostname]) => ({ ...HTTP, name, hostname }));
+  const listeners = Object.entries(hosts).map(([name, hostname]) => ({
+    ...HTTP_LISTENER,
+    name,
+    hostname,
+  }));
   const on = (sectionName: string) => ({ parentRefs: [{ name: "edge", sectionName }] });
   const objects = {
-    gateways: [aGateway([HTTP, ...listeners])],
+    gateways: [aGateway([HTTP_LISTENER, ...listeners])],
     routes: [
-      aRoute("exact", [at("/only", ruleToServices("a"))], on("exact")),
-      aRoute("wild", [ruleToServices("b")], { ...on("wild"), hostnames: ["*.com"] }),
-      aRoute("any", [ruleToServices("a", "b")], {
+      aRoute("exact", [at("/only", aRuleForServices("a"))], on("exact")),
+      aRoute("wild", [aRuleForServices("b")], { ...on("wild"), hostnames: ["*.com"] }),
+      aRoute("any", [aRuleForServices("a", "b")], {
         ...on("http"),
         hostnames: ["a.example.com", "example.com"],
       }),
@@ -70,9 +74,9 @@ describe("a request is routed by the most specific listener on its port", () => 
 
 test("among equal matches the oldest route wins, then the first by name, regardless of input order", () => {
   const routes = [
-    since(2021, aRoute("a", [ruleToServices("a")])),
-    since(2020, aRoute("c", [ruleToServices("a")])),
-    since(2020, aRoute("b", [ruleToServices("b")])),
+    since(2021, aRoute("a", [aRuleForServices("a")])),
+    since(2020, aRoute("c", [aRuleForServices("a")])),
+    since(2020, aRoute("b", [aRuleForServices("b")])),
   ];
   expect(backendsAt({ routes }, "x/")).toBe("shop/b");
   expect(translateObjects({ routes: routes.toReversed() }).documents).toEqual(
@@ -144,8 +148,8 @@ describe("unsupported rules", () => {
   ])(
     "an unsupported rule with %j is reported in the status, and fails its requests",
     (fields, text) => {
-      const rule = at("/x", { ...ruleToServices("a"), ...fields });
-      const route = aRoute("web", [ruleToServices("b"), rule]);
+      const rule = at("/x", { ...aRuleForServices("a"), ...fields });
+      const route = aRoute("web", [aRuleForServices("b"), rule]);
       expect(backendsAt({ routes: [route] }, "x/x")).toBe("status 500");
       expect(verdictOf(route)?.dropped?.message).toMatch(new RegExp(`^Dropped Rule 2: .*${text}`));
       expect(verdictOf(aRoute("web", [rule]))?.refusal?.reason).toBe("UnsupportedValue");
@@ -154,7 +158,7 @@ describe("unsupported rules", () => {
 
   test("a rule with an ExtensionRef filter or without backends responds with 500", () => {
     const filters = [{ type: "ExtensionRef", extensionRef: { kind: "Auth", name: "login" } }];
-    for (const rule of [{ ...ruleToServices("a"), filters }, {}])
+    for (const rule of [{ ...aRuleForServices("a"), filters }, {}])
       expect(backendsAt({ routes: [aRoute("web", [rule])] }, "x/")).toBe("status 500");
     expect(verdictOf(aRoute("web", [{ filters }]))?.unresolved?.message).toContain("Auth login");
   });
@@ -182,38 +186,41 @@ test.each([
 ])(
   "a listener with allowed namespaces %j accepts a route from another namespace: %s",
   (namespaces, isTaken) => {
-    const gateways = [aGateway([{ ...HTTP, allowedRoutes: { namespaces } }])];
+    const gateways = [aGateway([{ ...HTTP_LISTENER, allowedRoutes: { namespaces } }])];
     const { refusal } =
-      verdictOf(aRoute("other/web", [ruleToServices("other/a")]), { gateways }) ?? {};
+      verdictOf(aRoute("other/web", [aRuleForServices("other/a")]), { gateways }) ?? {};
     expect(refusal?.reason).toBe(isTaken ? undefined : "NotAllowedByListeners");
   },
 );
 
 test("a parent that rejects a route reports the reason, and other controllers' parents get no status", () => {
   const reasonOf = (spec: Partial<Route["spec"]>, objects: ClusterObjects = {}) =>
-    verdictOf(aRoute("web", [ruleToServices("a")], spec), objects)?.refusal?.reason;
+    verdictOf(aRoute("web", [aRuleForServices("a")], spec), objects)?.refusal?.reason;
   const hostnames = ["a.example.com"];
   expect(reasonOf({ parentRefs: [{ name: "edge", port: 81 }] })).toBe("NoMatchingParent");
-  expect(reasonOf({}, { gateways: [aGateway([HTTP], { addresses: [{}] })] })).toBe(
+  expect(reasonOf({}, { gateways: [aGateway([HTTP_LISTENER], { addresses: [{}] })] })).toBe(
     "NoMatchingParent",
   );
   expect(
-    reasonOf({ hostnames }, { gateways: [aGateway([{ ...HTTP, hostname: "example.com" }])] }),
+    reasonOf(
+      { hostnames },
+      { gateways: [aGateway([{ ...HTTP_LISTENER, hostname: "example.com" }])] },
+    ),
   ).toBe("NoMatchingListenerHostname");
   const older = {
-    ...aRoute("calls", [ruleToServices("b")], { hostnames }),
+    ...aRoute("calls", [aRuleForServices("b")], { hostnames }),
     kind: "GRPCRoute" as const,
   };
   expect(reasonOf({ hostnames }, { routes: [older] })).toBe("HostnameConflict");
   expect(reasonOf({}, { routes: [older] })).toBeUndefined();
-  const classes = [{ ...CLASS, spec: { controllerName: "example.com/other" } }];
-  expect(verdictOf(aRoute("web", [ruleToServices("a")]), { classes })).toBeUndefined();
+  const classes = [{ ...GATEWAY_CLASS, spec: { controllerName: "example.com/other" } }];
+  expect(verdictOf(aRoute("web", [aRuleForServices("a")]), { classes })).toBeUndefined();
   expect(translateObjects({ classes }).documents.size).toBe(0);
 });
 
 test("when routes exceed the size limit of a Weir Route, the newest routes are rejected", () => {
   const hostnames = Array.from({ length: 16 }, (_, i) => `${i}.example.com`);
-  const rules = hostnames.map((_, i) => at(`/${"x".repeat(300)}${i}`, ruleToServices("a")));
+  const rules = hostnames.map((_, i) => at(`/${"x".repeat(300)}${i}`, aRuleForServices("a")));
   const routes = [2020, 2021, 2022].map((year) =>
     since(year, aRoute(`${year}.web`, rules, { hostnames })),
   );
@@ -228,8 +235,8 @@ test("when routes exceed the size limit of a Weir Route, the newest routes are r
 
 test("routes with the same name get distinct rule names", () => {
   const routes = [
-    aRoute("web", [ruleToServices("a")]),
-    { ...aRoute("web", [ruleToServices("b")]), kind: "GRPCRoute" as const },
+    aRoute("web", [aRuleForServices("a")]),
+    { ...aRoute("web", [aRuleForServices("b")]), kind: "GRPCRoute" as const },
   ];
   const names = translateObjects({ routes })
     .documents.get(EDGE)
@@ -241,7 +248,7 @@ describe("a route whose parent is a Service", () => {
   test("a route whose parent is a Service becomes that service's Weir Route", () => {
     const objects = {
       routes: [
-        aRoute("web", [at("/new", ruleToServices("b")), at("/old", ruleToServices("a"))], OF_A),
+        aRoute("web", [at("/new", aRuleForServices("b")), at("/old", aRuleForServices("a"))], OF_A),
       ],
     };
     const found = ["a/new", "a/old", "a/"].map((url) => backendsAt(objects, url, "shop/a"));
@@ -265,7 +272,7 @@ describe("a route whose parent is a Service", () => {
   ])(
     "a route to a Service is rejected if its spec is %j and other authors own the Weir Routes %j",
     (spec, foreign, text) => {
-      const route = aRoute("web", [ruleToServices("b")], spec);
+      const route = aRoute("web", [aRuleForServices("b")], spec);
       const { verdicts, documents } = translateObjects({ routes: [route], services, foreign });
       expect(verdicts.get(route)?.[0]?.refusal?.message).toContain(text);
       expect([...documents.keys()]).toEqual([EDGE]);

@@ -2,16 +2,16 @@ import type { RouteSpec } from "../../../../routing/core/route-spec.ts";
 import {
   attachToGateway,
   type GatewayPlan,
+  ROUTE_TOO_LARGE,
   serviceParentProblem,
-  TOO_LARGE,
 } from "./attachment.ts";
 import { type CertificateCheck, classRefusal, gatewayRefusal, listenersOf } from "./listeners.ts";
 import { portRoute } from "./names.ts";
 import {
   type Cluster,
+  GATEWAY_API_GROUP,
   type Gateway,
   type GatewayClass,
-  GROUP,
   keyOf,
   type Problem,
   type Reference,
@@ -30,7 +30,7 @@ export interface TranslationContext {
   readonly checkCertificate: CertificateCheck;
 }
 
-export interface ParentVerdict extends Pick<TranslatedRoute, "refusal" | "unresolved" | "dropped"> {
+export interface ParentResult extends Pick<TranslatedRoute, "refusal" | "unresolved" | "dropped"> {
   readonly parentRef: Reference;
 }
 
@@ -39,7 +39,7 @@ export interface Translation {
   readonly classes: readonly GatewayClass[];
   readonly gateways: readonly GatewayPlan[];
   /** Each route's results by parent. Parents that belong to other controllers are omitted. */
-  readonly verdicts: ReadonlyMap<Route, readonly ParentVerdict[]>;
+  readonly verdicts: ReadonlyMap<Route, readonly ParentResult[]>;
   /** The Weir Routes that should exist, by `NAMESPACE/NAME`. Excludes Routes that others manage. */
   readonly documents: ReadonlyMap<string, RouteSpec>;
   /** The Services that must be imported into Weir, as `NAMESPACE/NAME`. */
@@ -47,7 +47,7 @@ export interface Translation {
 }
 
 /** Translates Gateway API objects to Weir Routes and Gateway plans. The order of the objects does not matter. */
-export function translate(cluster: Cluster, context: TranslationContext): Translation {
+export function translateCluster(cluster: Cluster, context: TranslationContext): Translation {
   const classes = cluster.classes.filter(
     (one) => one.spec.controllerName === context.controllerName,
   );
@@ -112,12 +112,17 @@ class Parents {
         this.ofPorts.set(portRoute(gateway, port), document);
   }
 
-  attach(route: Route): ParentVerdict[] {
+  attach(route: Route): ParentResult[] {
     let translated: TranslatedRoute | undefined;
     return (route.spec.parentRefs ?? []).flatMap((parentRef) => {
-      const { group = GROUP, kind = "Gateway", namespace = route.metadata.namespace } = parentRef;
+      const {
+        group = GATEWAY_API_GROUP,
+        kind = "Gateway",
+        namespace = route.metadata.namespace,
+      } = parentRef;
       const key = `${namespace}/${parentRef.name}`;
-      const plan = group === GROUP && kind === "Gateway" ? this.#gateways.get(key) : undefined;
+      const plan =
+        group === GATEWAY_API_GROUP && kind === "Gateway" ? this.#gateways.get(key) : undefined;
       if (plan === undefined && !(group === "" && kind === "Service")) return [];
       translated ??= translateRoute(this.#cluster, route, this.#context.checkRule);
       const refusal =
@@ -134,17 +139,17 @@ class Parents {
     const refusal =
       serviceParentProblem(translated.route, service, reference) ?? translated.refusal;
     if (refusal !== undefined) return refusal;
-    if (this.#context.foreign.has(key) || this.ofPorts.has(key)) return foreignRouteProblem(key);
+    if (this.#context.foreign.has(key) || this.ofPorts.has(key)) return routeConflictProblem(key);
     const document = this.ofServices.get(key) ?? new RouteDocument();
     const step = document.prepare(translated, ["*"]);
-    if (step === undefined) return TOO_LARGE;
+    if (step === undefined) return ROUTE_TOO_LARGE;
     step();
     this.ofServices.set(key, document);
     return undefined;
   }
 }
 
-export function foreignRouteProblem(key: string): Problem {
+export function routeConflictProblem(key: string): Problem {
   const message = `the Weir Route ${key} has another author, and stays as it is; delete it to apply these rules`;
   return { reason: "Conflicted", message };
 }

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import {
   aGateway,
   aGrant,
-  CONTROLLER,
-  HTTP,
+  CONTROLLER_NAME,
+  HTTP_LISTENER,
   httpsListener,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
@@ -21,7 +21,7 @@ function workloadFor(gateway: Gateway) {
     image: "weir",
     controlPlane: ["weir:7400"],
     pin: undefined,
-    controllerName: CONTROLLER,
+    controllerName: CONTROLLER_NAME,
   });
 }
 
@@ -30,7 +30,7 @@ test("a Gateway's pods get valid `weir gateway` settings, and the certificates o
     httpsListener("other/good", { hostname: "a.example.com" }),
     httpsListener("good"),
     httpsListener("bad", { port: 8443 }),
-    HTTP,
+    HTTP_LISTENER,
   ];
   const { Deployment, Secret, Service } = workloadFor(aGateway(listeners));
   const fileText = JSON.parse(
@@ -60,14 +60,14 @@ test("a Gateway's pods get valid `weir gateway` settings, and the certificates o
 
 test("a workload object is up to date despite added defaults, but not after a field was removed", () => {
   const [plain, labelled] = [{}, { labels: { team: "blue" } }].map(
-    (infrastructure) => workloadFor(aGateway([HTTP], { infrastructure })).Service,
+    (infrastructure) => workloadFor(aGateway([HTTP_LISTENER], { infrastructure })).Service,
   );
   const defaulted = { ...plain, spec: { ...plain?.spec, clusterIP: "10.96.0.9" } };
   expect(
     [defaulted, labelled, { ...plain, spec: {} }].map((one) => containsDeepSubset(one, plain)),
   ).toEqual([true, false, false]);
   const metadata = plain?.metadata ?? { name: "" };
-  expect([CONTROLLER, "example.com/other"].map((name) => ownerOf(metadata, name))).toEqual([
+  expect([CONTROLLER_NAME, "example.com/other"].map((name) => ownerOf(metadata, name))).toEqual([
     "edge",
     undefined,
   ]);

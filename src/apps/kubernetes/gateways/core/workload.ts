@@ -1,17 +1,17 @@
 import { hash32 } from "../../../../shared/core/hash.ts";
 import type { KubernetesObject, ObjectMeta } from "../../../../shared/kubernetes/core/object.ts";
 import {
-  type ControlPlaneOfPods,
-  podAccess,
+  type PodControlPlaneConfig,
+  podJoinConfig,
   RESTRICTED_SECURITY_CONTEXT,
   SAFE_TO_EVICT_ANNOTATION,
   STATE_VOLUME,
 } from "../../injection/core/pod-access.ts";
 import type { GatewayPlan } from "./attachment.ts";
-import { KINDS } from "./kinds.ts";
-import { PROBE_PORT, SERVICE_TYPE } from "./listeners.ts";
+import { WATCHED_KINDS } from "./kinds.ts";
+import { PROBE_PORT, SERVICE_TYPE_ANNOTATION } from "./listeners.ts";
 import { portRoute, toDnsLabel, workloadName } from "./names.ts";
-import { type Gateway, GROUP, type Secret } from "./objects.ts";
+import { GATEWAY_API_GROUP, type Gateway, type Secret } from "./objects.ts";
 
 /** The label on every object created for a Gateway. Its value is the workload name. */
 export const WORKLOAD_LABEL = "weir.mesh/gateway";
@@ -31,7 +31,7 @@ export interface WorkloadObject extends KubernetesObject {
   readonly spec?: object;
 }
 
-export interface WorkloadSettings extends ControlPlaneOfPods {
+export interface WorkloadSettings extends PodControlPlaneConfig {
   readonly image: string;
   readonly controllerName: string;
 }
@@ -60,7 +60,7 @@ export function workloadOf(
   const files = secrets.flatMap((secret) =>
     ["crt", "key"].map((part) => [`${fileName(secret)}.${part}`, secret.data?.[`tls.${part}`]]),
   );
-  const type = gateway.metadata.annotations?.[SERVICE_TYPE] ?? "LoadBalancer";
+  const type = gateway.metadata.annotations?.[SERVICE_TYPE_ANNOTATION] ?? "LoadBalancer";
   const object = (fields: object) => buildOwnedObject(gateway, settings.controllerName, fields);
   return {
     ServiceAccount: object({ automountServiceAccountToken: false }),
@@ -85,7 +85,7 @@ function marksOf(gateway: Gateway) {
   const { name } = gateway.metadata;
   const own = {
     [WORKLOAD_LABEL]: workloadName(gateway),
-    [`${GROUP}/gateway-name`]: name.length > 63 ? toDnsLabel(name, 63) : name,
+    [`${GATEWAY_API_GROUP}/gateway-name`]: name.length > 63 ? toDnsLabel(name, 63) : name,
   };
   return { labels: { ...labels, ...own }, annotations };
 }
@@ -101,7 +101,7 @@ function buildOwnedObject(
   fields: object,
 ): WorkloadObject {
   const { name, namespace, uid = "" } = gateway.metadata;
-  const { apiVersion, kind } = KINDS.Gateway;
+  const { apiVersion, kind } = WATCHED_KINDS.Gateway;
   const { labels, annotations } = marksOf(gateway);
   const digest = hash32(JSON.stringify([fields, labels, annotations])).toString(36);
   const metadata = {
@@ -116,7 +116,7 @@ function buildOwnedObject(
 
 function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: boolean) {
   const name = workloadName(plan.gateway);
-  const { env, volumeMounts, volumes } = podAccess(settings);
+  const { env, volumeMounts, volumes } = podJoinConfig(settings);
   const secret = { name: CERTIFICATES.name, secret: { secretName: name } };
   const probe = { httpGet: { path: "/ready", port: PROBE_PORT }, timeoutSeconds: 3 };
   const container = {
@@ -172,7 +172,7 @@ function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
 /** The name of the Gateway that owns an object; `undefined` unless this controller created the object. */
 export function ownerOf(metadata: ObjectMeta, controllerName: string): string | undefined {
   if (metadata.annotations?.[CONTROLLER] !== controllerName) return undefined;
-  return metadata.ownerReferences?.find(({ kind }) => kind === KINDS.Gateway.kind)?.name;
+  return metadata.ownerReferences?.find(({ kind }) => kind === WATCHED_KINDS.Gateway.kind)?.name;
 }
 
 /** Whether `wanted` is a deep subset of `actual`. The API server and other controllers may add fields and entries. */

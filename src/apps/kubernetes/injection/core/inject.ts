@@ -15,8 +15,8 @@ import {
 } from "./pod.ts";
 import {
   agentSecurity,
-  type ControlPlaneOfPods,
-  podAccess,
+  type PodControlPlaneConfig,
+  podJoinConfig,
   RESTRICTED_SECURITY_CONTEXT,
   SAFE_TO_EVICT_ANNOTATION,
   STATE_VOLUME,
@@ -29,7 +29,7 @@ import { podUpstreams } from "./pod-upstreams.ts";
 import { podVariables } from "./pod-variables.ts";
 import { annotationsFromService } from "./selecting-service.ts";
 
-export interface InjectionOptions extends ControlPlaneOfPods {
+export interface InjectionOptions extends PodControlPlaneConfig {
   readonly image: string;
   /** The workload's namespace, used if the pod does not specify a namespace. */
   readonly namespace?: string | undefined;
@@ -99,7 +99,7 @@ export function inject(given: Pod, injection: InjectionOptions): InjectionResult
   const annotations = { ...given.metadata?.annotations, ...derived };
   const pod = { ...given, metadata: { ...given.metadata, annotations } };
   check(pod, injection);
-  const { volumes, ...access } = podAccess(injection, injection.agentVolume !== "none");
+  const { volumes, ...access } = podJoinConfig(injection, injection.agentVolume !== "none");
   const stored = volumeEdits(pod, volumes);
   const upstreams = podUpstreams(pod, pod.metadata?.namespace ?? injection.namespace, portsOf(pod));
   const agent = agentContainer(pod, injection, { ...access, upstream: upstreams.texts }, warn);
@@ -206,7 +206,7 @@ function agentContainer(
     env,
     volumeMounts,
     upstream,
-  }: Omit<ReturnType<typeof podAccess>, "volumes"> & { upstream: readonly string[] },
+  }: Omit<ReturnType<typeof podJoinConfig>, "volumes"> & { upstream: readonly string[] },
   warn: (text: string) => void,
 ) {
   const mapOf = (name: string) => annotatedMap(pod, name, injection);

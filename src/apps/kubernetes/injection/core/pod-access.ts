@@ -1,7 +1,7 @@
 import { ACCOUNT_AUDIENCE } from "../../../../identity/core/token-text.ts";
 import type { Pod } from "./pod.ts";
 
-export interface ControlPlaneOfPods {
+export interface PodControlPlaneConfig {
   readonly controlPlane: readonly string[];
   /** The fingerprint of the cluster's CA; `undefined` in a cluster without identities. */
   readonly pin: string | undefined;
@@ -45,7 +45,7 @@ export const STATE_VOLUME = STATE.name;
  * The variables and volumes with which a Weir container joins using its pod's service account. Contains no secrets.
  * @param hasVolume if false, the state is stored in the container's own file system
  */
-export function podAccess({ controlPlane, pin }: ControlPlaneOfPods, hasVolume = true) {
+export function podJoinConfig({ controlPlane, pin }: PodControlPlaneConfig, hasVolume = true) {
   const env = [
     { name: "WEIR_CONTROL_PLANE", value: controlPlane.join(",") },
     { name: "WEIR_STATE_DIR", value: STATE.mountPath },

@@ -1,6 +1,6 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../shared/core/names.ts";
-import { echo } from "../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import {
   annotationOf,
   applicationContainersOf,
@@ -25,7 +25,7 @@ const VERSION_LABEL = /(^|\/)(version|pod-template-hash|controller-revision-hash
 export function podInstance(pod: Pod, service: string, warn: (text: string) => void) {
   if (!isName(service))
     throw injectionError(
-      `weir.mesh/service: ${echo(service)} is no name; use at most 63 of a-z, 0-9 and -`,
+      `weir.mesh/service: ${quoteUntrusted(service)} is no name; use at most 63 of a-z, 0-9 and -`,
     );
   const [wanted, all] = [annotationOf(pod, "port"), tcpPorts(applicationContainersOf(pod))];
   const own = tcpPorts(pod.spec.containers);
@@ -76,7 +76,7 @@ function chosenPorts(
     if (found !== undefined) return found;
     if (/^[1-9]\d*$/.test(text) && Number(text) <= 65_535) return { containerPort: Number(text) };
     throw injectionError(
-      `weir.mesh/port: ${echo(text)} is neither a number nor a container's port`,
+      `weir.mesh/port: ${quoteUntrusted(text)} is neither a number nor a container's port`,
     );
   });
 }
@@ -86,7 +86,9 @@ function protocolOf(given: string | undefined, portName = ""): string {
   const named = portName.split("-")[0]?.replace("h2c", "http2") ?? "";
   if (given === undefined) return PROTOCOLS.includes(named) ? named : "http1";
   if (PROTOCOLS.includes(given)) return given;
-  throw injectionError(`weir.mesh/protocol: ${echo(given)} is none of ${PROTOCOLS.join(", ")}`);
+  throw injectionError(
+    `weir.mesh/protocol: ${quoteUntrusted(given)} is none of ${PROTOCOLS.join(", ")}`,
+  );
 }
 
 export function injectionError(why: string): MeshError {

@@ -1,5 +1,5 @@
 import { isUpstreamAddress, readUpstreams } from "../../../../routing/core/upstream.ts";
-import { hostsOf, placeUpstreams } from "../../../../routing/core/upstream-places.ts";
+import { namesByAddress, placeUpstreams } from "../../../../routing/core/upstream-places.ts";
 import { annotationOf, type Edit, type Pod } from "./pod.ts";
 import { injectionError } from "./pod-instance.ts";
 
@@ -42,7 +42,7 @@ export function podUpstreams(
   );
   return {
     texts,
-    edits: [...aliasEdits(pod, hostsOf(placed)), ...(needsLowPort ? lowPortEdits(pod) : [])],
+    edits: [...aliasEdits(pod, namesByAddress(placed)), ...(needsLowPort ? lowPortEdits(pod) : [])],
     names: listening.flatMap(({ names }) => names),
     proxyOnly: placed.flatMap(({ listen, host, port }) => (listen ? [] : `${host}:${port}`)),
   };

@@ -1,5 +1,5 @@
 import {
-  selects,
+  selectsPod,
   WHILE_SELECTED_ANNOTATION,
 } from "../../../../shared/kubernetes/core/service-selector.ts";
 import { declaredProtocol } from "../../services/core/imported-instance.ts";
@@ -10,7 +10,7 @@ import { annotationOf, applicationContainersOf, type Pod, portNumber } from "./p
 const METRICS_PORT = /(^|-)metrics$/;
 
 /** Whether a pod's service is inferred from Kubernetes Services: the pod has no service annotation and is not a job. */
-export function takesServiceFromCluster(pod: Pod): boolean {
+export function isServiceInferred(pod: Pod): boolean {
   const { restartPolicy = "Always" } = pod.spec;
   return annotationOf(pod, "service") === undefined && restartPolicy === "Always";
 }
@@ -18,7 +18,7 @@ export function takesServiceFromCluster(pod: Pod): boolean {
 /** Returns the Services that select a pod, preferring non-headless ones. @param services the Services in its namespace */
 export function servicesOfPod(pod: Pod, services: readonly ServiceObject[]): ServiceObject[] {
   const labels = pod.metadata?.labels ?? {};
-  const selecting = services.filter(({ spec = {} }) => selects(spec, labels));
+  const selecting = services.filter(({ spec = {} }) => selectsPod(spec, labels));
   const withAddress = selecting.filter(({ spec }) => spec?.clusterIP !== "None");
   return withAddress.length > 0 ? withAddress : selecting;
 }
@@ -32,7 +32,7 @@ export function annotationsFromService(
   services: readonly ServiceObject[],
   warn: (text: string) => void,
 ): Record<string, string> {
-  const [service, ...others] = takesServiceFromCluster(pod) ? servicesOfPod(pod, services) : [];
+  const [service, ...others] = isServiceInferred(pod) ? servicesOfPod(pod, services) : [];
   if (service === undefined) return {};
   const { name } = service.metadata;
   const unregistered = (why: string): Record<string, string> => {

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
+import { anEndpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { aService } from "../../../../../test/support/kubernetes/service-objects.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { createdPorts, createdService, matchesExportPattern } from "./created-service.ts";
 import { exportedSlices, nonKubernetesEndpoints, sliceContent } from "./exported-slices.ts";
-import { type KubernetesPort, knownService } from "./objects.ts";
+import { type KubernetesPort, toKnownService } from "./objects.ts";
 
 const KEY = "default/billing" as ServiceKey;
 const HOSTS = new Map([["vm.test", ["192.0.2.7", "2001:db8::7"]]]);
@@ -15,11 +15,11 @@ const http = (port: number, name = "http"): Port => ({ name, port, protocol: "ht
 
 function at(value: string, more: Partial<Endpoint> = {}): Endpoint {
   const kind = value.endsWith(".test") ? "hostname" : "ip";
-  return { ...endpoint("a"), address: { kind, value }, ports: [http(8080)], ...more };
+  return { ...anEndpoint("a"), address: { kind, value }, ports: [http(8080)], ...more };
 }
 
 function exported(endpoints: Endpoint[], ports: KubernetesPort[] = [{ name: "http", port: 80 }]) {
-  const service = knownService(aService("billing", {}, { ports }));
+  const service = toKnownService(aService("billing", {}, { ports }));
   const { slices, problems } = exportedSlices(KEY, service, endpoints, (host) => HOSTS.get(host));
   const texts = [...slices.values()].map(({ addressType, ports, endpoints }) => {
     const listed = endpoints?.map(({ addresses, conditions: is }) => {

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { expect, test } from "vitest";
-import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
+import { anEndpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { aPod, aService, aSlice } from "../../../../../test/support/kubernetes/service-objects.ts";
 import type { Instance } from "../../../../shared/core/instance.ts";
 import { CONDITION_KEY } from "../../../../shared/core/kubernetes-metadata.ts";
@@ -38,20 +38,20 @@ class Cluster {
   }
 
   service(object: objects.ServiceObject): this {
-    this.#services.set(SHOP, objects.knownService(object));
+    this.#services.set(SHOP, objects.toKnownService(object));
     this.plan.serviceChanged(SHOP, 0);
     return this;
   }
 
   pod(name: string, object: KubernetesObject | undefined): this {
     if (object === undefined) this.#pods.delete(`default/${name}`);
-    else this.#pods.set(`default/${name}`, objects.knownPod(object));
+    else this.#pods.set(`default/${name}`, objects.toKnownPod(object));
     this.plan.podChanged(`default/${name}`, 0);
     return this;
   }
 
   slice(object: objects.SliceObject, isDeleted = false): this {
-    const [{ name }, slice] = [object.metadata, objects.knownSlice(object)];
+    const [{ name }, slice] = [object.metadata, objects.toKnownSlice(object)];
     this.plan.sliceChanged(name, isDeleted ? undefined : slice, this.#slices.get(name), 0);
     this.#slices.set(name, slice);
     return this;
@@ -202,7 +202,7 @@ test("the import plan reports a reason for each skipped Service or endpoint", ()
     });
   expect(cluster.list).toEqual([]);
   expect(cluster.problems.join()).toMatch(/ExternalName.*FQDN.*TCP port.*as cart/);
-  expect(objects.knownService(aService("shop", { "weir.mesh/import": "yes" })).badLabel).toBe(
+  expect(objects.toKnownService(aService("shop", { "weir.mesh/import": "yes" })).badLabel).toBe(
     "weir.mesh/import",
   );
 });
@@ -212,7 +212,7 @@ test("an imported instance's hash ignores the weight, and ignores a drain unless
   const alike = [...instances.values()].map((instance) =>
     (["healthy", "draining"] as const).map(
       (state) =>
-        instanceContentHash({ ...endpoint("a"), ...instance, weight: 1, state }) ===
+        instanceContentHash({ ...anEndpoint("a"), ...instance, weight: 1, state }) ===
         instanceContentHash(instance),
     ),
   );

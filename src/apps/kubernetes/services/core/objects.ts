@@ -7,7 +7,7 @@ import {
   SERVICE_ANNOTATION,
 } from "../../../../shared/kubernetes/core/pod-readiness.ts";
 
-export const SLICE: KubernetesKind = {
+export const ENDPOINT_SLICE: KubernetesKind = {
   apiVersion: "discovery.k8s.io/v1",
   kind: "EndpointSlice",
   plural: "endpointslices",
@@ -84,11 +84,11 @@ export interface KnownPod {
   readonly agentService: string | undefined;
 }
 
-export type Condition = "ready" | "not-ready" | "terminating";
+export type EndpointCondition = "ready" | "not-ready" | "terminating";
 
 export interface KnownEndpoint {
   readonly address: string;
-  readonly condition: Condition;
+  readonly condition: EndpointCondition;
   readonly zone: string;
   readonly isPod: boolean;
 }
@@ -103,7 +103,7 @@ export interface KnownSlice {
   readonly endpoints: ReadonlyMap<string, KnownEndpoint>;
 }
 
-export function knownService({ metadata, spec = {} }: ServiceObject): KnownService {
+export function toKnownService({ metadata, spec = {} }: ServiceObject): KnownService {
   const { uid = "", resourceVersion = "", labels = {} } = metadata;
   const isBad = (key: string): boolean => !["true", "false", undefined].includes(labels[key]);
   return {
@@ -119,7 +119,7 @@ export function knownService({ metadata, spec = {} }: ServiceObject): KnownServi
   };
 }
 
-export function knownPod({ metadata }: KubernetesObject): KnownPod {
+export function toKnownPod({ metadata }: KubernetesObject): KnownPod {
   const { labels = {}, annotations = {} } = metadata;
   const hasAgent = labels[AGENT_LABEL] === "true";
   return {
@@ -129,7 +129,7 @@ export function knownPod({ metadata }: KubernetesObject): KnownPod {
 }
 
 /** Kubernetes uses only the first address of an endpoint. */
-export function knownSlice({ metadata, addressType, ports, endpoints }: SliceObject): KnownSlice {
+export function toKnownSlice({ metadata, addressType, ports, endpoints }: SliceObject): KnownSlice {
   const known = new Map<string, KnownEndpoint>();
   for (const { addresses, conditions = {}, zone = "", targetRef } of endpoints ?? []) {
     // Skip terminating pods that are not serving, as kube-proxy does. Weir would use them as a last resort.

@@ -8,7 +8,7 @@ import type {
 import {
   NO_INSTANCE,
   parseRefusalCause,
-  REFUSED_BY,
+  REFUSED_BY_HEADER,
   type RequestResult,
   SUCCESS,
 } from "../../../../shared/core/request-outcome.ts";
@@ -56,7 +56,7 @@ export class CountedCall extends experimental.BaseFilter {
   #resultOf({ code, metadata }: StatusObject): RequestResult {
     // Cancelling after a message is the normal way for a caller to end a stream.
     if (code === Code.OK || (code === Code.CANCELLED && this.#hasMessage)) return SUCCESS;
-    const refusal = parseRefusalCause(String(metadata.get(REFUSED_BY)[0] ?? ""));
+    const refusal = parseRefusalCause(String(metadata.get(REFUSED_BY_HEADER)[0] ?? ""));
     if (refusal !== undefined) return refusal;
     // A status that the gRPC client generated locally has no metadata.
     const isOwn = metadata.get("content-type").length === 0 && this.#respondedAtMs === undefined;

@@ -1,12 +1,12 @@
 import { status as Code, Metadata } from "@grpc/grpc-js";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { GrpcResponseHold, LONGEST_HOLD_MS } from "./mesh-answer.ts";
+import { GrpcResponseBuffer, MAX_RESPONSE_DELAY_MS } from "./mesh-answer.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Returns a function that feeds in response events, and returns the events that were passed on to gRPC. */
-function playing(answers = new GrpcResponseHold(), method = "/a.B/C") {
+function playing(answers = new GrpcResponseBuffer(), method = "/a.B/C") {
   const heard: string[] = [];
   const listener = answers.hold(method, {
     onReceiveMetadata: () => heard.push("headers"),
@@ -59,7 +59,7 @@ test.each([[["headers"]], [["headers", "one"]]])(
   (pieces) => {
     const play = playing();
     play(...pieces);
-    vi.advanceTimersByTime(LONGEST_HOLD_MS - 1);
+    vi.advanceTimersByTime(MAX_RESPONSE_DELAY_MS - 1);
     expect(play()).toEqual([]);
     vi.advanceTimersByTime(2);
     expect(play()).toEqual(pieces);
@@ -69,7 +69,7 @@ test.each([[["headers"]], [["headers", "one"]]])(
 );
 
 test("gRPC responses are not buffered for a method that is known to stream", () => {
-  const answers = new GrpcResponseHold();
+  const answers = new GrpcResponseBuffer();
   playing(answers)("headers", "one");
   expect(playing(answers)("headers", "one")).toEqual([]);
   playing(answers)("headers", "one", "two");
@@ -78,10 +78,10 @@ test("gRPC responses are not buffered for a method that is known to stream", () 
 });
 
 test("a gRPC method is marked as streaming even if its second message arrives after the maximum delay", () => {
-  const answers = new GrpcResponseHold();
+  const answers = new GrpcResponseBuffer();
   const play = playing(answers);
   play("headers", "one");
-  vi.advanceTimersByTime(LONGEST_HOLD_MS + 1);
+  vi.advanceTimersByTime(MAX_RESPONSE_DELAY_MS + 1);
   play("two");
   expect(playing(answers)("headers")).toEqual(["headers"]);
 });

@@ -8,7 +8,7 @@ export type CallListener = Parameters<ReturnType<Subchannel["getRealSubchannel"]
  * How long a response is buffered while waiting for its status. The OS keeps a killed process's connections open until
  * it has freed the process's memory, which took 30 ms in measurements.
  */
-export const LONGEST_HOLD_MS = 100;
+export const MAX_RESPONSE_DELAY_MS = 100;
 
 /** The maximum number of methods remembered as streaming. For further methods, the first message is delayed. */
 const MAX_METHODS = 1_000;
@@ -25,10 +25,10 @@ const DISCARD_RESPONSE_CODES: ReadonlySet<Code> = new Set([
  * separately, and gRPC never retries after it has seen headers. Without buffering, a call fails if its server is killed
  * between those writes; under load, half of all kills had this effect.
  *
- * gRPC does not expose which methods stream, so a stream's first message is also delayed, for up to `LONGEST_HOLD_MS`.
+ * gRPC does not expose which methods stream, so a stream's first message is also delayed, for up to `MAX_RESPONSE_DELAY_MS`.
  * Once a method has sent a second message, its responses are no longer buffered.
  */
-export class GrpcResponseHold {
+export class GrpcResponseBuffer {
   readonly #streaming = new Set<string>();
 
   /** @param method the method's path, `/package.Service/Method` */
@@ -59,7 +59,7 @@ function heldListener(listener: CallListener, streams: () => void): CallListener
     onReceiveMetadata: (metadata) => {
       headers = metadata;
       // After a process pause, timers fire before I/O. setImmediate lets pending data be read first.
-      timer = setTimeout(() => setImmediate(release), LONGEST_HOLD_MS);
+      timer = setTimeout(() => setImmediate(release), MAX_RESPONSE_DELAY_MS);
     },
     onReceiveMessage: (content: unknown) => {
       if (messageCount === 1) streams();

@@ -6,7 +6,7 @@ import type {
 } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshLeaf } from "./mesh-leaf.ts";
 import { type Connections, type Leaf, MeshPicker, RefusingPicker } from "./mesh-picker.ts";
-import { MESH_POLICY, MeshConfig } from "./mesh-plan.ts";
+import { MESH_POLICY, MeshBalancerConfig } from "./mesh-plan.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
 
 /** Extracts the connection error from the error message of a gRPC leaf load balancer. */
@@ -45,7 +45,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
     config: experimental.TypedLoadBalancingConfig,
     options: ChannelOptions,
   ): boolean {
-    if (!(config instanceof MeshConfig)) return false;
+    if (!(config instanceof MeshBalancerConfig)) return false;
     const { plan } = config;
     this.#options = options;
     if ("failure" in plan) this.#refuse(plan.failure);

@@ -16,15 +16,15 @@ import type {
   ChannelService,
 } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
-import { REFUSED_BY } from "../../../../shared/core/request-outcome.ts";
-import { type CallListener, GrpcResponseHold } from "./mesh-answer.ts";
-import { RuledAttempt } from "./mesh-rule.ts";
+import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
+import { type CallListener, GrpcResponseBuffer } from "./mesh-answer.ts";
+import { RuleAppliedAttempt } from "./mesh-rule.ts";
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 type RealSubchannel = ReturnType<Subchannel["getRealSubchannel"]>;
 
 /** Shared by all clients in the process, since a path identifies the same method for every client. */
-const answers = new GrpcResponseHold();
+const answers = new GrpcResponseBuffer();
 
 /** The calls picked in the current event loop turn, which may not have started yet. */
 let picked: MeshCall[] = [];
@@ -57,7 +57,7 @@ export class MeshCall implements experimental.PickResult {
   #respondedAtMs: number | undefined;
   readonly #retries: boolean;
   readonly #route: CallRoute | undefined;
-  readonly #ruled: RuledAttempt | undefined;
+  readonly #ruled: RuleAppliedAttempt | undefined;
   #isStarted = false;
   #untrack: (() => void) | undefined;
 
@@ -72,7 +72,7 @@ export class MeshCall implements experimental.PickResult {
     this.#service = service;
     this.#retries = retries || route?.decision.handling.retries?.on !== undefined;
     this.#route = route;
-    this.#ruled = route && new RuledAttempt(route);
+    this.#ruled = route && new RuleAppliedAttempt(route);
     this.#endpoint = endpoint;
     this.subchannel = this.#overseen(subchannel);
     if (this.#ruled?.isSent === false) return;
@@ -96,7 +96,7 @@ export class MeshCall implements experimental.PickResult {
   #endWith(code: Code, trailers?: Metadata): void {
     const outcome = outcomeOfCall(code);
     if (outcome === "failure" && this.#beganAtMs !== undefined)
-      this.#endpoint.failed?.(httpStatusOf(code), trailers?.get(REFUSED_BY)[0]?.toString());
+      this.#endpoint.failed?.(httpStatusOf(code), trailers?.get(REFUSED_BY_HEADER)[0]?.toString());
     this.#end(outcome);
   }
 
@@ -166,7 +166,8 @@ export class MeshCall implements experimental.PickResult {
         const outcome = outcomeOfCall(status.code);
         const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
         this.#endWith(status.code, status.metadata);
-        if (isCounted && status.metadata.get(REFUSED_BY).length > 0) this.#endpoint.refusedByMesh();
+        if (isCounted && status.metadata.get(REFUSED_BY_HEADER).length > 0)
+          this.#endpoint.refusedByMesh();
         listener.onReceiveStatus(status);
       },
     };

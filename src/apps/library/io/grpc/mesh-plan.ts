@@ -15,7 +15,7 @@ export type MeshPlan =
   | { readonly failure: MeshLookupFailure };
 
 /** Passes a plan from the resolver to the balancer by reference, since both run in the same process. */
-export class MeshConfig implements experimental.TypedLoadBalancingConfig {
+export class MeshBalancerConfig implements experimental.TypedLoadBalancingConfig {
   readonly plan: MeshPlan;
 
   constructor(plan: MeshPlan) {
@@ -31,8 +31,8 @@ export class MeshConfig implements experimental.TypedLoadBalancingConfig {
   }
 
   /** Throws unless the configuration comes from Weir's resolver. gRPC skips a policy that throws here. */
-  static createFromJson(config: unknown): MeshConfig {
-    if (config instanceof MeshConfig) return config;
+  static createFromJson(config: unknown): MeshBalancerConfig {
+    if (config instanceof MeshBalancerConfig) return config;
     throw new Error('the policy "weir" is for targets such as weir:orders only');
   }
 }

@@ -1,10 +1,10 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
+import { anEndpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { ChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
-import { MeshConfig } from "./mesh-plan.ts";
+import { MeshBalancerConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";
 import { meshResolverClass } from "./mesh-resolver.ts";
 
@@ -32,7 +32,7 @@ function resolving() {
     { scheme: "weir", path: "orders" },
     (_endpoints, _attributes, config) => {
       const raw = config?.ok ? config.value.loadBalancingConfig[0]?.["weir"] : undefined;
-      const { plan } = MeshConfig.createFromJson(raw);
+      const { plan } = MeshBalancerConfig.createFromJson(raw);
       plans.push("service" in plan ? plan.service.key : plan.failure.problem.slice(0, 16));
       return true;
     },
@@ -60,8 +60,8 @@ test("the resolver reports a missing mesh, a timeout, the first endpoints and a 
   const close = open();
   expect(plans).toHaveLength(1);
   clock.advance(5_000);
-  mesh.setEndpoints([endpoint("a")]);
-  mesh.setEndpoints([endpoint("a"), endpoint("b")]);
+  mesh.setEndpoints([anEndpoint("a")]);
+  mesh.setEndpoints([anEndpoint("a"), anEndpoint("b")]);
   expect(plans.slice(1)).toEqual(["no control plane", "default/orders"]);
   expect(opened.size).toBe(1);
   close();
@@ -76,7 +76,7 @@ test("a destroyed resolver unsubscribes, and can be restarted", async () => {
   await turn();
   expect(plans).toEqual([]);
   open();
-  mesh.setEndpoints([endpoint("a")]);
+  mesh.setEndpoints([anEndpoint("a")]);
   resolver.updateResolution();
   await turn();
   expect(opened.size).toBe(1);

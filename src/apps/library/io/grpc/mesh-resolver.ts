@@ -2,7 +2,7 @@ import { type ChannelOptions, experimental } from "@grpc/grpc-js";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { MeshPlan } from "./mesh-plan.ts";
 import type { MeshRegistry, RegisteredMesh } from "./mesh-registry.ts";
-import { meshSelector } from "./mesh-selector.ts";
+import { meshConfigSelector } from "./mesh-selector.ts";
 import { meshServiceConfig } from "./mesh-service-config.ts";
 import { authorityOf, type MeshTarget, parseMeshTarget } from "./mesh-target.ts";
 
@@ -94,7 +94,7 @@ class MeshResolver implements experimental.Resolver {
     const host = this.#options["grpc.default_authority"] ?? authorityOf(this.#target);
     const attributes =
       "service" in plan
-        ? { [SELECTOR]: meshSelector(plan.service, host, config.methodConfig) }
+        ? { [SELECTOR]: meshConfigSelector(plan.service, host, config.methodConfig) }
         : {};
     this.#listener(statusOrFromValue([]), attributes, statusOrFromValue(config), "");
   }

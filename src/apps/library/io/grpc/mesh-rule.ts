@@ -5,7 +5,7 @@ import type { CallRoute } from "../../../../proxy/upstream/channel-balancing.ts"
 import { FAULT_TIMED_OUT } from "../../../../routing/core/fault.ts";
 import type { HeaderChanges } from "../../../../routing/core/message-changes.ts";
 import { peerTimeout } from "../../../../shared/core/peer-timeout.ts";
-import { REFUSED_BY } from "../../../../shared/core/request-outcome.ts";
+import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
 import { systemClock } from "../../../../shared/timing/system-clock.ts";
 import type { CallListener } from "./mesh-answer.ts";
 
@@ -14,7 +14,7 @@ type CreateCall = ReturnType<Subchannel["getRealSubchannel"]>["createCall"];
 type Call = ReturnType<CreateCall>;
 
 /** Applies a routing rule's faults, timeout and header changes to one attempt of a call. */
-export class RuledAttempt {
+export class RuleAppliedAttempt {
   readonly #route: CallRoute;
   readonly #delayMs: number;
   /** The status of the injected fault, or 0 if the attempt is sent. */
@@ -74,7 +74,7 @@ export class RuledAttempt {
     const metadata = new Metadata();
     metadata.set("x-weir-reason", "FI");
     if (this.#status !== FAULT_TIMED_OUT)
-      metadata.set(REFUSED_BY, `rule:${this.#route.decision.rule.name}`);
+      metadata.set(REFUSED_BY_HEADER, `rule:${this.#route.decision.rule.name}`);
     this.#route.injected(outcomeOfStatus(status), this.#delayMs);
     setImmediate(() =>
       listener.onReceiveStatus({ code: grpcCodeOfStatus(status), details, metadata }),

@@ -3,7 +3,7 @@ import { grpcCodeOfStatus } from "../../../../proxy/core/grpc-status.ts";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { Handling } from "../../../../routing/core/service-rules.ts";
 import { CountedCall } from "./counted-call.ts";
-import { RETRY_AT_ONCE } from "./mesh-service-config.ts";
+import { MIN_RETRY_BACKOFF } from "./mesh-service-config.ts";
 
 /** Limits the cache of method configurations. Real applications call fewer methods. */
 const MAX_METHODS = 1_000;
@@ -21,7 +21,7 @@ export function callOfPick({ extraPickInfo }: experimental.PickArgs): CountedCal
  * Routes each call once, before its attempts. It replaces gRPC's default selector, so it also looks up the
  * configuration of the call's method.
  */
-export function meshSelector(
+export function meshConfigSelector(
   service: ChannelService,
   host: string,
   configs: readonly MethodConfig[],
@@ -66,5 +66,5 @@ function withHandling(own: MethodConfig, { timeoutMs, retries }: Handling): Meth
     retries.on?.map(grpcCodeOfStatus) ?? retryPolicy?.retryableStatusCodes ?? [];
   if (retries.attempts === 0 || retryableStatusCodes.length === 0) return rest;
   const maxAttempts = retries.attempts + 1;
-  return { ...rest, retryPolicy: { ...RETRY_AT_ONCE, maxAttempts, retryableStatusCodes } };
+  return { ...rest, retryPolicy: { ...MIN_RETRY_BACKOFF, maxAttempts, retryableStatusCodes } };
 }

@@ -1,7 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
 import { ChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
-import { MeshConfig } from "./mesh-plan.ts";
+import { MeshBalancerConfig } from "./mesh-plan.ts";
 import { meshServiceConfig } from "./mesh-service-config.ts";
 
 const { services } = new ChannelMesh();
@@ -18,7 +18,7 @@ const WRITTEN = {
 
 test("the default service config uses the weir policy and has no retries", () => {
   expect(meshServiceConfig(ONCE, {})).toEqual({
-    loadBalancingConfig: [{ weir: new MeshConfig(ONCE) }],
+    loadBalancingConfig: [{ weir: new MeshBalancerConfig(ONCE) }],
     methodConfig: [],
   });
 });
@@ -55,5 +55,5 @@ test("the user's service config is kept, with durations converted to gRPC's form
 });
 
 test("other resolvers cannot use the weir balancing policy", () => {
-  expect(() => MeshConfig.createFromJson({})).toThrow(/weir:orders/);
+  expect(() => MeshBalancerConfig.createFromJson({})).toThrow(/weir:orders/);
 });

@@ -5,7 +5,7 @@ import {
   type MethodConfig,
   type ServiceConfig,
 } from "@grpc/grpc-js";
-import { MESH_POLICY, MeshConfig, type MeshPlan } from "./mesh-plan.ts";
+import { MESH_POLICY, MeshBalancerConfig, type MeshPlan } from "./mesh-plan.ts";
 
 /** Includes the first attempt. Further attempts are unlikely to succeed. */
 const MAX_ATTEMPTS = 3;
@@ -17,14 +17,18 @@ const MAX_ATTEMPTS = 3;
 const RETRY_THROTTLING = { maxTokens: 100, tokenRatio: 0.2 };
 
 /** A minimal backoff: a retry goes to another endpoint, and only has to wait for the failure to be noticed. */
-export const RETRY_AT_ONCE = { initialBackoff: "0.01s", maxBackoff: "0.1s", backoffMultiplier: 2 };
+export const MIN_RETRY_BACKOFF = {
+  initialBackoff: "0.01s",
+  maxBackoff: "0.1s",
+  backoffMultiplier: 2,
+};
 
 /** Applies to every method that the user's configuration does not name. */
 const RETRY_UNAVAILABLE: MethodConfig = {
   name: [{}],
   retryPolicy: {
     maxAttempts: MAX_ATTEMPTS,
-    ...RETRY_AT_ONCE,
+    ...MIN_RETRY_BACKOFF,
     retryableStatusCodes: [Code.UNAVAILABLE],
   },
 };
@@ -48,7 +52,7 @@ export function meshServiceConfig(plan: MeshPlan, options: ChannelOptions): Serv
   if (retries) methodConfig.push(RETRY_UNAVAILABLE);
   const retryThrottling = written.retryThrottling ?? (retries ? RETRY_THROTTLING : undefined);
   return {
-    loadBalancingConfig: [{ [MESH_POLICY]: new MeshConfig(plan) }],
+    loadBalancingConfig: [{ [MESH_POLICY]: new MeshBalancerConfig(plan) }],
     methodConfig,
     ...(retryThrottling === undefined ? {} : { retryThrottling }),
   };

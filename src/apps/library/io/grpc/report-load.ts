@@ -3,13 +3,13 @@ import {
   encodeOrcaReport,
   GRPC_LOAD_REPORT_TRAILER,
 } from "../../../../balancing/binary-orca-report.ts";
-import { ServedLoad } from "../../../../balancing/core/served-load.ts";
+import { ServerLoadMeter } from "../../../../balancing/core/served-load.ts";
 import { outcomeOfCall, resultOfCall } from "../../../../proxy/core/outcome.ts";
 import { operationOf } from "../../../../routing/core/operation.ts";
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
 import { ABANDONED, type RequestResult } from "../../../../shared/core/request-outcome.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { ServedCounter } from "../../../../telemetry/core/served-counter.ts";
+import type { InboundCounter } from "../../../../telemetry/core/served-counter.ts";
 
 export type { ServerInterceptor };
 
@@ -22,9 +22,9 @@ const PROBES = "/grpc.health.v1.Health/";
  */
 export function createLoadReportInterceptor(
   clock: Clock,
-  counterAt: (port: number | undefined) => ServedCounter,
+  counterAt: (port: number | undefined) => InboundCounter,
 ): ServerInterceptor {
-  const served = new ServedLoad(clock.nowMs());
+  const served = new ServerLoadMeter(clock.nowMs());
   return ({ path }, call) => {
     const begun = served.begin(clock.nowMs());
     const { localPort } = call.getConnectionInfo();

@@ -1,6 +1,6 @@
 import type { AttemptEnd } from "../../../../proxy/core/outcome.ts";
 import { classifyConnectError, errorParts } from "../../../../shared/network/error-text.ts";
-import { NOT_SENT, NOT_SENT_DETAIL } from "../../../../shared/network/not-sent.ts";
+import { NOT_SENT_DETAIL, NOT_SENT_OPTION } from "../../../../shared/network/not-sent.ts";
 
 export interface AttemptFailure {
   readonly end: AttemptEnd;
@@ -8,10 +8,10 @@ export interface AttemptFailure {
 }
 
 /** The abort reason for an attempt that reached the endpoint's agent, but not the endpoint itself. */
-export const UNSENT = new Error(NOT_SENT_DETAIL);
+export const NOT_SENT_ERROR = new Error(NOT_SENT_DETAIL);
 
 export function isNotSent({ connection }: Readonly<Record<string, string | string[] | undefined>>) {
-  return connection?.includes(NOT_SENT) === true;
+  return connection?.includes(NOT_SENT_OPTION) === true;
 }
 
 /**
@@ -23,7 +23,7 @@ export function attemptFailure(
   wasSent: boolean,
   wasRelayed: boolean,
 ): AttemptFailure {
-  if (error === UNSENT) return { end: "connect-failed", detail: NOT_SENT_DETAIL };
+  if (error === NOT_SENT_ERROR) return { end: "connect-failed", detail: NOT_SENT_DETAIL };
   const { code, message } = errorParts(error);
   const detail = code === "" ? message : `${message} (${code})`;
   if (wasRelayed) return { end: "truncated", detail };
@@ -66,6 +66,6 @@ const PROGRAM_FAULTS: ReadonlySet<string> = new Set([
   "UND_ERR_REQ_CONTENT_LENGTH_MISMATCH",
 ]);
 
-export function isProgramFault(error: unknown): boolean {
+export function isApplicationFault(error: unknown): boolean {
   return PROGRAM_FAULTS.has(errorParts(error).code);
 }

@@ -22,9 +22,9 @@ import type {
 import { LazyTimer } from "../../../../proxy/relay/lazy-timer.ts";
 import type { MessageChanges } from "../../../../routing/core/message-changes.ts";
 import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
-import { REFUSED_BY } from "../../../../shared/core/request-outcome.ts";
-import { attemptFailure, isNotSent, UNSENT } from "./attempt-error.ts";
-import { ProgramBody } from "./dispatch-body.ts";
+import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
+import { attemptFailure, isNotSent, NOT_SENT_ERROR } from "./attempt-error.ts";
+import { ApplicationBody } from "./dispatch-body.ts";
 import {
   applicationFaultOf,
   meshClosedAbortError,
@@ -79,7 +79,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   readonly #context: DispatchContext;
   readonly #options: Dispatcher.DispatchOptions;
   readonly #handler: Handler;
-  readonly #body: ProgramBody | undefined;
+  readonly #body: ApplicationBody | undefined;
   /** Restores the request's async context for a retry, which may start in another request's context. */
   readonly #inContext = requestCreated.hasSubscribers ? AsyncLocalStorage.snapshot() : undefined;
   /** Present while an attempt runs. */
@@ -117,7 +117,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#context = context;
     this.#options = options;
     this.#handler = handler;
-    this.#body = body === undefined || body === null ? undefined : new ProgramBody(body);
+    this.#body = body === undefined || body === null ? undefined : new ApplicationBody(body);
     handler.onRequestStart?.(this, {});
   }
 
@@ -293,10 +293,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   onResponseStart(inner: Controller, status: number, headers: Headers, text?: string): void {
     if (this.#listener === undefined) return;
     if (isNotSent(headers)) {
-      inner.abort(UNSENT);
+      inner.abort(NOT_SENT_ERROR);
       return;
     }
-    if (status >= 400) this.#listener.refusedBy?.(String(headers[REFUSED_BY] ?? ""));
+    if (status >= 400) this.#listener.refusedBy?.(String(headers[REFUSED_BY_HEADER] ?? ""));
     if (status >= 400 && this.#listener.dropsResponse?.(status)) {
       this.#drop(inner);
       return;

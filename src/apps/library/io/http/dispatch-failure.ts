@@ -1,7 +1,7 @@
 import type { ReasonFlag } from "../../../../proxy/exchange.ts";
 import { MeshError, type MeshErrorCode } from "../../../../shared/core/mesh-error.ts";
-import { isProgramFault } from "./attempt-error.ts";
-import type { ProgramBody } from "./dispatch-body.ts";
+import { isApplicationFault } from "./attempt-error.ts";
+import type { ApplicationBody } from "./dispatch-body.ts";
 
 const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
   NR: "SERVICE_NOT_FOUND",
@@ -36,9 +36,12 @@ export function rejectionToMeshError(
 }
 
 /** Returns the error if the application caused it, by an invalid request or a failing body stream. */
-export function applicationFaultOf(error: Error, body: ProgramBody | undefined): Error | undefined {
+export function applicationFaultOf(
+  error: Error,
+  body: ApplicationBody | undefined,
+): Error | undefined {
   if (body?.fault !== undefined) return body.fault;
-  return isProgramFault(error) ? error : undefined;
+  return isApplicationFault(error) ? error : undefined;
 }
 
 export function meshClosedAbortError(host: string, cause: Error | undefined): MeshError {

@@ -1,17 +1,17 @@
 import type { Server } from "node:http";
 import onHeaders from "on-headers";
 import {
-  orcaReport,
+  formatOrcaReport,
   REPORT_FORMAT_HEADER,
   REPORT_HEADER,
 } from "../../../../balancing/core/orca-report.ts";
-import { ServedLoad } from "../../../../balancing/core/served-load.ts";
+import { ServerLoadMeter } from "../../../../balancing/core/served-load.ts";
 import { outcomeOfStatus, resultOfStatus } from "../../../../proxy/core/outcome.ts";
 import { operationOf } from "../../../../routing/core/operation.ts";
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
 import { ABANDONED } from "../../../../shared/core/request-outcome.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { ServedCounter } from "../../../../telemetry/core/served-counter.ts";
+import type { InboundCounter } from "../../../../telemetry/core/served-counter.ts";
 
 /**
  * Adds a load report to a server's responses when the request asks for one.
@@ -20,9 +20,9 @@ import type { ServedCounter } from "../../../../telemetry/core/served-counter.ts
 export function enableHttpLoadReports(
   server: Pick<Server, "prependListener">,
   clock: Clock,
-  counterAt?: (port: number | undefined) => ServedCounter,
+  counterAt?: (port: number | undefined) => InboundCounter,
 ): void {
-  const served = new ServedLoad(clock.nowMs());
+  const served = new ServerLoadMeter(clock.nowMs());
   server.prependListener("request", (request, response) => {
     const begun = served.begin(clock.nowMs());
     const isProbe = request.headers["user-agent"] === "weir-probe";
@@ -44,7 +44,7 @@ export function enableHttpLoadReports(
       respondedAtMs = clock.nowMs();
       if (request.headers[REPORT_FORMAT_HEADER.name] === undefined) return;
       const report = served.report(respondedAtMs, outcomeOfStatus(response.statusCode));
-      response.setHeader(REPORT_HEADER, orcaReport(report));
+      response.setHeader(REPORT_HEADER, formatOrcaReport(report));
     });
   });
 }

@@ -1,17 +1,17 @@
 /** The encoding of ZooKeeper's messages. Source: zookeeper.jute, and Apache ZooKeeper's BinaryOutputArchive. */
 
-export function int(value: number): Buffer {
+export function encodeInt(value: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeInt32BE(value);
   return bytes;
 }
 
-export function text(value: string): Buffer {
+export function encodeString(value: string): Buffer {
   const bytes = Buffer.from(value);
-  return Buffer.concat([int(bytes.length), bytes]);
+  return Buffer.concat([encodeInt(bytes.length), bytes]);
 }
 
-export function flag(value: boolean): Buffer {
+export function encodeBoolean(value: boolean): Buffer {
   return Buffer.of(value ? 1 : 0);
 }
 

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { dial } from "../../../../shared/listener/dial.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { int, JuteReader } from "./jute.ts";
+import { encodeInt, JuteReader } from "./jute.ts";
 
 /** The session timeout. Expiry is harmless, because the session owns no ephemeral nodes. */
 const SESSION_MS = 10_000;
@@ -72,7 +72,13 @@ export class ZookeeperConnection {
     this.#socket.on("close", () => this.#end(new Error("the server closed the connection")));
     this.#socket.on("data", (bytes) => this.#read(bytes));
     // The connect request: protocol version 0, last seen zxid 0, and a new session without a password.
-    this.#send([int(0), Buffer.alloc(8), int(SESSION_MS), Buffer.alloc(8), int(0)]);
+    this.#send([
+      encodeInt(0),
+      Buffer.alloc(8),
+      encodeInt(SESSION_MS),
+      Buffer.alloc(8),
+      encodeInt(0),
+    ]);
     this.#tick(TICK_MS);
   }
 
@@ -85,13 +91,13 @@ export class ZookeeperConnection {
       }
       const xid = ++this.#xid;
       this.#calls.set(xid, { resolve, reject });
-      this.#send([int(xid), int(type), ...fields]);
+      this.#send([encodeInt(xid), encodeInt(type), ...fields]);
     });
   }
 
   close(): void {
     if (this.#isOver) return;
-    this.#send([int(++this.#xid), int(CLOSE)]);
+    this.#send([encodeInt(++this.#xid), encodeInt(CLOSE)]);
     this.#release(new Error("the connection to ZooKeeper was closed"));
     // Time out the close, because a frozen or unreachable server would never complete it.
     this.#socket.setTimeout(OPENING_MS, () => this.#socket.destroy()).end();
@@ -103,14 +109,14 @@ export class ZookeeperConnection {
       this.#silentMs += TICK_MS;
       if (this.#silentMs >= (this.#isOpen ? SILENCE_MS : OPENING_MS))
         return this.#end(new Error("the server is silent"));
-      if (ageMs % PING_MS === 0) this.#send([int(PING.xid), int(PING.type)]);
+      if (ageMs % PING_MS === 0) this.#send([encodeInt(PING.xid), encodeInt(PING.type)]);
       this.#tick(ageMs + TICK_MS);
     });
   }
 
   #send(fields: readonly Buffer[]): void {
     const message = Buffer.concat(fields);
-    this.#socket.write(Buffer.concat([int(message.length), message]));
+    this.#socket.write(Buffer.concat([encodeInt(message.length), message]));
   }
 
   #read(bytes: Buffer): void {

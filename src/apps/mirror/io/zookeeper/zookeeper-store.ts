@@ -1,7 +1,7 @@
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "../../entry-store.ts";
-import { flag, int, text } from "./jute.ts";
+import { encodeBoolean, encodeInt, encodeString } from "./jute.ts";
 import {
   BAD_VERSION,
   NO_NODE,
@@ -20,10 +20,15 @@ const GET_CHILDREN = 8;
 const ANY_VERSION = -1;
 
 /** An ACL that allows everything, the default of Curator and Finagle. Source: ZooDefs.Ids.OPEN_ACL_UNSAFE. */
-const OPEN = Buffer.concat([int(1), int(31), text("world"), text("anyone")]);
+const OPEN = Buffer.concat([
+  encodeInt(1),
+  encodeInt(31),
+  encodeString("world"),
+  encodeString("anyone"),
+]);
 
 /** Nodes are persistent, because ephemeral entries would all vanish at once if the mirror died. */
-const PERSISTENT = int(0);
+const PERSISTENT = encodeInt(0);
 
 /** The offset of `version` in a node's Stat, after four 8-byte numbers. Source: zookeeper.jute, Stat. */
 const BEFORE_VERSION = 32;
@@ -72,18 +77,20 @@ class ZookeeperSession implements StoreSession {
   }
 
   async put({ path }: StoreFolder, name: string, value: string): Promise<void> {
-    const node = text(`${path}/${name}`);
-    if (await this.#isNew(this.#connection.call(CREATE, node, text(value), OPEN, PERSISTENT)))
+    const node = encodeString(`${path}/${name}`);
+    if (
+      await this.#isNew(this.#connection.call(CREATE, node, encodeString(value), OPEN, PERSISTENT))
+    )
       return;
-    await this.#connection.call(SET_DATA, node, text(value), int(ANY_VERSION));
+    await this.#connection.call(SET_DATA, node, encodeString(value), encodeInt(ANY_VERSION));
   }
 
   async remove({ path }: StoreFolder, name: string): Promise<void> {
     const node = `${path}/${name}`;
-    const version = int(this.#versions.get(node) ?? ANY_VERSION);
+    const version = encodeInt(this.#versions.get(node) ?? ANY_VERSION);
     await ignoreZookeeperErrors(
       [NO_NODE, BAD_VERSION],
-      this.#connection.call(DELETE, text(node), version),
+      this.#connection.call(DELETE, encodeString(node), version),
     );
   }
 
@@ -131,13 +138,13 @@ class ZookeeperSession implements StoreSession {
 
   /** Lists and watches a folder's children. Creates a missing folder, since only existing nodes allow this watch. */
   async #children(path: string): Promise<string[]> {
-    const list = () => this.#connection.call(GET_CHILDREN, text(path), flag(true));
+    const list = () => this.#connection.call(GET_CHILDREN, encodeString(path), encodeBoolean(true));
     const known = await ignoreZookeeperErrors([NO_NODE], list());
     if (known !== undefined) return known.texts();
     const parts = path.split("/").slice(1);
     for (const [i] of parts.entries()) {
-      const parent = text(`/${parts.slice(0, i + 1).join("/")}`);
-      await this.#isNew(this.#connection.call(CREATE, parent, text(""), OPEN, PERSISTENT));
+      const parent = encodeString(`/${parts.slice(0, i + 1).join("/")}`);
+      await this.#isNew(this.#connection.call(CREATE, parent, encodeString(""), OPEN, PERSISTENT));
     }
     return (await list()).texts();
   }
@@ -146,7 +153,7 @@ class ZookeeperSession implements StoreSession {
     const node = `${folder.path}/${name}`;
     const answer = await ignoreZookeeperErrors(
       [NO_NODE],
-      this.#connection.call(GET_DATA, text(node), flag(true)),
+      this.#connection.call(GET_DATA, encodeString(node), encodeBoolean(true)),
     );
     if (answer === undefined) return;
     entries.set(name, answer.text());

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { RouteSpec } from "../../../../../routing/core/route-spec.ts";
-import { hostsOf, MAX_HOSTS, partitionOrderableHosts } from "./hosts.ts";
+import { hostsOf, MAX_HOSTS, selectHostsToOrder } from "./hosts.ts";
 
 test("hostsOf returns a Route's hosts sorted, lowercased and without duplicates", () => {
   const rules = [
@@ -13,7 +13,7 @@ test("hostsOf returns a Route's hosts sorted, lowercased and without duplicates"
 
 test("above the host limit, hosts that already have a certificate take precedence", () => {
   const many = Array.from({ length: MAX_HOSTS + 1 }, (_, i) => `h${i}.test`);
-  const { wanted, refused } = partitionOrderableHosts(
+  const { wanted, refused } = selectHostsToOrder(
     ["*.test", "10.0.0.1", ...many],
     (host) => host === many.at(-1),
   );

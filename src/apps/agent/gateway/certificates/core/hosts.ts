@@ -1,5 +1,5 @@
 import type { RouteSpec } from "../../../../../routing/core/route-spec.ts";
-import { NEEDS_FILE } from "../../../../../shared/core/problem-phrases.ts";
+import { NEEDS_FILE_PHRASE } from "../../../../../shared/core/problem-phrases.ts";
 
 /** Limited because each gateway sends its full host list to the other gateways every second. */
 export const MAX_HOSTS = 250;
@@ -16,10 +16,7 @@ export function hostsOf({ rules = [] }: RouteSpec): string[] {
 }
 
 /** @param isHeld whether a host takes precedence when there are more than `MAX_HOSTS` hosts */
-export function partitionOrderableHosts(
-  hosts: readonly string[],
-  isHeld: (host: string) => boolean,
-) {
+export function selectHostsToOrder(hosts: readonly string[], isHeld: (host: string) => boolean) {
   const names = hosts.filter(isDnsName).sort((a, b) => Number(isHeld(b)) - Number(isHeld(a)));
   const wanted = new Set(names.slice(0, MAX_HOSTS));
   const whyNot = (host: string): string => {
@@ -30,6 +27,6 @@ export function partitionOrderableHosts(
   };
   const refused = hosts
     .filter((host) => !wanted.has(host))
-    .map((host) => ({ host, problem: `${whyNot(host)}; ${NEEDS_FILE}` }));
+    .map((host) => ({ host, problem: `${whyNot(host)}; ${NEEDS_FILE_PHRASE}` }));
   return { wanted: [...wanted], refused };
 }

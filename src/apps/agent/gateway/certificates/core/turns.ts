@@ -17,13 +17,13 @@ export function isRenewalDue(
 /** `away`: the CA did not respond. `refused`: the CA rejected the request. `limited`: a rate limit applies. */
 export const FAILURE_KINDS = ["away", "refused", "limited"] as const;
 
-export type FailureKind = (typeof FAILURE_KINDS)[number];
+export type OrderFailureKind = (typeof FAILURE_KINDS)[number];
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
 /** The longest backoff. Let's Encrypt's longest rate limits span a week, but refill within 34 hours. */
-export const MAX_WAIT_MS = 48 * HOUR_MS;
+export const MAX_ORDER_BACKOFF_MS = 48 * HOUR_MS;
 
 /**
  * Returns the backoff after a failure. Rejections wait 1, 3, 9 and 27 minutes, to stay within Let's Encrypt's five per
@@ -31,16 +31,16 @@ export const MAX_WAIT_MS = 48 * HOUR_MS;
  * @param count the number of consecutive failures, including this one
  * @param askedMs the authority's `Retry-After`
  */
-export function orderBackoffMs(kind: FailureKind, count: number, askedMs = 0): number {
+export function orderBackoffMs(kind: OrderFailureKind, count: number, askedMs = 0): number {
   const ownMs =
     kind === "away"
       ? Math.min(10 * MINUTE_MS, 5_000 * 2 ** (count - 1))
       : Math.min(6 * HOUR_MS, MINUTE_MS * 3 ** (count - 1));
-  return Math.min(MAX_WAIT_MS, Math.max(ownMs, askedMs));
+  return Math.min(MAX_ORDER_BACKOFF_MS, Math.max(ownMs, askedMs));
 }
 
 /** Shortens the backoff that peers see after a rejection. Peers then retry first, in case this gateway is at fault. */
-export function failureForPeers(failure: Failure | undefined): Failure | undefined {
+export function withPeerHeadStart(failure: OrderFailure | undefined): OrderFailure | undefined {
   if (failure?.kind !== "refused") return failure;
   return { ...failure, waitMs: Math.max(0, failure.waitMs - HEAD_START_MS) };
 }
@@ -51,7 +51,7 @@ const HEAD_START_MS = 3_000;
 const CLAIM_ROUNDS = 3;
 
 /** How long a gateway without peer contact waits before acting alone; longer than a control plane restart and settling. */
-export const ALONE_AFTER_MS = 60_000;
+export const ORDER_ALONE_AFTER_MS = 60_000;
 
 /** The state of one host that a gateway reports to the other gateways. */
 export interface HostNote {
@@ -61,11 +61,11 @@ export interface HostNote {
   readonly claim?: "wanted" | "ordering" | undefined;
   /** Whether the gateway can resume an earlier order, whose certificate may already be issued. */
   readonly resumes?: boolean | undefined;
-  readonly failure?: Failure | undefined;
+  readonly failure?: OrderFailure | undefined;
 }
 
-export interface Failure {
-  readonly kind: FailureKind;
+export interface OrderFailure {
+  readonly kind: OrderFailureKind;
   readonly count: number;
   /** The remaining backoff. It is a duration, not a time, because the gateways' clocks differ. */
   readonly waitMs: number;
@@ -76,7 +76,7 @@ export interface OrderDecisionInput {
   /** The certificate's validity; `undefined` without a certificate from the current CA. */
   readonly life: CertificateValidity | undefined;
   readonly wallMs: number;
-  readonly failure: Failure | undefined;
+  readonly failure: OrderFailure | undefined;
   readonly resumes: boolean;
   /** Whether an operator requested a retry, which skips any backoff except that of a rate limit. */
   readonly isHurried: boolean;
@@ -102,5 +102,5 @@ export function decideOrderAction(situation: OrderDecisionInput): "wait" | "clai
   if (unsureForMs === undefined) return claimedRounds >= CLAIM_ROUNDS ? "order" : "claim";
   // A duplicate order is better than a site without a certificate.
   const isUrgent = life === undefined || isOverdue(life, wallMs);
-  return isUrgent && unsureForMs >= ALONE_AFTER_MS ? "order" : "wait";
+  return isUrgent && unsureForMs >= ORDER_ALONE_AFTER_MS ? "order" : "wait";
 }

@@ -2,14 +2,14 @@ import { z } from "zod";
 import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
 import { errorParts } from "../../../../../shared/network/error-text.ts";
 import type {
-  Authority,
+  AcmeAuthority,
   AuthorityFailure,
   AuthorityResult,
   OpenedOrder,
   OrderState,
 } from "../acme.ts";
 import { AcmeError, type AcmeResponse, problemText } from "./acme-http.ts";
-import { AcmeSession, locationOf, type SessionOptions } from "./acme-session.ts";
+import { AcmeSession, type AcmeSessionOptions, locationOf } from "./acme-session.ts";
 
 /** An order for one host normally has one authorization. Each authorization adds a request to every poll. */
 const MAX_AUTHORIZATIONS = 8;
@@ -43,7 +43,7 @@ const authorizationSchema = z.object({
 type Order = z.infer<typeof orderSchema>;
 
 /** Source: RFC 8555, 7.4 and 7.5. */
-export function acmeAuthority(options: SessionOptions): Authority {
+export function acmeAuthority(options: AcmeSessionOptions): AcmeAuthority {
   const session = new AcmeSession(options);
   return {
     wallMs: () => answerOf(session.readDirectory().then(({ wallMs }) => wallMs)),

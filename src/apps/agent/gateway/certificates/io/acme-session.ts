@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { calculateJwkThumbprint, exportJWK, FlattenedSign } from "jose";
 import { z } from "zod";
-import { newKey } from "../../../../../identity/tls/keys.ts";
+import { generateKey } from "../../../../../identity/tls/keys.ts";
 import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { AccountStore, SavedAccount } from "../acme.ts";
@@ -18,7 +18,7 @@ const directorySchema = z.object({
 
 type Directory = z.infer<typeof directorySchema>;
 
-export interface SessionOptions {
+export interface AcmeSessionOptions {
   readonly directory: string;
   readonly email: string | undefined;
   /** The trusted CAs in PEM. Default: those of Node and of the operating system. */
@@ -30,7 +30,7 @@ export interface SessionOptions {
 
 /** Sends the signed requests of one account. Methods throw `AcmeError` for error responses. Source: RFC 8555, 6 and 7.1 to 7.3. */
 export class AcmeSession {
-  readonly #options: SessionOptions;
+  readonly #options: AcmeSessionOptions;
   readonly #http: AcmeHttp;
   /** Unused nonces. Each request consumes one and yields at most one, so concurrency bounds the list's length. */
   readonly #nonces: string[] = [];
@@ -39,7 +39,7 @@ export class AcmeSession {
   #accountUrl: Promise<string> | undefined;
   #trustsSavedUrl = true;
 
-  constructor(options: SessionOptions) {
+  constructor(options: AcmeSessionOptions) {
     this.#options = options;
     this.#http = acmeHttp(options.directory, options.ca, options.softwareVersion);
   }
@@ -83,7 +83,7 @@ export class AcmeSession {
 
   /** The account is loaded lazily, because this process's predecessor may have created it after this process started. */
   get #saved(): SavedAccount {
-    this.#account ??= this.#options.store.readAccount() ?? { key: newKey() };
+    this.#account ??= this.#options.store.readAccount() ?? { key: generateKey() };
     return this.#account;
   }
 

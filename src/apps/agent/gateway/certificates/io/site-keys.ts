@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
-import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { sealText, unsealText } from "../../../../../identity/tls/sealed-text.ts";
 import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
 import {
@@ -13,10 +13,10 @@ const pair = z.object({ cert: z.string(), key: z.string() });
 
 /** The private key that decrypts certificates from peers exists only in this process. */
 export function siteKeys(): CertificateKeyOperations {
-  const own = newKey();
+  const own = generateKey();
   return {
     publicKey: publicKeyOf(own),
-    newKey,
+    newKey: generateKey,
     normalized: (given) => unlessItFails(() => checked(given)) ?? given,
     lifeOf(given, host) {
       try {

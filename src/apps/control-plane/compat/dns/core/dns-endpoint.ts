@@ -1,4 +1,4 @@
-import { DRAINING, endpointClass } from "../../../../../balancing/core/endpoint-class.ts";
+import { DRAINING_CLASS, endpointClass } from "../../../../../balancing/core/endpoint-class.ts";
 import { CONSUL_NO_PORT_KEY, tagsOf } from "../../../../../shared/core/consul-metadata.ts";
 import type { Endpoint } from "../../../../../shared/core/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../../shared/core/instance.ts";
@@ -25,7 +25,9 @@ const MAX_CHOSEN = 1_000;
  */
 export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
   return endpoints
-    .filter((endpoint) => endpointClass(endpoint) < DRAINING && endpoint.address.kind !== "unix")
+    .filter(
+      (endpoint) => endpointClass(endpoint) < DRAINING_CLASS && endpoint.address.kind !== "unix",
+    )
     .map(({ address, ports, weight, priority, metadata, native }) => ({
       host: address.value,
       isIp: address.kind === "ip",

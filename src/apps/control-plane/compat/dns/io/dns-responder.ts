@@ -3,7 +3,7 @@ import type { RegistryService } from "../../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../../discovery/core/service-view.ts";
 import { withRolloutWeights } from "../../../../../discovery/core/split-shares.ts";
 import { readRollout } from "../../../../../routing/schema/route-documents.ts";
-import { SERVER_PORT } from "../../../../../shared/core/consul-names.ts";
+import { CONSUL_SERVER_PORT } from "../../../../../shared/core/consul-names.ts";
 import { hostOf } from "../../../../../shared/core/host-port.ts";
 import { DEFAULT_WEIGHT } from "../../../../../shared/core/instance.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
@@ -34,7 +34,7 @@ const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 
 
 export type DnsRegistry = Pick<RegistryService, "resolve" | "isComplete" | "awaitsPeers">;
 
-export type Replicas = () => readonly ReplicaAddress[];
+export type ListReplicas = () => readonly ReplicaAddress[];
 
 /** Consul's service name for its own servers. Weir lists its replicas under this name. */
 const SERVERS = "default/consul";
@@ -47,10 +47,10 @@ interface Listed {
 export class DnsResponder {
   readonly #registry: DnsRegistry;
   readonly #answers: Tally<DnsCode>;
-  readonly #replicas: Replicas;
+  readonly #replicas: ListReplicas;
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
-  constructor(registry: DnsRegistry, answers: Tally<DnsCode>, replicas: Replicas = () => []) {
+  constructor(registry: DnsRegistry, answers: Tally<DnsCode>, replicas: ListReplicas = () => []) {
     this.#replicas = replicas;
     this.#registry = registry;
     this.#answers = answers;
@@ -117,7 +117,7 @@ export class DnsResponder {
 
   #servers(): DnsEndpoint[] {
     const hosts = this.#replicas().map(({ address }) => hostOf(address));
-    const server = { port: SERVER_PORT, weight: DEFAULT_WEIGHT, priority: 0, tags: [] };
+    const server = { port: CONSUL_SERVER_PORT, weight: DEFAULT_WEIGHT, priority: 0, tags: [] };
     return (hosts.length > 0 ? hosts : ["127.0.0.1"]).map((host) => ({
       ...server,
       host,

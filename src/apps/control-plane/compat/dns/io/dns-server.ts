@@ -9,7 +9,7 @@ import { peerOf } from "../../../../../shared/listener/credentials.ts";
 import { listen, listenError } from "../../../../../shared/listener/listen.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
 import { HEADER_BYTES } from "./dns-query.ts";
-import { type DnsRegistry, DnsResponder, type Replicas } from "./dns-responder.ts";
+import { type DnsRegistry, DnsResponder, type ListReplicas } from "./dns-responder.ts";
 
 /** Few TCP connections are needed, because clients use TCP only briefly, for oversized responses. */
 const PORT = { name: "DNS", flag: "--dns", maxConnections: 256 };
@@ -32,7 +32,7 @@ export async function startDns(
   address: string,
   registry: DnsRegistry,
   answers: Tally<DnsCode>,
-  replicas?: Replicas,
+  replicas?: ListReplicas,
 ): Promise<RunningDns> {
   const responder = new DnsResponder(registry, answers, replicas);
   const tcp = await listen(

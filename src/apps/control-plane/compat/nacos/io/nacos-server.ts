@@ -5,8 +5,8 @@ import {
   type RequestServer,
   RequestService,
 } from "../../../../../gen/nacos/nacos_grpc_service.ts";
-import { limitJson } from "../../../../../shared/core/json-limits.ts";
-import { echo } from "../../../../../shared/core/text.ts";
+import { checkJsonLimits } from "../../../../../shared/core/json-limits.ts";
+import { quoteUntrusted } from "../../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import {
   type CallContext,
@@ -79,12 +79,12 @@ class NacosStream implements NacosSink, StreamListener<Payload> {
 export function fromPayload({ metadata, body }: Payload): NacosMessage {
   const type = metadata?.type ?? "";
   const text = Buffer.from(body?.value ?? []).toString();
-  limitJson(text, MAX_VALUES);
+  checkJsonLimits(text, MAX_VALUES);
   try {
     return { type, body: JSON.parse(text) };
   } catch {
     throw invalidArgument([
-      { field: "body", description: `is not JSON, as ${echo(type)} should be` },
+      { field: "body", description: `is not JSON, as ${quoteUntrusted(type)} should be` },
     ]);
   }
 }

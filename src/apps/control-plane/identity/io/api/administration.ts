@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { bearerTokenText, joinTokenText } from "../../../../../identity/core/token-text.ts";
-import { digestOf } from "../../../../../identity/tls/keys.ts";
+import { sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 import { parseHostPort } from "../../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import { echo } from "../../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../../shared/core/text.ts";
 import { isRevoked, SECURITY_MODES } from "../../../../../shared/core/trust.ts";
 import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../../shared/listener/authorizer.ts";
@@ -12,10 +12,14 @@ import { type Authority, activeRoot, type Token, trustOf } from "../../core/auth
 import { creatorChainFor } from "../../core/holders.ts";
 import { checkNatsMembersLeft } from "../../core/nats-members.ts";
 import { withTokensDeleted } from "../../core/refusals.ts";
-import { type Revocation, revocationOf, withRevocation } from "../../core/revocation.ts";
+import { planRevocation, type Revocation, withRevocation } from "../../core/revocation.ts";
 import { newToken, type TokenOptions, withToken } from "../../core/tokens.ts";
 import type { Signer } from "../../signer.ts";
-import { applyRotationStep, type Rotation, rotationNotes } from "../certificates/rotation-steps.ts";
+import {
+  applyRotationStep,
+  type RotationRequest,
+  rotationNotes,
+} from "../certificates/rotation-steps.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 
@@ -44,11 +48,11 @@ export function mintToken(
   nowMs: number,
 ): { readonly token: Token; readonly secret: string } {
   const secret = randomBytes(24).toString("base64url");
-  const made = { ...maker, id: newTokenId(), secretHash: digestOf(secret) };
+  const made = { ...maker, id: newTokenId(), secretHash: sha256Base64Url(secret) };
   return { token: newToken(params, made, nowMs), secret };
 }
 
-export class Administration {
+export class CaAdministration {
   readonly #options: AdministrationOptions;
 
   constructor(options: AdministrationOptions) {
@@ -95,7 +99,7 @@ export class Administration {
   ): Promise<Revocation & { readonly replicaIds: string[] }> {
     const { shared, clock } = this.#options;
     const planned = (before: Authority, nowMs: number) => {
-      const revocation = revocationOf(before, name, nowMs);
+      const revocation = planRevocation(before, name, nowMs);
       const after = withRevocation(before, revocation, all, nowMs);
       if (isRevoked(trustOf(after), holder) && !isRevoked({ revoked: [name] }, holder))
         throw wrong("name", `that would revoke your own holder ${holder}; ${AS_ANOTHER}`);
@@ -114,7 +118,7 @@ export class Administration {
   }
 
   /** @returns notes about the rotation for the operator */
-  async rotate(rotation: Rotation): Promise<string[]> {
+  async rotate(rotation: RotationRequest): Promise<string[]> {
     const { shared, sign, clock } = this.#options;
     const nextKey = () => shared.nextKey();
     const { authority } = await shared.update((open) =>
@@ -125,7 +129,8 @@ export class Administration {
 
   async setMode(text: string): Promise<void> {
     const mode = SECURITY_MODES.find((one) => one === text);
-    if (mode === undefined) throw wrong("mode", `${echo(text)} is neither permissive nor strict`);
+    if (mode === undefined)
+      throw wrong("mode", `${quoteUntrusted(text)} is neither permissive nor strict`);
     const { shared, replicas } = this.#options;
     const { authority } = shared.current;
     if (mode === "strict" && authority.mode !== mode) {

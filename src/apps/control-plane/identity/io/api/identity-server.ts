@@ -10,9 +10,9 @@ import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { IdentityGuard } from "../../identity-guard.ts";
 import type { ClusterCa } from "../cluster-ca.ts";
-import type { Administration } from "./administration.ts";
+import type { CaAdministration } from "./administration.ts";
 import { authorityToWire, holdersToWire, revocationToWire, tokenToWire } from "./identity-wire.ts";
-import { MemberCalls } from "./member-calls.ts";
+import { MemberCallHandlers } from "./member-calls.ts";
 
 export interface IdentityServerOptions {
   /** `undefined` in a cluster that was never initialised. */
@@ -47,7 +47,7 @@ function memberHandlers(
   ca: () => ClusterCa,
   { guard, log }: IdentityServerOptions,
 ): Pick<IdentityServiceServer, MemberMethod> {
-  const calls = (): MemberCalls => new MemberCalls(ca(), guard, log);
+  const calls = (): MemberCallHandlers => new MemberCallHandlers(ca(), guard, log);
   return {
     getRoots: unary(() => calls().getRoots()),
     join: unary((request, { principal }) => calls().join(request, principal.peer)),
@@ -62,7 +62,7 @@ function operatorHandlers(
   { guard, log }: IdentityServerOptions,
 ): Pick<IdentityServiceServer, OperatorMethod> {
   /** @param action a description for the audit log */
-  const allowed = ({ principal }: CallContext, action: string): Administration => {
+  const allowed = ({ principal }: CallContext, action: string): CaAdministration => {
     const { administration } = ca();
     guard.allowAll(principal, "identity", "", shortened(action, 300));
     return administration;

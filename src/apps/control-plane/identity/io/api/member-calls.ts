@@ -19,7 +19,7 @@ import type { ClusterCa } from "../cluster-ca.ts";
 import { trustToWire } from "./identity-wire.ts";
 
 /** The members' part of `weir.v1.IdentityService`, without a transport. Methods throw MeshError. */
-export class MemberCalls {
+export class MemberCallHandlers {
   readonly #ca: ClusterCa;
   readonly #guard: IdentityGuard;
   readonly #log: Log;

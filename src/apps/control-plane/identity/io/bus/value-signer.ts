@@ -1,5 +1,5 @@
 import { createHmac } from "node:crypto";
-import { digestOf } from "../../../../../identity/tls/keys.ts";
+import { sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 import { splitResourceKey } from "../../../../../shared/core/resource.ts";
 import type { NewRevision } from "../../../resources/core/revision.ts";
 import type { ValueSigner } from "../../../resources/resource-store.ts";
@@ -24,7 +24,7 @@ export function valueSigner(
       if (current().authority.mode !== "strict") return true;
       // Accept the CA state without a MAC: the root signs it, and a state from another `weir init` must be noticed.
       if (splitResourceKey(revision.key).kind === AUTHORITY_KIND) return true;
-      return digestOf(mac) === digestOf(sign(revision));
+      return sha256Base64Url(mac) === sha256Base64Url(sign(revision));
     },
     guarding() {
       const { mode, guards } = current().authority;

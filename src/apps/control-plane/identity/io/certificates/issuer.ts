@@ -1,4 +1,4 @@
-import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { BACKDATE_MS } from "../../../../../shared/core/trust.ts";
 import {
@@ -70,7 +70,7 @@ export class Issuer {
     const ageMs = nowMs - (this.#current?.madeAtMs ?? 0);
     if (this.#current?.key === wanted && ageMs >= 0 && ageMs < leafLifeMs)
       return this.#current.pair;
-    const key = newKey();
+    const key = generateKey();
     const pair = this.#sign({
       type: "issuer",
       trustDomain,

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { hostOf } from "../../../../../shared/core/host-port.ts";
 import { spiffeId } from "../../../../../shared/core/spiffe-id.ts";
 import { CONTROL_PLANE_NAME } from "../../../../../shared/core/trust.ts";
@@ -14,7 +14,7 @@ import type { OpenAuthority } from "../state/sealed-secrets.ts";
 import { whyHandshakeFails } from "./handshake-trial.ts";
 import { hasNameConstraints, type Issuer, type Leaf } from "./issuer.ts";
 
-export interface ReplicaName {
+export interface ReplicaNames {
   readonly replicaId: string;
   /** Additional host names and IP addresses, for clients that verify the address they dialled. */
   readonly hosts: readonly string[];
@@ -22,14 +22,14 @@ export interface ReplicaName {
 
 /** The certificate of this replica's ports, which it issues to itself. */
 export class ReplicaCertificate implements ServerCertificates {
-  readonly #name: ReplicaName;
+  readonly #name: ReplicaNames;
   readonly #issuer: Issuer;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #current: ServerCertificate = { cert: "", key: "", clientCa: undefined, expiresAtMs: 0 };
   #made = { of: "", atMs: 0 };
 
-  constructor(name: ReplicaName, issuer: Issuer, clock: Clock) {
+  constructor(name: ReplicaNames, issuer: Issuer, clock: Clock) {
     this.#name = name;
     this.#issuer = issuer;
     this.#clock = clock;
@@ -60,7 +60,7 @@ export class ReplicaCertificate implements ServerCertificates {
     const of = `${authority.generation} ${roots} ${chainOf(authority)} ${names}`;
     const ageMs = nowMs - this.#made.atMs;
     if (of === this.#made.of && ageMs >= 0 && ageMs < authority.leafLifeMs / 2) return;
-    const key = newKey();
+    const key = generateKey();
     const name = this.#name.replicaId.replaceAll(/[^\w.-]/g, "-");
     const leaf = {
       id: spiffeId({ trustDomain: authority.trustDomain, role: "replica", name }),

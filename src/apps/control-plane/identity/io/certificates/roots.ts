@@ -1,5 +1,10 @@
 import { createPrivateKey, randomBytes, type X509Certificate } from "node:crypto";
-import { certificatesIn, newKey, publicKeyOf, signText } from "../../../../../identity/tls/keys.ts";
+import {
+  certificatesIn,
+  generateKey,
+  publicKeyOf,
+  signText,
+} from "../../../../../identity/tls/keys.ts";
 import {
   pinOf,
   SUCCESSION_SIGNATURE_PURPOSE,
@@ -119,7 +124,7 @@ async function whyNotTrusted(
   roots: string,
   { sign, nowMs }: RootOptions,
 ): Promise<string> {
-  const [issuer, key] = [new Issuer(sign), newKey()];
+  const [issuer, key] = [new Issuer(sign), generateKey()];
   const publicKey = publicKeyOf(key);
   const issue = async (role: "replica" | "operator", hosts: string[]) => {
     const id = spiffeId({ trustDomain: open.authority.trustDomain, role, name: "trial" });
@@ -143,7 +148,7 @@ async function newRoot(
   { own, sign, nowMs }: RootOptions,
   passedMs = nowMs,
 ): Promise<{ root: Root; key: string }> {
-  const key = own === undefined ? newKey() : keyOfOwn(own);
+  const key = own === undefined ? generateKey() : keyOfOwn(own);
   const pem =
     own?.cert ??
     (await sign({

@@ -1,5 +1,5 @@
 import type { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import { echo } from "../../../../../shared/core/text.ts";
+import { quoteUntrusted } from "../../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import {
   type Authority,
@@ -14,7 +14,7 @@ import type { Signer, SigningPair } from "../../signer.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 import { rotateAuthorityRoot } from "./roots.ts";
 
-export interface Rotation {
+export interface RotationRequest {
   /** `root`, `compromised`, `finish` or `issuers`. */
   readonly step: string;
   readonly own: SigningPair | undefined;
@@ -31,14 +31,14 @@ export interface RotationContext {
 /** @throws MeshError INVALID_ARGUMENT */
 export async function applyRotationStep(
   open: OpenAuthority,
-  { step, own, leafLifeMs }: Rotation,
+  { step, own, leafLifeMs }: RotationRequest,
   { sign, nowMs: wallMs, nextKey }: RotationContext,
 ): Promise<OpenAuthority> {
   const nowMs = changeTimeMs(open.authority, wallMs);
   checkLeafLife(leafLifeMs);
   const isRoot = step === "root" || step === "compromised";
   if (!isRoot && step !== "issuers" && step !== "finish")
-    throw wrong("step", `${echo(step)} is none of root, compromised, finish, issuers`);
+    throw wrong("step", `${quoteUntrusted(step)} is none of root, compromised, finish, issuers`);
   if (!isRoot && own !== undefined) throw wrong("ca_cert", "is for a new root only");
   if (isRoot && own === undefined && activeRoot(open.authority).isOwn)
     throw wrong(

@@ -3,7 +3,7 @@ import {
   isAccountHolder,
   readJoinToken,
 } from "../../../../../identity/core/token-text.ts";
-import { certificatesIn, digestOf, isSignedBy } from "../../../../../identity/tls/keys.ts";
+import { certificatesIn, isSignedBy, sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 import {
   conditionDetail,
   type ErrorCondition,
@@ -35,14 +35,14 @@ import {
 import {
   type PresentedToken,
   spiffeIdsOfGrant,
-  validToken,
+  validateToken,
   withTokenUsed,
 } from "../../core/tokens.ts";
 import { newNatsMemberName } from "../bus/nats-keys.ts";
 import type { Issuer } from "../certificates/issuer.ts";
 import { isPublicKey, type OpenAuthority, seal } from "../state/sealed-secrets.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
-import type { IssuedLeaf, Members } from "./members.ts";
+import type { IssuedLeaf, MemberVerifier } from "./members.ts";
 import { holderOf, holderOfPod } from "./names.ts";
 
 /** The renewal rate limit per holder, so that no holder can monopolise the signer. */
@@ -66,7 +66,7 @@ export interface IssuedCertificates {
 
 type Grant = Pick<Token, "role" | "names"> & { readonly holder: string };
 
-export async function certify(
+export async function issueCertificates(
   issuer: Issuer,
   open: OpenAuthority,
   { publicKey, ...grant }: Grant & { readonly publicKey: string },
@@ -96,7 +96,7 @@ export interface TokenJoinParams {
 
 export interface EnrolmentOptions {
   readonly shared: SharedAuthority;
-  readonly members: Members;
+  readonly members: MemberVerifier;
   readonly issuer: Issuer;
   readonly clock: Clock;
   /** `undefined` if joining with Kubernetes service accounts is disabled. */
@@ -125,7 +125,7 @@ export class Enrolment {
     const { shared, issuer, clock } = this.#options;
     const { id, secret } = readJoinToken(text);
     checkKey(publicKey);
-    const shown = { id, secretHash: digestOf(secret), isBearer: false };
+    const shown = { id, secretHash: sha256Base64Url(secret), isBearer: false };
     if (!shared.current.authority.tokens.some((one) => one.id === id))
       await pause(clock, TOKEN_DELAY_MS);
     checkSameIdentity(shared.current.authority, shown, presentId);
@@ -151,7 +151,7 @@ export class Enrolment {
       const requested = natsAddress === "" ? undefined : { address: natsAddress, pin: natsPin };
       return { authority: withJoined(used, replica, requested), secrets };
     });
-    return certify(issuer, open, { ...token, holder, publicKey }, clock.wallMs());
+    return issueCertificates(issuer, open, { ...token, holder, publicKey }, clock.wallMs());
   }
 
   /**
@@ -195,7 +195,12 @@ export class Enrolment {
     // The annotation is trusted, because whoever can create a pod could also give it that service's account.
     const own = grant.role === "service" ? await accounts.serviceOf(account) : undefined;
     const names = [...new Set([...grant.names, ...(own ? [`${account.namespace}/${own}`] : [])])];
-    return certify(issuer, shared.current, { ...grant, names, holder, publicKey }, clock.wallMs());
+    return issueCertificates(
+      issuer,
+      shared.current,
+      { ...grant, names, holder, publicKey },
+      clock.wallMs(),
+    );
   }
 
   /** @param signature the signature of `publicKey`, made with the key of `chain` @throws MeshError */
@@ -209,11 +214,11 @@ export class Enrolment {
     this.#count(former.holder);
     const names = role === "service" ? former.services : [name];
     const grant = { role, names, holder: former.holder, publicKey };
-    return certify(issuer, shared.current, grant, clock.wallMs());
+    return issueCertificates(issuer, shared.current, grant, clock.wallMs());
   }
 
   #token(authority: Authority, shown: PresentedToken, replicaId: string): Token {
-    const token = validToken(authority, shown, this.#options.members.nowMs);
+    const token = validateToken(authority, shown, this.#options.members.nowMs);
     if (typeof token === "string") throw new MeshError("UNAUTHENTICATED", token);
     if (token.role === "replica" && !isInstanceId(replicaId))
       throw new MeshError("INVALID_ARGUMENT", `token ${token.id} is for \`weir server --join\``);

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { parseBearerToken } from "../../../../../identity/core/token-text.ts";
-import { digestOf } from "../../../../../identity/tls/keys.ts";
+import { sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 import {
   identityIn,
   type PeerIdentity,
@@ -9,16 +9,16 @@ import {
 import type { ServiceKey } from "../../../../../shared/core/names.ts";
 import { CONTROL_PLANE_NAME, type MemberTrust } from "../../../../../shared/core/trust.ts";
 import { HOW_TO_JOIN_HINT } from "../../../../../shared/listener/credentials.ts";
-import type { Member } from "../../../../../shared/listener/mesh-callers.ts";
+import type { MeshMember } from "../../../../../shared/listener/mesh-callers.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
 import {
   type Authority,
+  expiryCheckTimeMs,
   issuerNameSuffix,
-  leastNowMs,
   type Root,
   trustOf,
 } from "../../core/authority.ts";
-import { spiffeIdsOfGrant, validToken } from "../../core/tokens.ts";
+import { spiffeIdsOfGrant, validateToken } from "../../core/tokens.ts";
 
 /** Each replica creates one issuer a day. */
 const MAX_KNOWN_ISSUERS = 1_000;
@@ -32,7 +32,7 @@ export interface IssuedLeaf extends PeerIdentity {
   readonly pin: string;
 }
 
-export class Members {
+export class MemberVerifier {
   readonly #authority: () => Authority;
   readonly #clock: Clock;
   /** Maps each issuer's fingerprint to the pin of the root that signed it. */
@@ -56,7 +56,7 @@ export class Members {
 
   /** The wall-clock time, corrected if the clock is known to be behind. */
   get nowMs(): number {
-    return leastNowMs(this.#authority(), this.#clock.wallMs());
+    return expiryCheckTimeMs(this.#authority(), this.#clock.wallMs());
   }
 
   rootOf({ pin }: IssuedLeaf): Root | undefined {
@@ -71,7 +71,7 @@ export class Members {
     return identity ? { ...identity, pin } : undefined;
   }
 
-  readonly ofCertificate = (der: Uint8Array, isVerified: boolean): Member | string => {
+  readonly ofCertificate = (der: Uint8Array, isVerified: boolean): MeshMember | string => {
     const leaf = new X509Certificate(der);
     const identity = identityIn(leaf);
     // Node does not expose the client's chain to a server, so the issuer's name identifies the root.
@@ -91,11 +91,11 @@ export class Members {
     return { name, holder, services, expiresAtMs, whyRefused };
   };
 
-  readonly ofToken = (text: string): Member | string | undefined => {
+  readonly ofToken = (text: string): MeshMember | string | undefined => {
     const parsed = parseBearerToken(text);
     if (parsed === undefined) return undefined;
-    const shown = { id: parsed.id, secretHash: digestOf(parsed.secret), isBearer: true };
-    const judged = () => validToken(this.#authority(), shown, this.nowMs);
+    const shown = { id: parsed.id, secretHash: sha256Base64Url(parsed.secret), isBearer: true };
+    const judged = () => validateToken(this.#authority(), shown, this.nowMs);
     const token = judged();
     if (typeof token === "string") return token;
     return {

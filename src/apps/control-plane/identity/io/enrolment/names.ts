@@ -1,13 +1,13 @@
 import { randomBytes } from "node:crypto";
-import { ACCOUNT_HOLDER } from "../../../../../identity/core/token-text.ts";
-import { digestOf } from "../../../../../identity/tls/keys.ts";
+import { ACCOUNT_HOLDER_PREFIX } from "../../../../../identity/core/token-text.ts";
+import { sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 
 export function holderOf(tokenId: string, publicKey: string): string {
   return `${tokenId}.${hexDigestOf(publicKey, 8)}`;
 }
 
 export function hexDigestOf(text: string, bytes: number): string {
-  return Buffer.from(digestOf(text), "base64url").toString("hex", 0, bytes);
+  return Buffer.from(sha256Base64Url(text), "base64url").toString("hex", 0, bytes);
 }
 
 export function newTokenId(): string {
@@ -16,5 +16,5 @@ export function newTokenId(): string {
 
 /** @param account `NAMESPACE/NAME` @param podUid `""` for a token that is bound to no pod */
 export function holderOfPod(account: string, podUid: string): string {
-  return holderOf(ACCOUNT_HOLDER + hexDigestOf(account, 5), podUid);
+  return holderOf(ACCOUNT_HOLDER_PREFIX + hexDigestOf(account, 5), podUid);
 }

@@ -1,7 +1,7 @@
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
-import type { Members } from "./members.ts";
+import type { MemberVerifier } from "./members.ts";
 
 /** The long-poll timeout, which is below the idle timeouts of common load balancers. */
 const WAIT_MS = 25_000;
@@ -10,13 +10,13 @@ const WAIT_MS = 25_000;
 const MAX_A_HOLDER = 256;
 
 /** Keeps members' long polls open until the trust data changes. */
-export class TrustWaits {
-  readonly #members: Members;
+export class TrustLongPolls {
+  readonly #members: MemberVerifier;
   readonly #clock: Clock;
   readonly #waiting = new Map<() => void, number>();
   readonly #counts = new Map<string, number>();
 
-  constructor(shared: SharedAuthority, members: Members, clock: Clock) {
+  constructor(shared: SharedAuthority, members: MemberVerifier, clock: Clock) {
     this.#members = members;
     this.#clock = clock;
     shared.onChange(() => {

@@ -2,7 +2,10 @@ import { ACCOUNT_AUDIENCE } from "../../../../../identity/core/token-text.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../../shared/core/names.ts";
 import type { KubernetesObject } from "../../../../../shared/kubernetes/core/object.ts";
-import { POD, SERVICE_ANNOTATION } from "../../../../../shared/kubernetes/core/pod-readiness.ts";
+import {
+  POD_KIND,
+  SERVICE_ANNOTATION,
+} from "../../../../../shared/kubernetes/core/pod-readiness.ts";
 import type { KubernetesApi } from "../../../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { Accounts } from "../../accounts.ts";
 import { type Account, accountOf, type ReviewStatus } from "../../core/accounts.ts";
@@ -60,7 +63,7 @@ async function serviceOf(
 ): Promise<string | undefined> {
   if (pod === undefined) return undefined;
   const found = await api
-    .get<KubernetesObject>(POD, { namespace, name: pod.name })
+    .get<KubernetesObject>(POD_KIND, { namespace, name: pod.name })
     .catch(({ code, message }: MeshError) => {
       if (code === "PERMISSION_DENIED") return undefined;
       throw new MeshError("NOT_SYNCED", `the replica cannot read the pod: ${message}`);

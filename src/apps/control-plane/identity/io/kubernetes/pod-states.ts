@@ -1,4 +1,4 @@
-import { UNSELECTED } from "../../../../../shared/core/kubernetes-metadata.ts";
+import { UNSELECTED_CONDITION } from "../../../../../shared/core/kubernetes-metadata.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import {
   type KubernetesObject,
@@ -7,16 +7,16 @@ import {
 } from "../../../../../shared/kubernetes/core/object.ts";
 import {
   AGENT_LABEL,
-  POD,
+  POD_KIND,
   type PodReadiness,
   type RunningPod,
   readinessOfPod,
   SERVICE_ANNOTATION,
 } from "../../../../../shared/kubernetes/core/pod-readiness.ts";
 import {
-  SERVICE,
-  type Selection,
-  selects,
+  SERVICE_KIND,
+  type ServiceSelector,
+  selectsPod,
   WHILE_SELECTED_ANNOTATION,
 } from "../../../../../shared/kubernetes/core/service-selector.ts";
 import type {
@@ -53,7 +53,7 @@ export class PodStates {
   readonly #byHolder = new Map<string, KnownPod>();
   readonly #waiting = new Map<string, Set<() => void>>();
   #followed: FollowedObjects<KnownPod> | undefined;
-  #services: FollowedObjects<Selection> | undefined;
+  #services: FollowedObjects<ServiceSelector> | undefined;
   #stopChecks: (() => void) | undefined;
 
   constructor(api: KubernetesApi, clock: Clock) {
@@ -105,14 +105,16 @@ export class PodStates {
     if (!isListed && !isUnknowable) return { ...UNKNOWN, current: false };
     const { service, labels } = pod.follows;
     const selection = objects.get(objectKey(service));
-    if (selection === undefined || selects(selection, labels)) return readiness;
+    if (selection === undefined || selectsPod(selection, labels)) return readiness;
     const why = `the Service ${service.name} does not select the pod`;
-    return { ...readiness, state: UNSELECTED, detail: why };
+    return { ...readiness, state: UNSELECTED_CONDITION, detail: why };
   }
 
-  #followServices(): FollowedObjects<Selection> {
-    return this.#api.follow(SERVICE, {
-      keep: ({ spec }: KubernetesObject & { readonly spec?: Selection }): Selection => ({
+  #followServices(): FollowedObjects<ServiceSelector> {
+    return this.#api.follow(SERVICE_KIND, {
+      keep: ({
+        spec,
+      }: KubernetesObject & { readonly spec?: ServiceSelector }): ServiceSelector => ({
         type: spec?.type,
         selector: spec?.selector,
       }),
@@ -128,7 +130,7 @@ export class PodStates {
       problems = `${this.#followed?.problem} ${this.#services?.problem}`;
       if (problems !== former) this.#wakeAll();
     });
-    return this.#api.follow(POD, {
+    return this.#api.follow(POD_KIND, {
       labelSelector: `${AGENT_LABEL}=true`,
       keep: knownPod,
       onListed: () => this.#wakeAll(),

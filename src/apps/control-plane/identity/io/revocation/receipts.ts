@@ -1,6 +1,6 @@
 import { isSignedBy, signText } from "../../../../../identity/tls/keys.ts";
 import type { Authority } from "../../core/authority.ts";
-import { type Refusals, refusalsOf } from "../../core/refusals.ts";
+import { type RevocationState, revocationStateOf } from "../../core/refusals.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 
 const PURPOSE = "refusals";
@@ -10,17 +10,20 @@ const MAX_CHARACTERS = 160 * 1024;
 
 /** Returns the signed revocation list that members keep: the root's signature, a space, and JSON. */
 export function receiptOf({ authority, secrets }: OpenAuthority): string {
-  const body = JSON.stringify(refusalsOf(authority));
+  const body = JSON.stringify(revocationStateOf(authority));
   return `${signText(secrets.rootKey, PURPOSE, body)} ${body}`;
 }
 
 /** @returns `undefined` unless the receipt is signed by a root that has not been withdrawn */
-export function parseVerifiedReceipt(receipt: string, { roots }: Authority): Refusals | undefined {
+export function parseVerifiedReceipt(
+  receipt: string,
+  { roots }: Authority,
+): RevocationState | undefined {
   const at = receipt.indexOf(" ");
   if (at < 0 || receipt.length > MAX_CHARACTERS) return undefined;
   const [signature, body] = [receipt.slice(0, at), receipt.slice(at + 1)];
   const isSigned = roots.some(
     ({ state, cert }) => state !== "dead" && isSignedBy(cert, PURPOSE, body, signature),
   );
-  return isSigned ? (JSON.parse(body) as Refusals) : undefined;
+  return isSigned ? (JSON.parse(body) as RevocationState) : undefined;
 }

@@ -1,6 +1,6 @@
 import { joinTokenText } from "../../../../../identity/core/token-text.ts";
 import { prepareFolder, saveIdentity } from "../../../../../identity/member/identity-folder.ts";
-import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { SecurityMode } from "../../../../../shared/core/trust.ts";
 import { lockFolder } from "../../../../../shared/files/folder-lock.ts";
@@ -22,11 +22,11 @@ import { createAuthority } from "../certificates/roots.ts";
 import {
   applyRotationStep,
   checkLeafLife,
-  type Rotation,
+  type RotationRequest,
   rotationNotes,
 } from "../certificates/rotation-steps.ts";
 import { signCertificate as sign } from "../certificates/x509-signer.ts";
-import { certify, type IssuedCertificates } from "../enrolment/enrolment.ts";
+import { type IssuedCertificates, issueCertificates } from "../enrolment/enrolment.ts";
 import { holderOf, newTokenId } from "../enrolment/names.ts";
 import type { OpenAuthority } from "./sealed-secrets.ts";
 import {
@@ -42,7 +42,7 @@ import {
 /** A version increment larger than the number of changes that other replicas can make while this replica is stopped. */
 const OVERTAKE = 1_000_000;
 
-export interface Initialisation {
+export interface InitialiseCaOptions {
   readonly trustDomain: string;
   readonly mode: SecurityMode;
   readonly leafLifeMs: number | undefined;
@@ -81,7 +81,7 @@ export class LocalAuthority {
   async initialise({
     leafLifeMs = LEAF_LIFE.defaultMs,
     ...params
-  }: Initialisation): Promise<Authority> {
+  }: InitialiseCaOptions): Promise<Authority> {
     checkLeafLife(leafLifeMs);
     const replicaKey = await newReplicaKey(this.#stateDir);
     const nowMs = Date.now();
@@ -99,12 +99,12 @@ export class LocalAuthority {
   /** Issues an operator identity. It needs only access to the state directory, so locked-out operators can use it. */
   async certifyOperator(name: string, folder: string): Promise<IssuedCertificates> {
     prepareFolder(folder);
-    const key = newKey();
+    const key = generateKey();
     const publicKey = publicKeyOf(key);
     const holder = holderOf(newTokenId(), publicKey);
     const grant = { role: "operator", names: [name], holder, publicKey } as const;
     const issuedAtMs = Date.now();
-    const certified = await certify(new Issuer(sign), this.#open(), grant, issuedAtMs);
+    const certified = await issueCertificates(new Issuer(sign), this.#open(), grant, issuedAtMs);
     const { certificates, trust } = certified;
     const { generation } = trust;
     const replicas = natsReplicas(this.#open().authority).map(({ nats }) => nats.address);
@@ -163,7 +163,7 @@ export class LocalAuthority {
    * Rotates the root offline, when an expired root locks out clients. The replica must be stopped. It shares the change
    * with its peers at its next start.
    */
-  async rotate(rotation: Rotation): Promise<string[]> {
+  async rotate(rotation: RotationRequest): Promise<string[]> {
     const former = this.#open();
     const unlock = lockFolder(this.#stateDir);
     try {

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { quietLog } from "../../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
-import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { SAVE_RETRY_MS } from "../../../../../shared/timing/retried-save.ts";
 import { systemClock } from "../../../../../shared/timing/system-clock.ts";
@@ -18,7 +18,7 @@ import { SharedAuthority } from "./shared-authority.ts";
 import { signAuthorityState } from "./signed-authority.ts";
 
 const MONTHS_MS = 60 * DAY_MS;
-const [key, nowMs] = [newKey(), Date.now()];
+const [key, nowMs] = [generateKey(), Date.now()];
 const FIRST = await createAuthority({
   trustDomain: "weir",
   mode: "strict",

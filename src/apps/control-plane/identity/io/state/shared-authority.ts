@@ -8,7 +8,11 @@ import type { AuthorityStore } from "../../authority-store.ts";
 import { type Authority, activeRoot, type Replica, withNextVersion } from "../../core/authority.ts";
 import { trimHolders } from "../../core/holders.ts";
 import { compareHistories, lineageOf, supersedes } from "../../core/lineage.ts";
-import { type Refusals, refusalsOf, withRefusals } from "../../core/refusals.ts";
+import {
+  mergeRevocationState,
+  type RevocationState,
+  revocationStateOf,
+} from "../../core/refusals.ts";
 import { RunningTime } from "../../core/running-time.ts";
 import { parseVerifiedReceipt, receiptOf } from "../revocation/receipts.ts";
 import type { OpenAuthority, Secrets } from "./sealed-secrets.ts";
@@ -27,9 +31,9 @@ const MAX_ATTEMPTS = 30;
 const SAVE_PATIENCE_MS = 2_000;
 
 /** Computes a new CA state. May be retried with a newer state; an exception fails only this change. */
-export type Change = (open: OpenAuthority) => OpenAuthority | Promise<OpenAuthority>;
+export type AuthorityUpdate = (open: OpenAuthority) => OpenAuthority | Promise<OpenAuthority>;
 
-type Waiting = PromiseWithResolvers<OpenAuthority> & { readonly change: Change };
+type Waiting = PromiseWithResolvers<OpenAuthority> & { readonly change: AuthorityUpdate };
 
 export interface SharedAuthorityOptions {
   readonly files: ReplicaFiles;
@@ -186,7 +190,7 @@ export class SharedAuthority {
   }
 
   /** Applies and stores a change. Changes that arrive during a write are batched into the next write. @throws MeshError */
-  update(change: Change): Promise<OpenAuthority> {
+  update(change: AuthorityUpdate): Promise<OpenAuthority> {
     const waiting = { ...Promise.withResolvers<OpenAuthority>(), change };
     this.#queue.push(waiting);
     if (!this.#isWriting) void this.#writeAll();
@@ -305,12 +309,12 @@ export class SharedAuthority {
   #readFormerRoot(json: string): void {
     const { pin } = this.#state.authority.roots.find(({ state }) => state !== "dead") ?? {};
     const state = pin === undefined ? undefined : parseVerifiedAuthority(json, pin);
-    if (state !== undefined) this.#add(refusalsOf(state.authority));
+    if (state !== undefined) this.#add(revocationStateOf(state.authority));
   }
 
-  #add(refusals: Refusals): void {
+  #add(refusals: RevocationState): void {
     this.#knownTrust = Math.max(this.#knownTrust, refusals.trustVersion);
-    const authority = withRefusals(this.#open.authority, refusals);
+    const authority = mergeRevocationState(this.#open.authority, refusals);
     if (authority === this.#open.authority) return;
     this.#options.log.warn({}, RECALLED);
     this.#open = { ...this.#open, authority };
@@ -321,18 +325,18 @@ export class SharedAuthority {
     const former = this.#state.authority;
     if (!isLater(state.authority, former)) {
       // Keep this older state's revocations: it may have diverged in a restore, and is about to be overwritten.
-      this.#add(refusalsOf(state.authority));
+      this.#add(revocationStateOf(state.authority));
       return;
     }
     this.#stored = "same";
     if (state.stored.body === this.#state.stored.body) return;
     const secrets = this.#secretsIn(state);
-    const refusals = refusalsOf(this.#open.authority);
+    const refusals = revocationStateOf(this.#open.authority);
     this.#isRemoved = secrets === undefined;
     this.#knownTrust = Math.max(this.#knownTrust, former.trustVersion);
     this.#state = state;
     this.#open = {
-      authority: withRefusals(state.authority, refusals),
+      authority: mergeRevocationState(state.authority, refusals),
       secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
     };
     const saving = this.#file.save();

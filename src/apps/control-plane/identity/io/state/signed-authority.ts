@@ -1,7 +1,12 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
-import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../../identity/tls/keys.ts";
+import {
+  generateKey,
+  isSignedBy,
+  publicKeyOf,
+  signText,
+} from "../../../../../identity/tls/keys.ts";
 import { rootsSince } from "../../../../../identity/tls/root-succession.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { inheritAccess, replaceFile, syncFolder } from "../../../../../shared/files/atomic-file.ts";
@@ -77,7 +82,7 @@ export function readAuthority(stateDir: string): Authority {
 }
 
 /** The stored settings of a replica that runs a NATS server. Unknown values are empty. */
-export interface StoredMember {
+export interface StoredNatsMember {
   readonly replicaId: string;
   readonly address: string;
   readonly cluster: string;
@@ -86,7 +91,7 @@ export interface StoredMember {
 }
 
 /** Returns `undefined` if the cluster does not run its own NATS, or the CA file is missing or damaged. */
-export function ownNatsMemberIn(stateDir: string): StoredMember | undefined {
+export function ownNatsMemberIn(stateDir: string): StoredNatsMember | undefined {
   let authority: Authority;
   try {
     authority = readAuthority(stateDir);
@@ -149,7 +154,7 @@ function readKey(path: string): string | undefined {
 export async function nextReplicaKey(stateDir: string): Promise<string> {
   const files = readReplicaFiles(stateDir);
   if (files !== undefined) await adoptNextKey(stateDir, files.state);
-  const key = newKey();
+  const key = generateKey();
   await write(join(stateDir, NEXT_KEY_FILE), key, join(stateDir, KEY_FILE));
   return key;
 }
@@ -170,7 +175,7 @@ export async function newReplicaKey(stateDir: string): Promise<string> {
   } catch (error) {
     throw storageFailed("create", stateDir, error);
   }
-  const key = newKey();
+  const key = generateKey();
   await write(join(stateDir, KEY_FILE), key);
   return key;
 }

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { digestOf, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { publicKeyOf, sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 import { replaceFile } from "../../../../../shared/files/atomic-file.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
@@ -56,7 +56,7 @@ export class ExclusionRecord {
     const { key, current } = this.#shared;
     return join(
       this.#stateDir,
-      `revoked-${digestOf(`${publicKeyOf(key)} ${current.authority.nats?.founder}`).slice(0, 12)}`,
+      `revoked-${sha256Base64Url(`${publicKeyOf(key)} ${current.authority.nats?.founder}`).slice(0, 12)}`,
     );
   }
 }

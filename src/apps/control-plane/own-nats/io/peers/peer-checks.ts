@@ -3,7 +3,7 @@ import { shortened } from "../../../../../shared/core/text.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
 import type { NatsReplica } from "../../../identity/core/nats-members.ts";
-import { ConnectError, type PeerReport, type PortFailure } from "../../core/peer-report.ts";
+import { type PeerReport, type PortFailure, TcpConnectError } from "../../core/peer-report.ts";
 import type { PeerResponse } from "./peer-messages.ts";
 import type { PeerProtocol } from "./peer-protocol.ts";
 
@@ -115,7 +115,7 @@ export class PeerChecks {
           holder,
           address,
           reason: reasonOf(error),
-          isPortOpen: !(error instanceof ConnectError),
+          isPortOpen: !(error instanceof TcpConnectError),
         });
       };
     const report = await this.#ask(peer).then(

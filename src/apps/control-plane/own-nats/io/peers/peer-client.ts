@@ -8,7 +8,7 @@ import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { causeInWords } from "../../../../../shared/grpc/client/api-error.ts";
 import type { ChannelAccess } from "../../../../../shared/grpc/client/channel-access.ts";
 import { tcpProber } from "../../../../../shared/probe/tcp-prober.ts";
-import { ConnectError } from "../../core/peer-report.ts";
+import { TcpConnectError } from "../../core/peer-report.ts";
 import type { PeerTransport } from "./peer-protocol.ts";
 
 const CONNECT_TIMEOUT_MS = 2_000;
@@ -20,7 +20,7 @@ export async function probePort(address: string, signal: AbortSignal): Promise<v
     CONNECT_TIMEOUT_MS,
     signal,
   );
-  if (!ok) throw new ConnectError(detail);
+  if (!ok) throw new TcpConnectError(detail);
 }
 
 /** Uses a new connection for each call, because a firewall may pass established connections after it has closed a port. */

@@ -113,6 +113,6 @@ function codecOf<Message extends { sender: Sender }>(
   };
 }
 
-export const REQUEST: Codec<PeerRequest> = codecOf("peer request", request);
+export const PEER_REQUEST_CODEC: Codec<PeerRequest> = codecOf("peer request", request);
 
-export const RESPONSE: Codec<PeerResponse> = codecOf("peer response", response);
+export const PEER_RESPONSE_CODEC: Codec<PeerResponse> = codecOf("peer response", response);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { quietLog as log } from "../../../../../../test/support/control-plane/control-plane.ts";
-import { newKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { systemClock as clock } from "../../../../../shared/timing/system-clock.ts";
 import { type Authority, DAY_MS } from "../../../identity/core/authority.ts";
 import { natsReplicas } from "../../../identity/core/nats-members.ts";
@@ -9,17 +9,17 @@ import { signCertificate as sign } from "../../../identity/io/certificates/x509-
 import { seal } from "../../../identity/io/state/sealed-secrets.ts";
 import { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
 import { signAuthorityState } from "../../../identity/io/state/signed-authority.ts";
-import { ConnectError } from "../../core/peer-report.ts";
+import { TcpConnectError } from "../../core/peer-report.ts";
 import { PeerChecks } from "./peer-checks.ts";
 import { PeerProtocol, type PeerTransport } from "./peer-protocol.ts";
 
-const KEYS: Record<string, string> = { a: newKey(), b: newKey(), c: newKey() };
+const KEYS: Record<string, string> = { a: generateKey(), b: generateKey(), c: generateKey() };
 const newCa = () =>
   createAuthority({
     trustDomain: "weir",
     mode: "strict",
     leafLifeMs: DAY_MS,
-    replicaKey: newKey(),
+    replicaKey: generateKey(),
     sign,
     nowMs: Date.now(),
   });
@@ -70,7 +70,7 @@ function aNetwork() {
     servers.set(`${id}:7400`, server);
     const peers = () => natsReplicas(shared.current.authority).filter((one) => !shared.isOwn(one));
     const probe = async (port: string) =>
-      closed.has(port) ? Promise.reject(new ConnectError("timeout")) : undefined;
+      closed.has(port) ? Promise.reject(new TcpConnectError("timeout")) : undefined;
     return {
       shared,
       protocol,

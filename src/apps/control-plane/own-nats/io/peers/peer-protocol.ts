@@ -1,10 +1,15 @@
 import { randomUUID } from "node:crypto";
-import { digestOf, isSignedBy, publicKeyOf, signText } from "../../../../../identity/tls/keys.ts";
+import {
+  isSignedBy,
+  publicKeyOf,
+  sha256Base64Url,
+  signText,
+} from "../../../../../identity/tls/keys.ts";
 import { rootsSince } from "../../../../../identity/tls/root-succession.ts";
 import { sealText, unsealText } from "../../../../../identity/tls/sealed-text.ts";
 import { errorMessage, MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { lineageOf, supersedes } from "../../../identity/core/lineage.ts";
-import { whyNotAdvertised } from "../../../identity/core/nats-members.ts";
+import { advertiseProblem } from "../../../identity/core/nats-members.ts";
 import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
 import {
   describeUnlistedCaller,
@@ -13,10 +18,10 @@ import {
 } from "../../core/exclusion.ts";
 import type { PeerReport } from "../../core/peer-report.ts";
 import {
+  PEER_REQUEST_CODEC,
+  PEER_RESPONSE_CODEC,
   type PeerRequest,
   type PeerResponse,
-  REQUEST,
-  RESPONSE,
   type Sender,
   type SignedMessage,
 } from "./peer-messages.ts";
@@ -65,7 +70,7 @@ export class PeerProtocol {
   /** @throws MeshError UNAUTHENTICATED */
   async respond(signed: SignedMessage, report: () => PeerReport): Promise<SignedMessage> {
     const { shared } = this.#options;
-    const request = REQUEST.open(signed);
+    const request = PEER_REQUEST_CODEC.open(signed);
     if (request?.sender.clusterId !== shared.current.authority.id || shared.whyRevoked !== "")
       throw new MeshError(
         "UNAUTHENTICATED",
@@ -73,7 +78,7 @@ export class PeerProtocol {
       );
     this.#adopt(request);
     const { sender: caller, verifyAddress } = request;
-    const requestDigest = digestOf(signed.body);
+    const requestDigest = sha256Base64Url(signed.body);
     const forReplicas = this.isReplica(caller) && {
       addressFailure:
         verifyAddress === undefined ? undefined : await this.#whyNotAt(verifyAddress, caller),
@@ -86,7 +91,7 @@ export class PeerProtocol {
       unlisted: this.#unlisted(caller, requestDigest),
       ...forReplicas,
     };
-    return RESPONSE.sign(response, shared.key);
+    return PEER_RESPONSE_CODEC.sign(response, shared.key);
   }
 
   async #call(
@@ -94,7 +99,7 @@ export class PeerProtocol {
     fields: Pick<PeerRequest, "state" | "verifyAddress">,
   ): Promise<PeerResponse | undefined> {
     const { shared, send, onExcluded } = this.#options;
-    const request = REQUEST.sign(
+    const request = PEER_REQUEST_CODEC.sign(
       { sender: this.#sender(), nonce: randomUUID(), ...fields },
       shared.key,
     );
@@ -104,8 +109,8 @@ export class PeerProtocol {
       fields.verifyAddress ? VERIFY_TIMEOUT_MS : CALL_TIMEOUT_MS,
     );
     if (signed === undefined) return undefined;
-    const response = RESPONSE.open(signed);
-    if (response?.requestDigest !== digestOf(request.body))
+    const response = PEER_RESPONSE_CODEC.open(signed);
+    if (response?.requestDigest !== sha256Base64Url(request.body))
       throw new Error("the response is not authentic");
     this.#adopt(response);
     const reason = this.#whyExcluded(response);
@@ -114,7 +119,7 @@ export class PeerProtocol {
   }
 
   async #whyNotAt(address: string, { runId, publicKey }: Sender): Promise<string> {
-    const invalid = whyNotAdvertised(address);
+    const invalid = advertiseProblem(address);
     if (invalid !== "") return invalid;
     try {
       const { sender } = (await this.#call(address, {})) ?? {};
