@@ -115,7 +115,7 @@ export class RegistryReplica {
     const { clock, contact } = this.#options;
     const { registrationId } = record.instance;
     if (!record.isOwn) return true;
-    // Measure from this method's first call, because a returning or retrying process has an old registration time.
+    // Measure from this method's first call: the registration time is old if the process reconnected or retried.
     let asked = this.#firstAsked.get(record);
     if (asked?.registrationId !== registrationId) {
       asked = { registrationId, atMs: clock.nowMs() };

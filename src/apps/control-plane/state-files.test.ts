@@ -24,7 +24,7 @@ test("a damaged state file is set aside and reported, not overwritten", async ()
   expect(files.problems).toEqual([expect.stringContaining("set aside as")]);
 });
 
-test("loading an unreadable state file throws, and a failed write is reported until a write succeeds", async () => {
+test("a failed write of a state file is reported as a problem until a write succeeds", async () => {
   const { files, path, document } = open();
   mkdirSync(path);
   expect(() => document.load()).toThrow(/cannot read/);

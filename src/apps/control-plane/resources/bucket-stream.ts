@@ -32,7 +32,7 @@ export interface PublishOptions {
 
 /** The stream behind a key-value bucket, over one connection. Promises reject with the errors of NATS. */
 export interface BucketStream {
-  /** Whether the server still counts messages removed by a lower `depth` as used storage, until it restarts. */
+  /** Whether this NATS server has a bug: messages dropped by lowering `depth` count as used storage until a restart. */
   readonly miscountsTrimming: boolean;
   /** Fetches the stream's configuration and state. Creates a missing stream with this description. */
   facts(description: string): Promise<StreamFacts>;

@@ -90,7 +90,7 @@ test("the janitor stops clearing when its replica loses leadership during a writ
   expect(policies.calls).toEqual(["Policy/default/a 1 term 7"]);
 });
 
-test("the janitor retries a failed write an hour later", async () => {
+test("the cleanup of deleted resources retries a failed write an hour later", async () => {
   policies.meanwhile = () => {
     throw new Error("no quorum");
   };

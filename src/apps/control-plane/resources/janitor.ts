@@ -33,7 +33,7 @@ export class Janitor {
     this.#schedule();
   }
 
-  /** A write in flight ends when the store closes. */
+  /** Does not cancel a write in flight; closing the store ends that write. */
   stop(): void {
     this.#isStopped = true;
     this.#cancel();

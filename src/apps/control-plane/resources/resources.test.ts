@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test("a spec with reordered keys creates no revision, and a repeated request is applied once", async () => {
+test("applying the same spec or the same request again creates no new revision", async () => {
   const resources = open();
   const request = { ...ANY, requestId: "one" };
   const first = await resources.apply(
@@ -116,7 +116,7 @@ test("the total size of resources is limited, and so is the size of a list page"
   expect([page.items.length, page.nextPageToken]).toEqual([4, "Note/default/s100"]);
 });
 
-test("only balancing policies are accepted while an older replica is running", async () => {
+test("a new resource kind is rejected while an older replica is running", async () => {
   const resources = open(() => "r2 is older");
   await resources.apply([note("a", { balancing: "random" }, { kind: "Policy" })], ANY);
   await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is older");

@@ -227,13 +227,13 @@ export class Resources {
     const after = { ...history.usage };
     for (const change of changes) {
       const present = history.get(change.key);
-      // Internal kinds check the replicas only at creation, so that a revocation never waits for the revoked replica.
+      // Check replica support for an internal kind only at creation, so that a revoked replica cannot block updates.
       const isOffered = this.kinds.some(({ name }) => name === splitResourceKey(change.key).kind);
       const mayWait = !isPlainPolicy(change) && (isOffered || present === undefined);
       if (present?.spec !== change.spec && mayWait)
         this.needAllReplicas(this.#capabilityFor(change));
       this.#checkConflicts(change);
-      // Only the store checks the etag of a single write, because it may know a newer etag than this replica.
+      // Leave the etag check of a single write to the store, which may know a newer etag than this replica.
       const isJudgedHere = request.isValidateOnly || changes.length > 1;
       const isStale =
         !matchesExpectedEtag(change.etag, present) && !this.#repeated(change.key, request);

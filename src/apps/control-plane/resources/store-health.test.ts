@@ -9,7 +9,7 @@ import { DIGEST_INTERVAL_MS, StoreHealth } from "./store-health.ts";
 
 const orders = serviceKey("default", "orders");
 
-test("replicas report a lasting difference in their resources, but not a change in flight", async () => {
+test("a replica reports that a peer's resources differ only if the difference persists", async () => {
   const clock = new FakeClock();
   const listeners = new Map<string, (message: BusMessage) => void>();
   const replica = (replicaId: string) => {

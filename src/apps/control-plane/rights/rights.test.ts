@@ -41,7 +41,7 @@ test.each([
   ["replica/a", "admin", "*", false],
   ["operator/a", "identity", "*", true],
   ["anonymous", "watch", "default/orders", false],
-])("in strict mode, %s has the right %s on %s: %s", (name, verb, target, is) => {
+])("strict mode grants rights by role (caller %s, verb %s, target %s, allowed: %s)", (name, verb, target, is) => {
   expect(verdict(aSecuredPlane("strict").plane, name, verb, target).allowed).toBe(is);
 });
 
@@ -50,7 +50,7 @@ test("an ID of another trust domain has no role", () => {
   expect(guard.may({ name: "spiffe://other/operator/a", peer: "" }, "list")).toBe(false);
 });
 
-test("a denial states the identity, the rule and a remedy that works", async () => {
+test("a permission error names the caller, the missing right and the grant that would fix it", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   expect(verdict(plane, "reader/ci", "drain", "shop/cart").reason).toBe(
     'spiffe://weir/reader/ci lacks the right drain on shop/cart: the role reader allows watch, list, inspect on *, and no grant gives more; add {to: [reader/ci], verbs: [drain], on: ["shop/cart"]} to the grants of a Rights resource',
@@ -197,7 +197,7 @@ test("the request quota allows a burst, and then enforces its rate", async () =>
   expect(() => list("reader/a")).toThrow("quota");
 });
 
-test("the audit log records changes and refusals, without request content or duplicates", async () => {
+test("the audit log records allowed changes and denied requests", async () => {
   const { plane, apply, audit, clock } = aSecuredPlane("strict");
   await apply({ grants: [{ to: ["caller/a-secret-name"], verbs: ["list"], on: ["*"] }] });
   register(plane, "default/orders");

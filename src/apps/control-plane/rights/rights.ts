@@ -127,7 +127,7 @@ export class Rights {
       this.audit.allowed(this.#entry(caller, request), action, why);
   }
 
-  /** Checks that the caller has some right, for calls that require no specific right. */
+  /** Checks that the caller has at least one right. Used for calls that require no specific right. */
   checkKnown(caller: Principal): void {
     const { rules } = this;
     if (rules === undefined) return;
@@ -142,7 +142,7 @@ export class Rights {
       );
   }
 
-  /** Checks that the caller registered the instance. Grants of `admin` and `drain` also cover other owners' instances. */
+  /** Checks that the caller registered the instance, or has an `admin` right or a `drain` grant that covers it. */
   checkOwner(caller: Principal, verb: Verb, { instance, service }: InstanceRecord): void {
     const { rules } = this;
     const owner = instance.registeredBy;

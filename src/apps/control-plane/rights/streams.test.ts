@@ -132,7 +132,7 @@ test("the stream quota counts the open streams of all protocols", async () => {
   watch(plane, ORDERS);
 });
 
-test("a disconnected agent counts as reconnected only if it returns with the same identity", () => {
+test("a disconnected agent counts as reconnected only if it reconnects with the same identity", () => {
   const { plane, clock } = aSecuredPlane("strict");
   plane.replica.register(aRegisterInput());
   clock.advance(10);
@@ -144,7 +144,7 @@ test("a disconnected agent counts as reconnected only if it returns with the sam
   expect(lostCount()).toBe(0);
 });
 
-test("an agent reports traffic as its own service only", () => {
+test("an agent cannot report traffic on behalf of another service", () => {
   const { plane, clock } = aSecuredPlane("strict");
   plane.replica.register(aRegisterInput());
   clock.advance(10);

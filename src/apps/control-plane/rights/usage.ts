@@ -8,7 +8,7 @@ import type { Subject } from "./core/subject.ts";
 /** Limits the token buckets of the request quota. An evicted bucket restarts full, which is harmless. */
 const MAX_BUCKETS = 50_000;
 
-/** The burst size in seconds of the request rate, which allows for a fleet that reconnects at once. */
+/** A burst may use this many seconds' worth of the request quota, so that many agents can reconnect at once. */
 const BURST_SECONDS = 2;
 
 /** Tracks each identity's quota usage: instances in the whole mesh, and streams and requests at this replica. */

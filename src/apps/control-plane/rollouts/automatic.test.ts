@@ -81,7 +81,7 @@ test("a version that serves while the old version is down does not become the ne
   });
 });
 
-test("a passing version is adopted when the old one has left and the traffic has stopped", async () => {
+test("a new version is accepted after a timeout if the old version is gone and requests have stopped", async () => {
   const service = aRolloutService("v1");
   const rollout = { ...AUTOMATIC.rollout, stepTime: "10s", stepTimeout: "90s" };
   await service.apply("Policy", { rollout });

@@ -32,7 +32,7 @@ describe("a step does not pass", () => {
     expect((await service.status()).step).toBe(1);
   });
 
-  test("the last step does not pass when the traffic stops at 100 %", async () => {
+  test("a rollout is not promoted if requests stop during its last step", async () => {
     const service = await aRollout({ steps: [50, 100] });
     await service.run(16, EQUAL_TRAFFIC);
     await service.run(60);
@@ -84,7 +84,7 @@ describe("an outage of both versions", () => {
     },
   );
 
-  test("an outage of both versions is not blamed on the new version if only the old version's health check fails", async () => {
+  test("a rollout continues when both versions fail, even if the new version still passes its health check", async () => {
     const service = await aRollout(PLAN);
     await service.run(30, USUAL);
     await service.runs("v2");
@@ -94,7 +94,7 @@ describe("an outage of both versions", () => {
     expect(await service.status()).toMatchObject({ isOver: false, step: 1 });
   });
 
-  test("an outage is not blamed on a new version that starts during the outage, or cannot start", async () => {
+  test("a new version that starts during an outage is not rolled back because of the outage", async () => {
     const service = aRolloutService("v1");
     await service.run(1);
     await service.start("v2", { ...PLAN, stepTimeoutMs: 100_000 });
@@ -111,7 +111,7 @@ describe("an outage of both versions", () => {
     ["has recovered", { v1: [95], v2: [5, 2] }],
     ["is still degraded", { v1: [100, 20], v2: [25, 25] }],
   ] as const)(
-    "after a shared outage, a new version that keeps failing is rolled back when the old version %s",
+    "a new version that keeps failing after an outage of both versions is rolled back (the old version %s)",
     async (_, after) => {
       const service = await aRollout(PLAN);
       await service.run(10, USUAL);

@@ -29,7 +29,7 @@ export class FollowedRollout {
   traffic: StepTraffic;
   use: RecentUse;
   seen: readonly Labels[] = [];
-  /** Leader only: the revision that every agent has applied. `isAsking` is true while that query is in flight. */
+  /** Leader only: the revision that every agent has applied. `isAsking` is true while agents are being queried. */
   deliveredRevision = 0;
   isAsking = false;
   /** Roles by instance id. Removed instances are kept for the step, because their reports arrive late. */
@@ -50,7 +50,7 @@ export class FollowedRollout {
     this.#sinceMs = { neverMs: nowMs, freshGoneMs: nowMs, oldGoneMs: nowMs };
   }
 
-  /** Applies a new stored state. A step's counts begin when every agent has applied the step's share. */
+  /** Applies a newly stored spec. Traffic counts for a step only once every agent uses the step's traffic split. */
   update(spec: RolloutSpec, nowMs: number): void {
     const isBegun = this.spec.state === "delivering" && spec.state === "observing";
     if (spec.step < this.spec.step) {

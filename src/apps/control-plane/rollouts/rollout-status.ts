@@ -87,7 +87,7 @@ export function truncateStatusLines(lines: readonly string[]): string[] {
   return more > 0 ? [...lines.slice(0, MAX_NAMED), `${more} more`] : [...lines];
 }
 
-/** Returns the new version's real traffic share, given each version's health. A planned share of 0 is measured. */
+/** Returns the percentage of traffic that the new version really gets. It is measured if `percent` is 0. */
 function servedPercentOf(
   { rollout: { spec, use }, members, nowMs }: ProgressFacts,
   percent: number,

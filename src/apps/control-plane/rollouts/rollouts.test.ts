@@ -6,7 +6,7 @@ import {
 } from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 test.each([false, true])(
-  "a good version passes each step after the step time (counted at the instances: %s)",
+  "a healthy new version passes every rollout step and is promoted (requests counted by the servers: %s)",
   async (isServed) => {
     const service = aRolloutService("v1", "v2");
     await service.run(1);
@@ -127,7 +127,7 @@ test("versions stay retired while they are down, including a version that was do
   expect(service.retired()).toEqual([{ version: "v2" }, { version: "v1" }]);
 });
 
-test("no command retires the only healthy version, and undo reverts a promotion", async () => {
+test("promote, abort and undo are rejected if they would retire the only healthy version", async () => {
   const service = aRolloutService("v1");
   await service.run(1);
   await service.start("v2");
@@ -176,7 +176,7 @@ test("a version that never becomes healthy is rolled back, but not during an out
   expect((await service.status()).isOver).toBe(false);
 });
 
-test("a saved Rollout resource cannot be applied, and its old revisions cannot be restored", async () => {
+test("a Rollout resource cannot be changed by `weir apply` or by a rollback", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");

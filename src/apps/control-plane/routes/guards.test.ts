@@ -35,7 +35,7 @@ function formOf(kind: string, route: RouteSpec): RouteSpec {
   return JSON.parse(ROUTE.deliveredAs?.(JSON.stringify(route))?.[kind] ?? "");
 }
 
-test("whenever a request matches a guarded rule and is served without its guard, `weir apply` has warned", () => {
+test("`weir apply` warns about every rule that lets requests bypass another rule's access restrictions", () => {
   const { routes } = aControlPlane(new FakeClock()).access;
   const rule = fc.record({
     matches: arbitraryMatches,
@@ -66,7 +66,7 @@ test("whenever a request matches a guarded rule and is served without its guard,
   expect(bypassCount).toBeGreaterThan(50);
 });
 
-test("a guard applies regardless of which rule routes a request, and clients that cannot apply it fail the request", () => {
+test("a Route's guard protects every request that it matches, whichever rule routes the request", () => {
   const someRules = fc.array(fc.record({ matches: arbitraryMatches }), { maxLength: 4 });
   const property = fc.property(arbitraryLocations, someRules, (matches, specs) => {
     const route = { guards: [{ matches, networks }], rules: specs };
@@ -110,7 +110,7 @@ test.each([
   ["/admin/login", false],
   ["/admin/Main.css", false],
   ["/administrator", false],
-])("a guard for /admin with two exceptions applies to %s: %s", (path, isGuarded) => {
+])("a guard on /admin skips its listed exceptions (path %s, guarded: %s)", (path, isGuarded) => {
   const except = [{ path: { prefix: "/admin/login" } }, { path: { regex: ".*\\.css" } }];
   const rules = compileRouteSpec({
     guards: [{ matches: [{ ...ADMIN, host: "a.test" }], except, networks }],
@@ -130,7 +130,7 @@ test.each<[MatchSpec, string | undefined]>([
   [{ host: "shop.test", path: { prefix: "/administrator" } }, undefined],
   [{}, undefined],
 ])(
-  "a rule for %j bypasses the guarded /admin rule with this example request: %s",
+  "a rule that matches %j is checked for bypassing the restricted /admin rule (example request in the warning: %s)",
   (match, example) => {
     const rules = compileRouteSpec({
       rules: [
@@ -175,7 +175,7 @@ test("a Route converted for an earlier release keeps the rules that the release 
   expect(decisionFor(earlier, { host: "b", path: "/" }).backend.status).toBe(503);
 });
 
-test("a Route that is too large to analyse fails closed and is reported", () => {
+test("a Route too large to convert for older agents makes them return 503", () => {
   const rules = Array.from({ length: 1_100 }, (_, i) => ({ matches: [{ host: `h${i}.test` }] }));
   const guard = { matches: ["/a", "/b", "/c"].map((prefix) => ({ path: { prefix } })), networks };
   expect(formOf("FilteredRoute", { guards: [guard], rules }).rules).toEqual([
@@ -195,7 +195,7 @@ test.each<[object, string]>([
   [{ guards: [{ jwt: { ...jwt, requiredClaims: { a: ["b"] } } }] }, "anyOf"],
   [{ guards: [{ jwt: { ...jwt, requiredClaims: { a: {} } } }] }, "anyOf"],
   [{ errorPages: [{ statuses: [302], body: "" }] }, "400"],
-])("the Route %j is refused", (route, message) => {
+])("validation rejects the invalid Route %j", (route, message) => {
   expect(() => compileRouteSpec(route)).toThrow(message);
 });
 
@@ -206,7 +206,7 @@ test.each<[MatchSpec["path"], string]>([
   [{ prefix: "/%40admin" }, "/@admin/a"],
   [{ prefix: "/caf%C3%A9" }, "/caf\xc3\xa9"],
   [{ regex: "/users/[^/]+/keys" }, "/users/a%2Fb/KEYS"],
-])("a guard and a guarded rule for the path %j also protect its variant %s", (path, sent) => {
+])("access restrictions on the path %j also cover the alternative spelling %s", (path, sent) => {
   const specs = [{ matches: [{ path }], networks }];
   const outcomes = [sent, `/open${sent}`].map((one) => [
     guardsFor(compileRouteSpec({ guards: specs }), { host: "a", path: one }),
@@ -224,7 +224,7 @@ test.each([
   ["/caf%c3%a9", "/CAF%C3%A9", true],
   ["/[A-C]\\D", "/a1", false],
   ["/[A-C]\\D", "/dx", false],
-])("a guard for the regular expression %s applies to %s: %s", (regex, path, isGuarded) => {
+])("a guard with the path regex %s also matches other spellings of a path (path %s, guarded: %s)", (regex, path, isGuarded) => {
   const rules = compileRouteSpec({ guards: [{ matches: [{ path: { regex } }], networks }] });
   expect(guardsFor(rules, { host: "a", path })).toEqual(isGuarded ? ["guard-1"] : []);
 });

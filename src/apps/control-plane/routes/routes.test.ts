@@ -64,7 +64,7 @@ test("Envoy gets a route to a new cluster only after it has that cluster's endpo
   expect(envoy.resourcesOf("route")).toHaveLength(2);
 });
 
-test("a Route review lists what each connected kind of xDS client would ignore", () => {
+test("reviewing a Route warns about settings that the connected xDS clients would ignore", () => {
   const { plane, warnings } = withOrders("v1", "v2");
   const spec = { rules: [{ name: "a", timeout: "1s", requestHeaders: { set: { a: "1" } } }] };
   expect(warnings(spec)).toEqual([]);
@@ -160,7 +160,7 @@ test("a Route with newer fields is rejected while a replica does not support the
   );
 });
 
-test("agents also receive a guarded Route in a form that makes an earlier release fail closed", async () => {
+test("agents too old to enforce a Route's access restrictions receive a rule that returns 503", async () => {
   const { plane, warnings } = withOrders("v1");
   const spec = { rules: [{ name: "a", networks: { allow: [] } }] };
   expect(warnings(spec)).toEqual([expect.stringContaining("the guards of a do not hold")]);
@@ -203,7 +203,7 @@ test.each(EXAMPLES)("the example %s is valid", async (_, text) => {
   expect(withOrders().warnings(parse(text).spec).join()).not.toContain("requests from rule");
 });
 
-test("rules of a TCP-only service cause a warning, and the route explanation shows the default rule", async () => {
+test("reviewing a Route warns that its rules do not apply to a TCP-only service", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   registerOrders(plane, 1, { ports: [{ name: "db", port: 5432, protocol: "tcp" }] });

@@ -19,7 +19,7 @@ const MAX_ASKED = 100;
 
 const MAX_NAMED_GAPS = 10;
 
-/** Each agent's minimum share of a batch's limit, so that a busy agent among many idle agents is not starved. */
+/** The smallest fraction of a poll's request limit that one agent gets, so that idle agents do not starve it. */
 const LEAST_SHARE = 1 / 20;
 
 /** The timeout for an agent's response. A tap must not expire within this, the bus delay and one poll interval. */
@@ -87,7 +87,7 @@ function uses(
   subscribed: { has(key: ServiceKey): boolean },
 ): boolean {
   const key = serviceKey(namespace, service);
-  // Request counts come only from calling agents.
+  // A tap that asks for counts skips the agents that only serve the service, because only callers count requests.
   return service === "" || subscribed.has(key) || (!counts && served.includes(key));
 }
 

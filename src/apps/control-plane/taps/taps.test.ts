@@ -122,7 +122,7 @@ test("a tap reports the agents that it cannot observe", async () => {
   expect(old.questions).toEqual([]);
 });
 
-test("a tap reports a partition as a gap for as long as it lasts", async () => {
+test("a tap reports incomplete results during a network partition", async () => {
   agentAt(two, "b").calling();
   cluster.network.partition(["one"], ["two"]);
   one.replica.register(aRegisterInput());
@@ -143,7 +143,7 @@ test("a tap reports that agents may be missing at a replica that has just starte
   expect(await gaps()).toEqual([expect.stringMatching(/^replica new has not settled/)]);
 });
 
-test("an agent cannot exceed its share of a tap poll's request limit", async () => {
+test("a tap limits the number of requests that it accepts from one agent", async () => {
   const requests = Array.from({ length: 1_000 }, () => aTappedRequest());
   agentAt(one, "a").calling().answer = { requests };
   agentAt(one, "b").calling();

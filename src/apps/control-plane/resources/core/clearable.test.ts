@@ -21,7 +21,7 @@ function removal(of: Partial<Revision> & { readonly service?: string } = {}): Re
   };
 }
 
-test("findClearable returns the policies that were deleted a month ago and are not cleared yet", () => {
+test("findClearable returns the policies that were deleted 30 days ago and still have a history", () => {
   const month = removal();
   const held = removal({ service: "carts", spec: "{}" });
   const fresh = removal({ service: "fresh", changedAtMs: NOW_MS - KEEP_HISTORY_MS + 1 });

@@ -13,7 +13,7 @@ export interface KnownStoreState extends StorePosition {
 }
 
 export interface FetchedStoreState extends StorePosition {
-  /** An operator's repair assigned this identity, so replicas that know an earlier identity adopt the content. */
+  /** True if an operator's repair gave the store its current identity. Replicas then accept the store's content. */
   readonly isRepaired: boolean;
   readonly history: ResourceHistory;
 }
@@ -32,9 +32,9 @@ export function whyForked(known: KnownStoreState, found: FetchedStoreState): str
 }
 
 /**
- * Explains which changes of guards (see `isGuard`) the shared store lacks; `""` if none. Any client of the store may
- * have replaced its content or marked it as repaired.
- * @param leastCount the number of guard changes that the cluster is known to have made
+ * Explains which changes to authorization resources (see `isGuard`) the shared store lacks; `""` if none. Any NATS
+ * client may have replaced the store's content or marked the store as repaired.
+ * @param leastCount the number of such changes that the cluster is known to have made
  */
 export function whyGuardsMissing(
   known: KnownStoreState,

@@ -32,7 +32,7 @@ test("a cleared policy has no history, only a marker", () => {
   expect(resourceHistory.lastRevision).toBe(3);
 });
 
-test("a cleared service can get a new policy, even when old revisions arrive late", () => {
+test("a policy created after its history was erased is not affected by an old revision that arrives late", () => {
   resourceHistory.record(decided(orders, 3, { clearedInTerm: 5 }));
   resourceHistory.record(decided(orders, 4, { spec: random }));
   expect(resourceHistory.record(decided(orders, 2, { spec: random }))).toBe(false);
@@ -78,7 +78,7 @@ test("usage counts only the current revisions, in UTF-8 bytes", () => {
   expect(resourceHistory.usage).toEqual({ count: 1, bytes: 12 });
 });
 
-test("the history's byte limit evicts old revisions, but never current ones", () => {
+test("the history's size limit removes old revisions, but never a resource's current revision", () => {
   const spec = "€".repeat(MAX_HISTORY_BYTES / 12 - 1_000);
   for (const revision of [1, 2, 3]) resourceHistory.record(decided(carts, revision, { spec }));
   for (const revision of [4, 5, 6, 7, 8])

@@ -26,7 +26,7 @@ test.each([
   [210, 20, 3],
   [410, 20, 5],
 ])(
-  "a budget of %i bytes allows a history depth of %i, or %i if the histories keep growing",
+  "a budget of %i bytes keeps %i revisions per key, or %i when allowing for future revisions",
   (bytes, now, later) => {
     const usage = sample();
     expect([usage.depthWithin(bytes, 20), usage.depthToGrowWithin(bytes, 20)]).toEqual([

@@ -109,7 +109,7 @@ test("a file that is missing cannot be imported", () => {
   expect(() => readResourceFile(path)).toThrow(/does not exist/);
 });
 
-test("the resource file has version 2 only while it holds more than balancing policies", async () => {
+test("the resource file uses format 2 only while it contains resources other than balancing policies", async () => {
   const clock = new FakeClock();
   const store = openFileStore(path, clock);
   const version = () => readFileSync(path, "utf8").split(" ")[1];

@@ -202,7 +202,7 @@ export class NatsBucket {
   }
 
   #valueOf(entry: StreamMessage, key: ResourceKey, where: string): ParsedRevision | Error {
-    // `nats kv del` and `purge` delete the resource: a replica that starts later would not find it either.
+    // Treat `nats kv del` and `purge` as a deletion, because a replica that starts later cannot find the resource.
     if (entry.value === undefined) {
       const by = { changedBy: "NATS", changeId: `nats-${entry.revision}` };
       return { key, spec: undefined, changedAtMs: entry.createdMs, ...by, isUnsigned: true };

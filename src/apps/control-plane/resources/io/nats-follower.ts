@@ -45,7 +45,7 @@ export class NatsFollower {
   found: BucketState | undefined;
   /** The stream's content at the last full read; kept only while the stream is not trusted. */
   untrusted: ResourceHistory | undefined;
-  /** An operator has confirmed this replica's resources, so the minimum count of guard changes is not checked. */
+  /** True once an operator has confirmed this replica's resources. Skips the check for lost authorization changes. */
   isVouchedFor = false;
   readonly listeners = new Set<(key: ResourceKey) => void>();
   readonly untrustedListeners = new Set<(read: ResourceHistory) => void>();

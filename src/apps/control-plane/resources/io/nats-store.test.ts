@@ -85,7 +85,7 @@ async function openStore() {
 }
 
 test.each(["facts", "last", "publish"] as const)(
-  "when `%s` times out, running and queued writes fail with the cause within 3.5 s",
+  "when the NATS call `%s` times out, all pending writes fail within 3.5 s",
   async (request) => {
     const { stream, timeOut, write, advance, outcomes } = await openStore();
     stream[request].mockImplementation(timeOut);
@@ -130,7 +130,7 @@ test("a stream without a leader is not reported as disabled JetStream", async ()
   expect(outcomes).toEqual([expect.stringMatching(NO_QUORUM)]);
 });
 
-test("changes that the watch misses arrive within a second, and the watch is replaced later", async () => {
+test("the store fetches changes that its NATS watch missed within a second", async () => {
   const { store, stream, changeElsewhere, advance } = await openStore();
   for (const name of ["a", "b", "c"]) changeElsewhere(name);
   await advance(1_000);

@@ -55,7 +55,7 @@ interface OpenedBucket {
   readonly room: StreamStorageManager;
 }
 
-/** Tracks a write that may have been stored despite an error. `previous` is the revision that it was to follow. */
+/** A write that failed but may have been stored. `previous` is the key's last revision before the write. */
 interface UncertainWrite {
   previous?: number;
   /** Set as soon as an attempt sends the change. */
@@ -272,7 +272,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     }
   }
 
-  /** Appends a guard's change count to `changeId`, but only if a signature will cover the count. */
+  /** Appends an authorization resource's change count to `changeId`, but only if the revision will be signed. */
   #counted(changeId: string, key: ResourceKey): string {
     return this.#options.signer?.guarding
       ? withNextChangeCount(changeId, key, this.history)

@@ -42,7 +42,7 @@ test("policies are kept in memory, in a file or in NATS", () => {
   expect(kinds.map(({ state }) => state.kind)).toEqual(["memory", "file", "nats"]);
 });
 
-test("a server with its own policies refuses to start with NATS, and names the fix", async () => {
+test("a server that has a standalone policy file refuses to start with NATS", async () => {
   const folder = scratchFolder();
   await apply(open(folder));
   expect(() => open(folder, CLUSTER)).toThrow(/two sources: .*policies, .*weir policy import/);

@@ -13,7 +13,7 @@ const stored = z
     kind: z.string().refine(isKindName).default(POLICY_KIND),
     namespace: z.string().refine(isName),
     service: z.string().refine(isName),
-    /** The only content that release 0.1 reads; `null` without balancing. 0.1 ignores a value without this field. */
+    /** The policy for release 0.1, which ignores a revision without this field. `null` if no balancing is set. */
     policy: z.object({ balancing: z.string().max(MAX_BALANCING_CHARACTERS) }).nullish(),
     /** Omitted when `policy` holds the whole spec; `null` for a deletion. */
     spec: z.record(z.string(), z.unknown()).nullish(),

@@ -4,13 +4,13 @@ import type { NatsBucket } from "./nats-bucket.ts";
 
 const MIB = 2 ** 20;
 
-/** Holds the largest mesh and its history, with a margin. */
+/** A capacity that fits the resources of the largest mesh and their history, with a margin. */
 const ENOUGH_BYTES = 3 * MAX_TOTAL_SPEC_BYTES;
 
 /** The capacity is not measured while the stream is smaller than this, as it is in most meshes. */
 const MEASURE_FROM_BYTES = 64 * 1024;
 
-/** The share of the capacity for writes. The rest is for deletions, the leader's lease and other replicas' writes. */
+/** The fraction of the capacity that writes may use. Deletions, the leader's lease and peers need the rest. */
 const USABLE_SHARE = 0.9;
 
 /** The search ends when the estimate is within this ratio of the real capacity. */
@@ -22,7 +22,7 @@ const PRECISION = 1.05;
  * `max_bytes`.
  */
 export class StreamCapacity {
-  /** NATS rejected even the smallest size that is safe to probe. */
+  /** True if NATS is nearly full: it rejected the smallest `max_bytes` that is safe to try. */
   isTight = false;
   readonly #bucket: NatsBucket;
   /** The largest `max_bytes` that NATS has accepted; 0 while unknown. */

@@ -7,7 +7,7 @@ import type { BucketStream, StreamFacts, StreamMessage } from "../bucket-stream.
 /** A missed change is noticed within two intervals, which leaves a second to fetch it. */
 export const POLL_INTERVAL_MS = 500;
 
-/** Ends the wait for a watch whose connection has closed. Requests time out much earlier. */
+/** Limits the wait for a watch to start, in case its connection has closed. NATS requests time out much earlier. */
 const WATCH_TIMEOUT_MS = 10_000;
 
 interface FeedOptions {

@@ -59,7 +59,7 @@ export function natsStreamLink(options: NatsDialOptions & StreamOptions): Stream
           events.failed(unusable ?? disconnectedTrouble(problem));
           unusable = undefined;
         },
-        // Denials are already handled in `ready`, because a denial can keep a connection from becoming ready.
+        // `ready` handles NATS permission errors, because such an error can keep a connection from becoming ready.
         denied: () => undefined,
       },
     });

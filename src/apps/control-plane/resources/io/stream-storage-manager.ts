@@ -89,7 +89,7 @@ export class StreamStorageManager {
   /** Rejects unless NATS currently has room for a change of this size. */
   async probeRoomFor(change: NewRevision): Promise<void> {
     await this.#reserve(roomFor(change));
-    // NATS rejects this second write if the first one took the server over its limit.
+    // Write again: NATS rejects this write if the previous one exceeded the server's storage limit.
     await this.#bucket.reserve(0).catch(async (error: unknown) => {
       await this.#release();
       throw error;
@@ -115,7 +115,7 @@ export class StreamStorageManager {
     return this.#bucket.usage.latest(RESERVE_KEY)?.bytes ?? 0;
   }
 
-  /** 2 if a key's latest value is unreadable, because the revision before that value still applies. */
+  /** The minimum history depth: 2 if a key's latest value is unreadable, because the previous value still applies. */
   get #leastDepth(): number {
     return this.#bucket.unreadable === "" ? 1 : 2;
   }
@@ -184,7 +184,7 @@ export class StreamStorageManager {
     return true;
   }
 
-  /** Removes old revisions by deletion or purge, which every NATS version deducts from its used storage. */
+  /** Deletes or purges old revisions. Unlike a lower depth, both free storage quota in every NATS version. */
   async #removeCounted(revisions: number[]): Promise<void> {
     const { stream, usage, limits, watchedRevision } = this.#bucket;
     if (!limits.allowsRemoval) {
@@ -217,7 +217,7 @@ export class StreamStorageManager {
 
   async #reserveFor(bytes: number): Promise<void> {
     if (this.#bucket.usage.latestBytes + bytes < NEGLIGIBLE_BYTES) return;
-    // The watch does not report another replica's release of the reserve, which matters when NATS is nearly full.
+    // If NATS is nearly full, check whether another replica removed the storage reserve. The watch does not tell.
     if (this.#capacity.isTight && (await this.#bucket.stream.last(RESERVE_KEY)) === undefined)
       this.#bucket.usage.forget(RESERVE_KEY);
     while (this.#reserving !== undefined) await this.#reserving;

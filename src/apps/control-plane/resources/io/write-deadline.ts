@@ -3,7 +3,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 /** The CLI waits 5 s. This leaves time for its connection and the response, even on a busy machine. */
 const DEADLINE_MS = 3_500;
 
-/** Early enough for the probe's own timeout of 1.5 s to expire before the deadline. */
+/** The delay before a slow write probes the stream. It leaves the probe its 1.5 s timeout before the deadline. */
 const PROBE_AFTER_MS = 1_750;
 
 /**

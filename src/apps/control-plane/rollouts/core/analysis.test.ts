@@ -35,7 +35,7 @@ test.each([
   ["breaks a rare operation", { a: [5_000, 0], b: [6, 6] }, { a: [5_000, 0], b: [500, 0] }, "fail"],
   ["fails an operation of its own", { a: [5_000, 0], b: [60, 60] }, { a: [5_000, 0] }, "fail"],
 ] as const)(
-  "the analysis returns the expected verdict for a version that %s",
+  "the rollout analysis correctly judges a new version that %s",
   (_, fresh, old, kind) => {
     expect(
       compareVersionSamples(version(fresh), version(old), DEFAULT_PLAN, { needsEach: true }).kind,

@@ -33,7 +33,7 @@ export const FALSE_ALARM_RATE = 0.001;
 /** The false alarm probability for tests of the last minute, which are repeated throughout a rollout. */
 export const RECENT_ALARM_RATE = 0.000_001;
 
-/** The log-likelihood ratio needed to pass. A version at the tolerance limit passes a test with a 1 in 20 chance. */
+/** The log-likelihood ratio needed to pass a test. A version that is just unacceptable passes 1 time in 20. */
 const PASS_EVIDENCE = Math.log(20);
 
 /** The requests needed from each version before latencies are compared, because a process starts slow. */
@@ -48,7 +48,7 @@ export const COARSE_GAP = 0.1;
 /** An operation with at least this share of the requests must pass individually. */
 const FREQUENT = 0.05;
 
-/** Caps the old version's assumed error rate, so that a fix can pass but an equally broken version cannot. */
+/** Caps the old version's assumed error rate, so that a version that fails as often as a broken one cannot pass. */
 const MOST_FAILED = 0.9;
 
 /** `good` and `good + gap` are shares of slow requests just below and just above `1 - quantile`. */
@@ -99,7 +99,7 @@ export function compareVersionSamples(
   const limit = -Math.log(falseAlarm);
   const failed = [
     ...[errors, ...others].map((test) => failureOf(test, pairs, limit)),
-    // An operation that the old version never receives has no baseline, so only its error rate is tested.
+    // An operation that only the new version receives has no baseline, so test only its error rate.
     ...unmatched.map((pair) => failureOf(errors, [pair], limit + Math.log(fresh.size))),
   ].find((verdict) => verdict !== undefined);
   if (failed !== undefined) return failed;

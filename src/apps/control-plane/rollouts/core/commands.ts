@@ -45,7 +45,7 @@ export function applyRolloutCommand(
 function afterEnd(spec: RolloutSpec, command: RolloutCommand): RolloutSpec | string {
   const { action, service, by } = command;
   const already = `the rollout of ${service} is ${spec.state} already`;
-  // A pipeline's cleanup may abort a rollout that has already failed, but must not revert a successful rollout.
+  // CI cleanup may abort a rollout in any state: ignore this after a failure, and reject it after a success.
   if (!isPromotedOrAdopted(spec))
     return action === "abort" || action === "undo" ? spec : `${already}; start another one`;
   if (action === "promote") return spec;

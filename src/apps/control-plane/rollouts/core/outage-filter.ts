@@ -30,15 +30,16 @@ const MARGIN_MS = 3_000;
 /** The number of batches examined together, because a low-traffic service needs several to show an outage. */
 const MAX_COMBINED = 5;
 
-/** Fewer failures of the old version may be its normal errors rather than an outage. */
+/** The old version must fail this many requests to indicate an outage. Fewer failures may be ordinary errors. */
 const MIN_FAILURES = 3;
 
 /** The error rates at which a version counts as down, and as degraded. */
 const [DOWN, DEGRADED] = [0.9, 0.1];
 
 /**
- * Excludes outages of both versions from a comparison. During an outage, retries and ejections divert the old version's requests
- * to the new version. A far larger part of the new version's requests then falls into the outage, so that it would look worse.
+ * Excludes outages of both versions from a comparison. During an outage, retries and ejections move requests from the
+ * old version to the new version. The new version then gets a larger part of its requests during the outage, and looks
+ * worse.
  */
 export class OutageFilter {
   #held: ReportBatch[] = [];
@@ -51,8 +52,8 @@ export class OutageFilter {
   }
 
   /**
-   * Drops batches from outages. A batch with failures is delayed until it is clear that no outage has begun.
-   * @param percent the new version's share, below 100
+   * Drops the batches reported during an outage. Delays a batch with failures, in case an outage is starting.
+   * @param percent the new version's traffic share, below 100
    * @returns the batches to include in the comparison, in order
    */
   pass(batch: ReportBatch, percent: number): ReportBatch[] {

@@ -11,7 +11,7 @@ export interface InstanceTrafficTotals {
 
 type Slice = Record<CountingSide, Map<string, InstanceTrafficTotals>>;
 
-/** Requests that stay open this long on average are connections or streams. */
+/** If requests stay open longer than this on average, they are treated as long-lived connections or streams. */
 const LONG_LIVED_SECONDS = 5;
 
 export function isLongLived({ ended, openSeconds }: InstanceTrafficTotals): boolean {

@@ -17,7 +17,7 @@ export interface VersionDowntimes {
   readonly neverMs: number;
   /** The new version has lost its healthy instances, while the old version has one. */
   readonly freshGoneMs: number;
-  /** Only the new version has a healthy instance. */
+  /** The old version has no healthy instance, while the new version has one. */
   readonly oldGoneMs: number;
 }
 
@@ -77,7 +77,7 @@ export function advanceRollout(spec: RolloutSpec, facts: RolloutFacts): RolloutS
     : atStep(spec, spec.step + 1, facts);
 }
 
-/** Rolls back. A first failure at 100 % only repeats the previous step, because a dependency or load may be the cause. */
+/** Rolls back. The first failure at 100 % only repeats the previous step, as load or a dependency may be at fault. */
 function handleFailedVerdict(spec: RolloutSpec, why: string, facts: RolloutFacts): RolloutSpec {
   const isAlone = spec.step === spec.steps.length - 1;
   if (!isAlone || spec.reason !== undefined)

@@ -44,7 +44,7 @@ export function poolShares(parts: readonly Shares[]): Shares {
   return { fresh: shareOf("fresh"), old: shareOf("old") };
 }
 
-/** Returns the log-likelihood ratio that the new version is bad, against an upper bound of the old version's share. */
+/** Returns the log-likelihood ratio that the new version is bad. Uses an upper bound for the old version's errors. */
 export function evidenceOfBad({ fresh, old }: Shares, { good, gap }: Hypotheses): number {
   // Assume a minimum error rate for the old version, because one or two errors are weak evidence of a fault.
   const base = Math.max(good, gap / 10, upperBound(old));

@@ -84,7 +84,7 @@ export function toWithdrawnRollout(
   };
 }
 
-/** Ends the rollout without retiring any version, because no comparison took place. */
+/** Ends the rollout as "adopted". No version is retired, because the versions were not compared. */
 export function toAdoptedRollout(
   spec: RolloutSpec,
   reason: string,

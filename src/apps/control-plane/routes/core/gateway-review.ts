@@ -16,7 +16,7 @@ export function unservedGuardHosts(
   { spec, index, service }: ServiceRules,
   known: EndpointsLookup,
 ): string[] {
-  // The service's own instances receive the requests that no rule matches.
+  // Skip a service that has instances, because they serve every host that no rule matches.
   if (index.matches.length === 0 || (known(service) ?? []).length > 0) return [];
   const served = [...new Set(index.matches.map(({ host }) => host))];
   return (spec.guards ?? []).flatMap((guard, i) =>

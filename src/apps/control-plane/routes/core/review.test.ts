@@ -126,7 +126,7 @@ test.each([
   [[{ statuses: [502] }, { statuses: [503] }, { statuses: [502, 503] }], 1],
   [[{ matches: [{ host: "*.test" }] }, { matches: [{ host: "a.test" }] }], 1],
   [[{ matches: [{ path: { prefix: "/api" } }] }, {}], 0],
-])("of the error pages %j, %i are unreachable", (pages, count) => {
+])("a Route review finds error pages hidden by earlier pages (pages %j, hidden: %i)", (pages, count) => {
   const errorPages = pages.map((page) => ({ ...page, body: "x" }));
   expect(unreachablePages(rulesOf("edge", { errorPages }), SPEC_READERS)).toHaveLength(count);
 });
