@@ -118,7 +118,7 @@ const NO_CA =
 
 export type ServerConfig = z.infer<typeof schema>;
 
-/** Returns `undefined` if the replica runs no NATS server. */
+/** Reads a replica's NATS identity from its state directory. Returns `undefined` if it runs no NATS server. */
 type NatsMemberReader = (
   stateDir: string,
 ) => { replicaId: string; address: string; cluster: string } | undefined;

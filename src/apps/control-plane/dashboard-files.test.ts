@@ -11,7 +11,7 @@ test("a TypeScript module of the dashboard is served as JavaScript under a .js p
 });
 
 test.each(["main.ts", "model/graph.test.ts", "model/graph.test.js"])(
-  "the path /dashboard/%s is not served",
+  "the dashboard does not serve TypeScript sources or tests: %s",
   (name) => {
     expect(dashboardFiles()(`/dashboard/${name}`, false)).toBeUndefined();
   },

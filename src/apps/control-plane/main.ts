@@ -84,7 +84,7 @@ export function runServer(
       ...security,
       mesh: started.ca?.callers,
     });
-    // A reload must not treat settings that features filled in as changes.
+    // The cluster name and address were filled in at startup, so a reload must not report them as changed.
     const { cluster, advertise } = started.config;
     const completed = (wanted: ServerConfig): ServerConfig =>
       started.ownNats ? { ...wanted, cluster, advertise: wanted.advertise ?? advertise } : wanted;

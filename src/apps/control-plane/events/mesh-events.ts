@@ -60,7 +60,7 @@ export class MeshEvents implements RegistryObserver {
     this.#add(reason, record);
   }
 
-  /** Logs an event for each scope whose lease expiry froze or resumed. @param scopes all currently frozen scopes */
+  /** Logs an event when lease expiry freezes or resumes in a scope. @param scopes all currently frozen scopes */
   frozen(scopes: readonly FrozenScope[]): void {
     const present = new Map(scopes.map((one) => [one.scope, one]));
     for (const [name, scope] of present) {

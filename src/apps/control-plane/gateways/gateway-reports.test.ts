@@ -29,7 +29,7 @@ function twoReplicas() {
   return { clock, a, b };
 }
 
-test("a gateway's note reaches only gateways with the same identity and Route, on all replicas", () => {
+test("a gateway's shared data reaches only gateways with the same identity and Route", () => {
   const { clock, a, b } = twoReplicas();
   a.report(EDGE, aReport("one"));
   clock.advance(100);
@@ -39,7 +39,7 @@ test("a gateway's note reaches only gateways with the same identity and Route, o
   expect(b.report(EDGE, aReport("two")).notes).toEqual([{ runId: "one", note: "one" }]);
 });
 
-test("a gateway's note to other gateways is dropped when the gateway clears it or stops reporting", () => {
+test("a gateway's shared data is dropped when the gateway clears the data or stops reporting", () => {
   const { clock, a, b } = twoReplicas();
   const heard = () => b.report(EDGE, aReport("me")).notes.map(({ runId }) => runId);
   for (const runId of ["leaves", "dies"]) a.report(EDGE, aReport(runId));
@@ -70,7 +70,7 @@ test.each([
   ["acme:a.example.com", 6, 0.5, ["expires"]],
   ["acme:a.example.com", 0, undefined, ["unusable"]],
 ])(
-  "certificate %s, valid for %d days with %s left, raises the findings %j once for all gateways",
+  "the gateway certificate %s (lifetime: %d days, days left: %s) produces the findings %j",
   (name, days, left, ids) => {
     const { clock, a, b } = twoReplicas();
     const wallMs = clock.wallMs();
@@ -96,7 +96,7 @@ test.each([
 test.each([
   ["HTTP-01 cannot prove a wildcard; add a file for it to certificates", /^certbot certonly/],
   ["no address", /^kill -HUP/],
-])("the advice for the problem %j is %s", (problem, fix) => {
+])("the finding for the gateway certificate problem %j suggests the command %s", (problem, fix) => {
   const gatewayCertificates = [{ name: "acme:a", gateway: "edge", expiresAtMs: 0, problem }];
   const facts = { gatewayCertificates, wallMs: 1 } as unknown as MeshFacts;
   expect(GATEWAY_RULES.flatMap(({ find }) => find(facts, 14) ?? [])).toMatchObject([

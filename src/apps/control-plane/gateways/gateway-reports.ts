@@ -75,7 +75,7 @@ export function validateReport(report: GatewayReport): GatewayReport {
 export class GatewayReports {
   readonly #options: GatewayReportsOptions;
   readonly #topic: Topic<Shared>;
-  /** By identity, then by run: no caller can replace or read the report of another identity. */
+  /** The reports by identity and run id, so that a caller cannot read or replace another identity's report. */
   readonly #entries = new Map<string, Map<string, Entry>>();
   #size = 0;
   #sweptAtMs = Number.NEGATIVE_INFINITY;

@@ -34,7 +34,7 @@ export const kubernetesShape = {
       .optional(),
     "<namespace/name> publish the fingerprint (pin) of the cluster's CA in this ConfigMap",
   ),
-  /** Only one replica may create the CA, so that replicas that start together do not create several. */
+  /** Naming one founder prevents replicas that start together from each creating a CA. */
   kubernetesFounder: setting(
     idField.optional(),
     "<id> ID of the replica that creates the CA if the --kubernetes-pin-map ConfigMap has no CA fingerprint yet",

@@ -37,7 +37,7 @@ export interface CrossSignOrder {
   readonly of: string;
 }
 
-/** A request that only validates `by` (a CA and its chain), and fails unless it may sign intermediate CAs. */
+/** A request that creates no certificate. It fails unless the CA chain `by` may sign intermediate CAs. */
 export interface CaValidationOrder {
   readonly type: "check";
   readonly by: SigningPair;

@@ -47,7 +47,7 @@ test("agents at different replicas share a rate by demand, and a silent agent's 
   expect(a(quiet, 25)).toBe(1);
 });
 
-test("a replica with incomplete demand data returns no share, so agents keep their last share", () => {
+test("a replica that may not know all demand assigns no share of a rate limit", () => {
   const { state, a } = twoReplicas();
   state.isComplete = false;
   expect(a({}, 25)).toBeUndefined();

@@ -19,13 +19,13 @@ const SHARE_MS = 500;
 /** The age at which an agent's demand is dropped. It allows for two late reports. */
 const STALE_MS = 3_000;
 
-/** The age (two missed messages) at which a peer's demand is unreliable. Its agents may be cut off or counted twice. */
+/** A peer's demand is unreliable after two missed messages: the peer's agents may be cut off or counted twice. */
 const OVERDUE_MS = 2.5 * SHARE_MS;
 
 /** The age at which a peer's demand is dropped. By then a partition has been detected. */
 const FORGET_REPLICA_MS = 2 * SUSPECT_AFTER_MS;
 
-/** A replica publishes the total demand for at most this many keys (the largest), to fit in one NATS message. */
+/** The maximum number of limit keys whose demand fits in one NATS message. The busiest keys are published. */
 const MAX_SUMS = 3_000;
 
 /** The cap on tracked limit keys, which agents choose freely. Further keys get no share until others expire. */
@@ -87,13 +87,13 @@ export class LimitDivider {
     };
   }
 
-  /** Whether the service has limits that its inbound listeners apply. */
+  /** Whether the service has limits that are enforced at its instances instead of at its callers. */
   concernsInstances(service: ServiceKey): boolean {
     const { rates = [], concurrency } = this.#specs.get(service) ?? {};
     return concurrency !== undefined || rates.some(({ at }) => at === "instances");
   }
 
-  /** Replaces an agent's demand. @returns its shares, omitting unknown shares so that the agent keeps the last ones */
+  /** Records an agent's demand and returns its shares. Unknown shares are omitted, so the agent keeps the old values. */
   divide(agent: object, demands: readonly LimitDemand[]): LimitShare[] {
     this.#forget(agent);
     const values = new Map<string, number>();

@@ -41,7 +41,7 @@ function register(id: string, policy?: string): void {
   clock.advance(10);
 }
 
-test("an operator's policy overrides what instances registered, until it is deleted", async () => {
+test("an operator's balancing policy overrides the instances' default until the policy is deleted", async () => {
   register("a", "random");
   const agent = new TestAgent(plane, "agent").watch();
   await overrule("peak_ewma");
@@ -53,7 +53,7 @@ test("an operator's policy overrides what instances registered, until it is dele
   ]);
 });
 
-test("a policy applies from the first instance on, and creates no service by itself", async () => {
+test("a balancing policy for an unregistered service takes effect when the first instance registers", async () => {
   await overrule("peak_ewma");
   const agent = new TestAgent(plane, "agent").watch();
   expect(agent.updates.at(-1)?.exists).toBe(false);

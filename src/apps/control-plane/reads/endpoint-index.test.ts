@@ -98,7 +98,7 @@ test("jsonList yields to the event loop while it writes a long list", async () =
   expect(writtenAtTurn).toBe(500);
 });
 
-test("Pace.sorted sorts a long list correctly", async () => {
+test("TurnPacer sorts a long list in the same order as the built-in sort", async () => {
   const items = Array.from({ length: 9_001 }, seededRandom(5));
   expect(await new TurnPacer().sorted(items, (a, b) => a < b)).toEqual(
     items.toSorted((a, b) => a - b),

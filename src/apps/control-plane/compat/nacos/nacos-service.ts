@@ -1,7 +1,7 @@
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 
 export interface NacosMessage {
-  /** `InstanceRequest`, for example. */
+  /** The Nacos message type, such as `InstanceRequest`. */
   readonly type: string;
   readonly body: unknown;
 }

@@ -67,7 +67,7 @@ export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName)
   );
 }
 
-/** False for instances from other APIs. @param prefix the `nativePrefixOf` the requested name */
+/** Whether an instance was registered under another Nacos name. @param prefix the result of `nativePrefixOf` */
 export function isOfOtherNacosName(native: string | undefined, prefix: string): boolean {
   return native?.startsWith(NATIVE_PREFIX) === true && !native.startsWith(prefix);
 }

@@ -30,7 +30,7 @@ export class Subscriptions {
     return this.#infoOf(wanted, await this.#since(wanted, -1, new AbortController().signal));
   }
 
-  /** Subscribes and also pushes the list immediately, because a reconnecting client ignores the response. */
+  /** Subscribes, and pushes the instance list at once, because a reconnecting client ignores the response. */
   async subscribe(wanted: NacosServiceQuery) {
     const key = keyOf(wanted);
     if (this.#open.size >= MAX_SUBSCRIPTIONS && !this.#open.has(key)) {

@@ -37,7 +37,7 @@ it.each([
   [inPod("ci", "view"), "", { role: "service", names: ["ci/view"] }],
   [inPod("ci", "viewer"), "", { role: "reader", names: ["ci.viewer"] }],
   [inPod("weir", "server"), "server-0", { role: "replica", names: [] }],
-])("grantOf assigns the expected role to the account %j", (account, replicaId, grant) => {
+])("the Kubernetes service account %j gets the role that the role rules specify", (account, replicaId, grant) => {
   expect(grantOf(account, RULES, replicaId)).toEqual(grant);
 });
 
@@ -46,6 +46,6 @@ it.each([
   [inPod("weir", "server"), "server-1", "whose --replica-id is their pod's name"],
   [inPod("weir", "server"), "", "is for replicas"],
   [inPod("shop", "orders.v2"), "", "cannot name a service"],
-])("grantOf rejects the account %j with the replica id %j", (account, replicaId, message) => {
+])("the Kubernetes service account %j is rejected if it does not fit the replica id %j", (account, replicaId, message) => {
   expect(() => grantOf(account, RULES, replicaId)).toThrow(message);
 });

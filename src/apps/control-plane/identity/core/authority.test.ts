@@ -44,7 +44,7 @@ const statesOf = ({ roots }: Authority) => roots.map(({ state }) => state);
 describe("CA roots", () => {
   const rotated = withRoot(holding(aToken()), anActiveRoot("B"), 0, false);
 
-  test("a previous root is trusted until its last leaf expires, and allows renewals for another month", () => {
+  test("after a rotation, the previous root is trusted until its last leaf certificate expires", () => {
     expect([trustOf(rotated).roots, chainOf(rotated)]).toEqual(["AB", "B-cross"]);
     expect(statesOf(tidied(rotated, DAY_MS))).toEqual(["trusted", "active"]);
     const retired = tidied(rotated, DAY_MS + 60_000);
@@ -95,7 +95,7 @@ describe("CA roots", () => {
     expect([statesOf(next), next.tokens]).toEqual([["dead", "dead", "active"], []]);
   });
 
-  test("the trust version rises only when the members' trust data changes", () => {
+  test("the CA's trust version increases only after a change that members must receive", () => {
     expect(withNextVersion(holding(aToken()), BASE_AUTHORITY)).toMatchObject({
       version: 2,
       trustVersion: 1,
@@ -138,7 +138,7 @@ describe("revocations", () => {
     );
   });
 
-  test("idsOfHolder returns a known holder's ids, rejects a wrong key id, and returns none if it cannot tell", () => {
+  test("idsOfHolder returns the SPIFFE IDs of a known token or token holder", () => {
     const known = holding({ ...aToken(), used: 1, lastKeys: ["k"] });
     const cart = ["spiffe://weir/ns/shop/svc/cart"];
     expect([idsOfHolder(known, "t"), idsOfHolder(known, "t.k")]).toEqual([cart, cart]);

@@ -90,8 +90,8 @@ export interface Holder extends Pick<Token, "role" | "names" | "createdBy" | "ma
   /** The time of the join, or 0 if unknown. */
   readonly joinedAtMs: number;
   /**
-   * Whether the holder was revoked. The record is kept during the revocation, so that its tokens can still be revoked
-   * by its name.
+   * Whether the holder was revoked. The record is kept until the revocation expires, so that the holder's name can
+   * still be used to revoke its tokens.
    */
   readonly wasRevoked?: boolean;
 }
@@ -114,7 +114,7 @@ export interface Authority {
   /** The CA's permanent id. */
   readonly id: string;
   readonly trustDomain: string;
-  /** Rises with each change, at least to the current time, so that changes after a restore outrank lost changes. */
+  /** Increases with each change, to at least the current time, so that a change after a restore gets a higher version. */
   readonly version: number;
   /** The `version` of the last change that members must receive. */
   readonly trustVersion: number;
@@ -131,7 +131,7 @@ export interface Authority {
   readonly revoked: readonly RefusedName[];
   /** Deleted tokens, recorded so that a restore cannot bring them back. */
   readonly deleted?: readonly RefusedName[];
-  /** When the cluster last became strict. Kept in permissive mode, so that a merge does not repeat that switch. */
+  /** When the cluster last became strict. Kept in permissive mode, so that a merge cannot restore strict mode. */
   readonly strictSinceMs?: number;
   /** A lower bound on the current time that does not depend on the wall clock; see `RunningTime`. */
   readonly passedMs?: number;
@@ -139,7 +139,7 @@ export interface Authority {
   readonly lagMs?: number;
   /** The latest token or revocation expiry time that is known to be in the past; see `expiryCheckTimeMs`. */
   readonly endedMs?: number;
-  /** Lets a replica without local resources verify that the store has all Access, BackendTls and Rights changes. */
+  /** The number of access-control changes. A replica without a local copy uses it to detect an outdated store. */
   readonly guards?: AccessChangeCount;
   /** Oldest first. */
   readonly holders?: readonly Holder[];
@@ -223,7 +223,7 @@ export function withAccessChangeCount(
   return guards.count > count || guards.store > store ? { ...authority, guards } : authority;
 }
 
-/** Holders may still renew under a retired root. */
+/** Retires a root. During the grace period, certificates from that root can still be renewed. */
 export function retireRoot(root: Root): Root {
   return { ...root, state: "retired", untilMs: root.untilMs + GRACE_MS };
 }
@@ -264,7 +264,7 @@ export function withReplica(authority: Authority, replica: Replica): Authority {
 }
 
 /**
- * Drops expired entries. A rotation ends by the wall clock, but only after replicas have run for its full duration.
+ * Drops expired entries. A rotation also requires enough running time, so a fast wall clock cannot end it early.
  * @param passedMs a lower bound on the current time
  * @returns `authority` itself if nothing has expired
  */

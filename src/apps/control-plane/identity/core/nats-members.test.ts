@@ -55,7 +55,7 @@ test.each([
   expect(advertiseProblem(address)).toMatch(why);
 });
 
-test("a rejoining replica replaces its NATS member, and the last 32 removed names are kept", () => {
+test("a replica that joins again gets a new NATS server name, and the old name is recorded as removed", () => {
   let authority = joined(cluster(["a", "b"], true), "b", "b0");
   expect(natsReplicas(authority).map(({ nats }) => nats.name)).toEqual(["a", "b0"]);
   expect(removedNatsServerNames(authority)).toEqual(["b"]);
@@ -95,7 +95,7 @@ test.each([
   },
 );
 
-test("a revocation is rejected if it would lose the NATS data or the running majority", () => {
+test("revoking a replica is rejected if the cluster would lose its NATS data or its quorum", () => {
   const revoke = (before: Authority, id: string, alive: string[]) => () =>
     checkNatsMembersLeft(before, without(before, id), alive);
   const [young, moved] = [cluster(["a", "b"], false), cluster(["a", "b", "c"], true)];

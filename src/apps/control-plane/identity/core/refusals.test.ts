@@ -42,7 +42,7 @@ test("a restored CA state regains all revocations and deletions of the lost stat
   ).toHaveLength(1);
 });
 
-test("merging an old revocation list neither undoes a return to permissive mode nor restores expired entries", () => {
+test("merging an outdated revocation list does not change a newer CA state", () => {
   const passedMs = 99 * DAY_MS;
   const later = withoutExpiredEntries(
     { ...LOST, mode: "permissive", passedMs },
@@ -58,7 +58,7 @@ test("a revocation stays in force even if it was made with a clock that was mont
   expect(withoutExpiredEntries(revoked, passedMs, passedMs + 30 * DAY_MS).revoked).toHaveLength(1);
 });
 
-test("merging into a full list of deleted tokens converges, and still removes a restored token", () => {
+test("a merge removes a deleted token that a backup restored, even if the deletion list is full", () => {
   const many = Array.from({ length: 300 }, (_, i) => ({ name: `${i}`, untilMs: 2 * DAY_MS }));
   const healed = mergeRevocationState(withTokensDeleted(BACKUP, many), revocationStateOf(LOST));
   expect([healed.tokens.length, healed.deleted?.length]).toEqual([1, 200]);

@@ -49,7 +49,7 @@ export function mergeRevocationState(authority: Authority, other: RevocationStat
   let next = authority;
   const revoked = missing(applicableRevocations(authority, other), authority.revoked);
   if (revoked.length > 0) next = withLostRevocations(next, revoked);
-  // When the list of deleted tokens is full, add only deletions of tokens that a restore brought back.
+  // When the deletion list is full, record a deletion only if the token exists again after a restore.
   const deleted = missing(other.deleted, authority.deleted).filter(
     ({ name }) =>
       (next.deleted?.length ?? 0) < MAX_DELETED || next.tokens.some(({ id }) => id === name),
@@ -60,7 +60,7 @@ export function mergeRevocationState(authority: Authority, other: RevocationStat
   return other.generation > next.generation ? { ...next, generation: other.generation } : next;
 }
 
-/** Returns the revocations in `other`. If `other` predates the last rebuild, it cannot revoke the current replicas. */
+/** Returns the revocations in `other`, except those of current replicas if `other` predates the last rebuild. */
 function applicableRevocations(
   authority: Authority,
   other: RevocationState,

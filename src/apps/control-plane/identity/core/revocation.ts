@@ -58,7 +58,7 @@ function namesFor(authority: Authority, kind: string, name: string): string[] {
   const holders = [...holdersOf(authority), ...revokedHoldersOf(authority)]
     .filter((one) => (kind === "machine" ? one.machine === name : isIt(one)))
     .map(({ holder }) => holder);
-  // Revoke whole tokens, to cover unrecorded holders. A replica is revoked by holder, since it picks its own name.
+  // Revoke whole tokens to cover unrecorded holders. Replicas choose their own names, so revoke them individually.
   const names =
     kind === "machine" || kind === "replica"
       ? holders

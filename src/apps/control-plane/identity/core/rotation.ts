@@ -10,7 +10,7 @@ import {
   trustedRoots,
 } from "./authority.ts";
 
-/** How long a replica that receives a change late may still act on the previous state. */
+/** How long a replica may keep using the previous CA state, because an update reaches it late. */
 const LATE_MS = 60_000;
 
 /** The time allowed for all members to renew, which they do within 30 s of a new generation. */

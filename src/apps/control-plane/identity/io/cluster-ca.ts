@@ -81,7 +81,7 @@ export class ClusterCa {
   readonly #running = new Set<string>();
   #guards: SharedAccessRules | undefined;
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
-  /** When this replica may rename its key's entry to its own id. Postponed while the entry's id is in use. */
+  /** When this replica may write its id into its CA entry. Postponed while a replica uses the entry's old id. */
   #renamesAtMs = 0;
   #busKeys: { readonly of: OpenAuthority; readonly keys: BusKeys } | undefined;
 
@@ -260,7 +260,7 @@ export class ClusterCa {
     if (this.shared.problem === "") this.#run("certificate", () => this.prepare());
   }
 
-  /** Returns the state after maintenance: expired entries dropped, replica id and access-control count updated. */
+  /** Drops expired entries from the CA state, and updates this replica's id and the count of access-control changes. */
   #kept(former: Authority): Authority {
     const { passedMs } = this.shared;
     const isCounted = former.mode === "strict" && this.#guards?.hasCopy() === true;
@@ -271,8 +271,8 @@ export class ClusterCa {
   }
 
   /**
-   * Sets this replica's id on the entry with its key, once no running replica uses the entry's old id. Without the
-   * wait, two clones that share a key would rename the entry forever.
+   * Writes this replica's id into the CA entry that has this replica's key. Waits until the entry's old id is unused,
+   * because two clones that share a key would otherwise rename the entry forever.
    */
   #named(authority: Authority): Authority {
     const { replicaId } = this.#options;

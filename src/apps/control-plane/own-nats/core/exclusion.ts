@@ -22,7 +22,7 @@ export function describeUnlistedCaller(
   };
 }
 
-/** Explains why this replica must stop, or returns `undefined`. A peer from before the last recovery cannot exclude a replica. */
+/** Returns why this replica must stop, if it must. Claims from peers that missed the last rebuild are ignored. */
 export function whyExcluded(
   { recoveredAtMs = 0 }: Authority,
   peer: UnlistedCallerInfo,

@@ -42,7 +42,7 @@ function serverFault({
   startFailure,
   freeBytes,
 }: SupervisorFacts): FaultDescription | undefined {
-  // A single timeout is common on a busy machine.
+  // Ignore a single timeout, which is common on a busy machine.
   const failing = health.filter(
     ({ status, checks }) => status === "failed" || (status === "unresponsive" && checks > 1),
   );

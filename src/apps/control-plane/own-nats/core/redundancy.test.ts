@@ -47,7 +47,7 @@ test.each([
   ["abcde", 2],
   ["aabcd", 1],
   ["aaabc", 0],
-])("replicas on the machines %s tolerate %i failures", (machines, toleratedFailures) => {
+])("a cluster with one replica per letter in %s (same letter, same machine) tolerates %i machine failures", (machines, toleratedFailures) => {
   expect(redundancyOf(cluster(machines))).toMatchObject({
     toleratedFailures,
     survivesLoss: toleratedFailures > 0,
@@ -95,14 +95,14 @@ test.each<[string, RedundancyInputs]>([
       }),
     }),
   ],
-])("a cluster is not redundant: %s", (reason, situation) => {
+])("the redundancy check reports that a cluster cannot survive a failure, with the reason: %s", (reason, situation) => {
   expect(redundancyOf(situation)).toMatchObject({
     survivesLoss: false,
     reason: expect.stringContaining(reason),
   });
 });
 
-test("the advice for an unresponsive but open port does not blame the firewall", () => {
+test("if a replica's port is open but unresponsive, the suggested fix names overload as the cause", () => {
   const unreachable = [{ holder: "c", address: "c:7400", reason: "no response", isPortOpen: true }];
   const situation = cluster("abc", { reports: reports({ a: { ...HEALTHY, unreachable } }) });
   expect(redundancyOf(situation).faults[0]?.fix).toContain("c is overloaded");

@@ -77,7 +77,7 @@ function whyNot(situation: RedundancyInputs, usable: readonly NatsReplica[]): st
   return `the NATS server of ${idsOf(behind)} does not have all data yet${because}`;
 }
 
-/** Counts the failure domains that every group can lose. In the worst case, the domains with the most servers fail first. */
+/** Returns how many failure domains can fail, largest first, before any Raft group loses its majority. */
 function toleratedBy(
   groups: readonly RaftGroupStatus[],
   usable: readonly NatsReplica[],

@@ -24,7 +24,7 @@ test.each([
   ],
   ["a server that waits for a quorum", BEHIND, false, []],
 ])(
-  "the supervisor restarts NATS after the expected numbers of health checks for %s",
+  "the supervisor decides from consecutive health checks whether and when to restart NATS: %s",
   (_, check, hasQuorum, expected) => {
     const restartsAt: number[] = [];
     let health = INITIAL_HEALTH;

@@ -1,6 +1,6 @@
 export interface HealthCheck {
   readonly hasResponded: boolean;
-  /** NATS' reasons, or the reason why NATS did not respond. The list is empty for a healthy server. */
+  /** The errors that NATS reported, or the reason why NATS did not respond. Empty for a healthy server. */
   readonly errors: readonly string[];
 }
 
@@ -88,7 +88,7 @@ export function afterRestart({ restarts }: ServerHealth): ServerHealth {
   return { ...INITIAL_HEALTH, restarts: restarts + 1 };
 }
 
-/** Whether restarts do not repair the server, so that its store must be replaced. A new store does not help a full disk. */
+/** Whether the server's store must be replaced, because restarts did not help. False if the disk is full. */
 export function isBeyondRepair(
   { status, checks, restarts, reason }: ServerHealth,
   freeBytes: number,
@@ -99,7 +99,7 @@ export function isBeyondRepair(
   return isBroken && hasSpace && restarts >= DAMAGED_AFTER_RESTARTS;
 }
 
-/** Whether a start failed because of the content of the store. NATS has no health API at that point, so its fatal error decides. */
+/** Whether NATS failed to start because of a corrupt store. Checks the fatal error, as no health API is up yet. */
 export function isStoreUnreadable(startFailure: string, freeBytes: number): boolean {
   return (
     /Can't start JetStream.*(corrupt|checksum)/.test(startFailure) &&

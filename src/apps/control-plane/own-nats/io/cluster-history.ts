@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hasClusterResources } from "../../resources/io/open-store.ts";
 
-/** Whether a state directory has run in a cluster. A restored replica has no NATS data, but it has the cluster's resources. */
+/** Whether the state directory was used in a cluster. After a restore, it has the cluster's resources but no NATS data. */
 export function hasRunInCluster(stateDir: string): boolean {
   return existsSync(join(stateDir, "nats")) || hasClusterResources(stateDir);
 }

@@ -9,7 +9,7 @@ import {
 import type { OpenAuthority } from "../../identity/io/state/sealed-secrets.ts";
 import type { Signer } from "../../identity/signer.ts";
 
-/** Effectively unlimited, so a wrong clock or long downtime cannot isolate a replica. Pinned keys control access. */
+/** Certificates never expire in practice, so a wrong clock or downtime cannot isolate a replica. Keys are pinned. */
 const VALIDITY = { notBeforeMs: Date.UTC(1971, 0), notAfterMs: Date.UTC(2200, 0) };
 
 export interface Credentials {

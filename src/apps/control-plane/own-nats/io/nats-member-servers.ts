@@ -89,7 +89,7 @@ export class NatsMemberServers {
     this.#owner = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   }
 
-  /** Whether the store was written under another id or address. It may then be a copy of a running server's store. */
+  /** Whether the store was written under another replica id or address, and so may be a copy from a running server. */
   get isInherited(): boolean {
     return (this.#owner ?? this.#self) !== this.#self;
   }
@@ -179,7 +179,7 @@ export class NatsMemberServers {
       clock: this.#options.clock,
       random: Math.random,
     });
-    // Two jobs may have dialled at the same time.
+    // Another job may have connected meanwhile. If so, use that job's connection.
     const other = this.#connections.get(`${kind} ${user}`);
     if (other?.isClosed() === false) return connection.close().then(() => other);
     this.#connections.set(`${kind} ${user}`, connection);

@@ -29,7 +29,7 @@ const TIED = '(read -r _ <&3 || kill -KILL $$) >/dev/null 2>&1 & exec "$@" 3<&-'
 /** Matches `[PID] [LEVEL] TEXT`, the log format of nats-server with `logtime: false`. */
 const LOG_LINE = /^\[\d+\] \[([A-Z]{3})\] (.*)$/;
 
-/** Matches the harmless errors from port checks and clients that disconnect before the TLS handshake. */
+/** Matches the harmless errors caused by clients, such as port probes, that close before the TLS handshake. */
 const PROBED = /TLS (route )?handshake error: (EOF|.*connection reset by peer|.*broken pipe)$/;
 
 const PORTS_POLL_MS = 25;

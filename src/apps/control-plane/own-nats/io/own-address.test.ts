@@ -33,7 +33,7 @@ function startAt(ip: string, options: Partial<OwnAddressOptions> = {}, wasLocal 
   return { address, machine, after };
 }
 
-test("a replica whose interface comes up late does not switch to an address that no peer reaches", async () => {
+test("a replica keeps its stored address if no peer can reach the machine's current address", async () => {
   const { address, machine, after } = startAt("192.0.2.1");
   expect(await after(60_000)).toEqual(["10.0.0.1:7400", false]);
   expect(address.fault?.description).toContain("stored address 10.0.0.1 (b timed out)");

@@ -18,7 +18,7 @@ type Network = Pick<LocalNetwork, "has" | "routeTo">;
 export interface OwnAddressOptions {
   readonly replicaId: string;
   readonly stateDir: string;
-  /** The address that the settings request. Without it, the replica follows its machine to a new address. */
+  /** The configured address. If it is unset, the replica switches to a new address when the machine's IP changes. */
   readonly configured: string | undefined;
   readonly stored: () => string;
   readonly peers: () => readonly string[];
@@ -29,7 +29,7 @@ export interface OwnAddressOptions {
   readonly log: Log;
 }
 
-/** The address that a replica advertises. It is the stored address until a peer has reached the replica at a new one. */
+/** A replica's advertised address. It changes only after a peer has reached the replica at a new address. */
 export class OwnAddress {
   readonly #options: OwnAddressOptions;
   #current: string;
@@ -40,7 +40,7 @@ export class OwnAddress {
   constructor(options: OwnAddressOptions) {
     const { configured, stored, peers } = options;
     this.#options = options;
-    // A single replica has no peer to ask, so it trusts its operator.
+    // Without peers, nobody can verify the configured address, so accept it as given.
     this.#current = (peers().length === 0 && configured) || stored();
     this.#isVerified = this.#isUsable;
   }
@@ -75,7 +75,7 @@ export class OwnAddress {
   /** Looks for a new address if one is needed. Calls must not overlap. Rejects while the replica has no usable address. */
   async refresh(): Promise<void> {
     const { configured, stored, network, stateDir, verify, log } = this.#options;
-    // Returning to the stored address needs no quorum, unlike recording a new address.
+    // Prefer the stored address, because recording a new address needs a quorum.
     if (configured === undefined && network.has(hostOf(stored()))) this.#current = stored();
     if (this.#isUsable) {
       [this.#isVerified, this.#missingSinceMs, this.#whyUnverified] = [true, undefined, ""];

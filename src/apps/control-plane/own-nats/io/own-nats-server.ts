@@ -64,7 +64,7 @@ export class OwnNatsServer {
   #loggedPhase: Phase | undefined;
   #sawMove = false;
   #freeBytes = Number.POSITIVE_INFINITY;
-  /** When this server's copy of the resources was first found to lack messages. */
+  /** When this server's copy of the resource stream was first found to be missing messages. */
   #lacksSinceMs: number | undefined;
   #damagedNatsMember: string | undefined;
   #interrupted: Promise<void> | undefined;

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { bucketStreamName } from "../../../../shared/nats/kv-bucket.ts";
 import { MIN_COPIES, type RaftGroupStatus, type StreamCopy } from "../core/redundancy.ts";
 
-/** The inactivity after which a follower is not current. Followers answer a heartbeat every second. */
+/** The inactivity after which a Raft follower counts as outdated. Followers answer a heartbeat every second. */
 const SILENT_NS = 2.5e9;
 
 const ANSWER_WITHIN_MS = 2_000;

@@ -131,7 +131,7 @@ export class ResourceStream {
       await streams.update(this.#name, { description });
       return;
     }
-    // The copy can differ if a write that timed out in an earlier call was stored after all.
+    // The copy can differ from its source if an earlier write timed out but was stored anyway.
     if (!(await this.isFinished())) await streams.delete(this.#name);
     throw new Error("the copy differs from its source, and is made again");
   }

@@ -118,7 +118,7 @@ async function checkWorks(open: OpenAuthority, params: RootOptions): Promise<voi
   throw unusable(`TLS refuses the certificates that it would issue (${why}); its ${needs}`);
 }
 
-/** Returns why peers that trust only `roots` would reject new replica or member certificates, or `""` if accepted. */
+/** Returns why a peer that trusts only `roots` would reject newly issued certificates, or `""` if it would not. */
 async function whyNotTrusted(
   open: OpenAuthority,
   roots: string,

@@ -15,7 +15,7 @@ import type { OpenAuthority } from "../state/sealed-secrets.ts";
 import { rotateAuthorityRoot } from "./roots.ts";
 
 export interface RotationRequest {
-  /** `root`, `compromised`, `finish` or `issuers`. */
+  /** The rotation step: `root`, `compromised`, `finish` or `issuers`. */
   readonly step: string;
   readonly own: SigningPair | undefined;
   readonly leafLifeMs: number | undefined;

@@ -269,7 +269,7 @@ export class Enrolment {
   }
 }
 
-/** @throws MeshError */
+/** Adds a joining replica and its NATS server to the CA state. @throws MeshError */
 function withJoined(
   authority: Authority,
   replica: Replica,
@@ -278,7 +278,7 @@ function withJoined(
   checkNatsMember(authority, replica, requested);
   const joined = withReplica(authority, replica);
   if (requested === undefined) return joined;
-  // A retried request keeps its NATS server name.
+  // A replica that retries its join keeps the same NATS server name.
   const former = authority.replicas.find((one) => one.publicKey === replica.publicKey)?.nats;
   return withNatsMember(joined, replica.publicKey, {
     ...requested,

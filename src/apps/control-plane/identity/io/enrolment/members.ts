@@ -20,7 +20,7 @@ import {
 } from "../../core/authority.ts";
 import { spiffeIdsOfGrant, validateToken } from "../../core/tokens.ts";
 
-/** Each replica creates one issuer a day. */
+/** The size limit of the issuer cache. Each replica creates one intermediate CA a day. */
 const MAX_KNOWN_ISSUERS = 1_000;
 
 const NOT_ISSUED = `this cluster did not issue that certificate; ${HOW_TO_JOIN_HINT}`;

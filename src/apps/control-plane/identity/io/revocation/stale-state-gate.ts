@@ -43,7 +43,7 @@ export class StaleStateGate implements Authorizer {
     return undefined;
   }
 
-  /** Returns why access cannot be decided yet. Operators are exempt from missing access rules, to repair the store. */
+  /** Returns why access cannot be decided yet. Operators are admitted without access rules, so they can repair them. */
   whyUnsure(principal?: Principal): string | undefined {
     const { mode, guards } = this.#authority();
     const shared = this.#store?.shared;

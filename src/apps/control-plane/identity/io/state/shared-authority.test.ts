@@ -45,13 +45,13 @@ function storeWith(json: string): AuthorityStore {
   return { read: () => ({ json, etag: "" }), watch: () => () => undefined, write, signResources };
 }
 
-test("a restored replica recovers revocations from a member's receipt, even with a clock that is months ahead", () => {
+test("a restored replica recovers revocations from a member's signed list, even if the replica's clock is far ahead", () => {
   const restored = replicaWith(FIRST, MONTHS_MS);
   restored.recall(receiptOf({ authority: LOST, secrets }));
   expect(restored.current.authority.revoked).toEqual(LOST.revoked);
 });
 
-test("a replica's receipt includes revocations recovered from a member before they are stored", () => {
+test("a replica passes on revocations that it learned from a member, even before storing them", () => {
   const restored = replicaWith(FIRST);
   expect(parseVerifiedReceipt(restored.receipt, LOST)?.revoked).toEqual([]);
   restored.recall(receiptOf({ authority: LOST, secrets }));
@@ -61,7 +61,7 @@ test("a replica's receipt includes revocations recovered from a member before th
 test.each([
   ["a later state in a store that it does not trust", 2, true],
   ["a state with a lower version, which it is going to overwrite", 0, false],
-])("a replica applies the revocations in %s", (_, version, isUntrusted) => {
+])("a replica merges revocations from another CA state: %s", (_, version, isUntrusted) => {
   const json = JSON.stringify(signAuthorityState({ ...LOST, version }, secrets).stored);
   const replica = replicaWith(FIRST);
   replica.follow({
@@ -75,7 +75,7 @@ test.each([
   ["root", LOST.revoked],
   ["compromised", []],
 ])(
-  "after the rotation `%s`, revocations signed by the previous root are merged unless that root was withdrawn",
+  "revocations signed by the previous root are merged unless that root was compromised (rotation step: %s)",
   async (step, revoked) => {
     const rotation = { step, own: undefined, leafLifeMs: undefined };
     const next = await applyRotationStep(FIRST, rotation, {
@@ -90,7 +90,7 @@ test.each([
 );
 
 test.each([MONTHS_MS, -MONTHS_MS])(
-  "after a rotation with a clock that is %d ms off, both roots are valid at the true time",
+  "both roots are valid after a rotation by a replica whose clock is off by %d ms",
   async (offsetMs) => {
     const rotation = { step: "root", own: undefined, leafLifeMs: undefined };
     const rotating = { sign, nowMs: nowMs + offsetMs, nextKey: async () => "" };

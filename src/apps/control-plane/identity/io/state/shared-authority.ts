@@ -55,7 +55,7 @@ export class SharedAuthority {
   readonly #file: RetriedSave;
   readonly #time = new RunningTime();
   #keys: { readonly own: string; readonly next: string | undefined };
-  /** The pending replacement key, from its generation until a state is encrypted for it. */
+  /** The replica's new key, which is unused until the CA secrets have been encrypted for it. */
   #nextKey: Promise<string> | undefined;
   #state: SignedAuthority;
   /** `#state` plus all other known revocations. */
@@ -99,7 +99,7 @@ export class SharedAuthority {
     return this.#state;
   }
 
-  /** Whether the store lags behind this replica's state, and should be written even without a change. */
+  /** Whether this replica's state is ahead of the store, so that a write is needed even without a new change. */
   get isUnshared(): boolean {
     return this.#stored === "stale" || this.#knowsMore;
   }
@@ -127,7 +127,7 @@ export class SharedAuthority {
     if (refusals?.id === authority.id) this.#add(refusals);
   }
 
-  /** Generates a replacement key, which takes effect once a state is encrypted for it. @returns the public key */
+  /** Generates a replica key that is used once the CA secrets are encrypted for it. @returns the public key */
   async nextKey(): Promise<string> {
     // Reuse the pending key: a write with an unknown outcome may have used it.
     this.#nextKey ??= this.#options.newKey().catch((error: unknown) => {
@@ -149,7 +149,7 @@ export class SharedAuthority {
     return this.#isRemoved ? REMOVED : this.#reportedRevocation;
   }
 
-  /** Records a revocation of this replica that the store has not reported. */
+  /** Marks this replica as revoked, when the news comes from a source other than the store. */
   markRevoked(reason: string): void {
     this.#reportedRevocation = reason;
     this.#notify();
@@ -172,7 +172,7 @@ export class SharedAuthority {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** @returns a function that stops following */
+  /** Keeps the state in sync with the store. @returns a function that stops watching the store */
   follow(store: AuthorityStore): () => void {
     this.#store = store;
     this.#read();

@@ -6,8 +6,8 @@ import type { Log } from "../../../../../shared/log/log.ts";
 import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
 
 /**
- * Saves that this replica was revoked, when it learns so from a source other than JetStream. Without the record,
- * revoked replicas could form a quorum again whenever the real cluster is unreachable.
+ * Records on disk that this replica was revoked, when the news comes from a source other than JetStream. Without the
+ * record, revoked replicas could form a quorum again whenever the real cluster is unreachable.
  */
 export class ExclusionRecord {
   readonly #shared: SharedAuthority;
@@ -51,7 +51,7 @@ export class ExclusionRecord {
     );
   };
 
-  /** The marker file's path. It includes a hash of the key and founder, so a rejoin or rebuild voids the marker. */
+  /** The marker's path. It depends on the replica key and the founder, so a rejoin or rebuild ignores old markers. */
   get #path(): string {
     const { key, current } = this.#shared;
     return join(

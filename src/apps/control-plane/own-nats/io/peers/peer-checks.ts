@@ -85,7 +85,7 @@ export class PeerChecks {
       );
     });
     await Promise.any(attempts).catch(({ errors }: AggregateError) => {
-      // Peers on earlier releases cannot verify addresses. Accept then, so that a machine can move during an upgrade.
+      // To allow address changes during an upgrade, accept the address if a peer is too old to check and none refused.
       if (earlierReleases === 0 || refusals > 0)
         throw new Error(errors.map(errorMessage).join("; "));
     });

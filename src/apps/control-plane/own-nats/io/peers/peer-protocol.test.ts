@@ -95,7 +95,7 @@ test.each<[string, Partial<Authority>, Partial<Authority>, number]>([
   ["was rebuilt, even with a lower version", { version: 99 }, { recoveredAtMs: 1 }, 1],
   ["has missed its join, even with a higher version", {}, { version: 99 }, 0],
   ["revoked it in an abandoned history", { recoveredAtMs: 1 }, REVOKED, 0],
-])("a replica is excluded only on valid proof: the peer %s", async (_, own, theirs, count) => {
+])("a replica leaves the cluster only if a peer proves that it must; case: the peer %s", async (_, own, theirs, count) => {
   const { start } = aNetwork();
   start("c", "c", theirs);
   const b = start("b", "ab", own);
@@ -137,7 +137,7 @@ test("altered requests and replayed responses are rejected", async () => {
 });
 
 test.each(["a", "b"] as const)(
-  "the first replica, restored from an old backup, receives the current CA state when replica %s runs the check",
+  "a replica restored from an old backup gets the current CA state from a peer check started by replica %s",
   async (caller) => {
     const { start } = aNetwork();
     const replicas = {
@@ -151,7 +151,7 @@ test.each(["a", "b"] as const)(
   },
 );
 
-test("a new address is verified only if a peer reaches the same process there", async () => {
+test("a replica's new address is verified only if a peer reaches that same replica process at the address", async () => {
   const { start, servers } = aNetwork();
   start("a", "ab");
   const [b, copy] = [start("b", "ab"), start("b", "ab")];
@@ -164,7 +164,7 @@ test("a new address is verified only if a peer reaches the same process there", 
   await b.checks.verifyAddress("new:7400");
 });
 
-test("a closed port is reported after two checks, and an earlier release counts as reachable", async () => {
+test("a peer's closed port is reported only after two failed checks", async () => {
   const { start, servers, closed } = aNetwork();
   const { checks } = start("a", "abc");
   start("b", "abc");

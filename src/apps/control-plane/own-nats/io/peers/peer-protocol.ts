@@ -29,7 +29,7 @@ import {
 const UNLISTED = "unlisted replica";
 const CALL_TIMEOUT_MS = 3_000;
 
-/** The timeout of an address verification, during which the peer makes its own call back. */
+/** The timeout for verifying an address, which includes the peer's call back to this replica. */
 const VERIFY_TIMEOUT_MS = 8_000;
 
 /** Sends a request. Resolves with `undefined` if the server is an earlier release without this call, and rejects with the reason of a failure. */
@@ -184,8 +184,8 @@ export class PeerProtocol {
   }
 
   /**
-   * Verifies a peer's claim that this replica is excluded. Any unwithdrawn root is accepted, in case either side missed
-   * a rotation.
+   * Verifies a peer's claim that this replica is excluded. Any root that is not `dead` is accepted, because either
+   * replica may have missed a rotation.
    */
   #whyExcluded({ unlisted, requestDigest }: PeerResponse): string | undefined {
     if (unlisted === undefined) return undefined;
