@@ -31,6 +31,6 @@ export interface MeshEvent {
   readonly address: string;
   /** The instance's lease duration; 0 if the event applies to a whole service. */
   readonly leaseMs: number;
-  /** Why expiry is frozen; `""` for all other kinds of event. */
+  /** Why lease expiry is frozen, in a `frozen` event; `""` in all other events. */
   readonly reason: string;
 }

@@ -13,7 +13,7 @@ export interface PolicyChangeRequest {
   readonly changedBy: string;
 }
 
-/** The fields of a change that the caller supplies. `changedBy` comes from the caller's identity. */
+/** The fields of a policy write that the caller supplies. `changedBy` comes from the caller's identity. */
 export type PolicyChangeFields = Omit<PolicyChangeRequest, "changedBy">;
 
 /** The protocol-independent API for policies. All methods throw PERMISSION_DENIED for an unauthorised caller. */

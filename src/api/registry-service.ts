@@ -60,7 +60,7 @@ export interface ServiceState {
   readonly isComplete: boolean;
 }
 
-/** All services of a namespace, for protocols whose clients ask for everything at once. */
+/** All services of a namespace, for protocols whose clients fetch the whole list at once. */
 export interface Catalog {
   /** Increases when any service changes. Versions are comparable only within one epoch. */
   readonly version: number;
@@ -72,7 +72,7 @@ export interface Catalog {
   /** Builds a new list on each call. */
   services(): ServiceView[];
   find(key: ServiceKey): ServiceView | undefined;
-  /** The services whose endpoints changed after `version`, including removed ones; `undefined` if it is too old. */
+  /** The services changed or removed after `version`; `undefined` if `version` is too old. */
   changedSince(version: number): ServiceView[] | undefined;
 }
 
@@ -99,8 +99,8 @@ export interface RegistryService {
   /** Rejects a caller that has no permissions at all. */
   checkCaller(caller: Principal): void;
   /**
-   * Checks that the caller may register an address, for protocols that use a local session. @param probed the hosts
-   * that the instance's health checks connect to
+   * Checks that the caller may register an address, for protocols that use a local session.
+   * @param probed the hosts that the instance's health checks connect to
    */
   checkAddress(
     caller: Principal,
@@ -118,7 +118,7 @@ export interface RegistryService {
   /** Resolves after the removal is journaled. @returns the id of the removed registration */
   deregister(caller: Principal, lease: LeaseKey): Promise<string>;
   /**
-   * Deregisters the instance that `find` returns, once its state arrives from a replica that is unreachable now. An
+   * Deregisters the instance that `find` returns, as soon as a currently unreachable replica delivers its state. An
    * instance that registered after this call is kept.
    */
   deregisterOnArrival(caller: Principal, key: string, find: () => InstanceRecord | undefined): void;
@@ -134,7 +134,7 @@ export interface RegistryService {
     deadlineMs: number | undefined,
     signal: AbortSignal,
   ): Promise<DrainResult>;
-  /** @returns the operator revision */
+  /** @returns the revision number of this operator decision */
   undrain(caller: Principal, lease: LeaseKey): Promise<number>;
   attach(caller: Principal, clientId: string, sink: AttachSink): AttachSession;
   /** @param namespace `""` for all namespaces */
@@ -182,7 +182,7 @@ export interface RegistryService {
   describeWeights(service: ServiceKey): string;
 }
 
-/** The part of the status that is cheap to read. `nowMs` and `sinceMs` are monotonic. */
+/** The part of the server status that is cheap to read. `nowMs` and `sinceMs` are monotonic times. */
 export interface ServerStatus extends Omit<StatusSummary, keyof ServerResources> {
   readonly nowMs: number;
   readonly frozen: readonly (StatusSummary["frozen"][number] & FrozenScope)[];

@@ -10,10 +10,7 @@ export interface TrafficService {
   list(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService>;
   /** @throws MeshError SERVICE_NOT_FOUND */
   detail(caller: Principal, key: ServiceKey): TrafficDetail;
-  /**
-   * Lists the callers of one service if `service` is set, else of the services that `list` returns. @throws MeshError
-   * SERVICE_NOT_FOUND
-   */
+  /** Lists the callers of `service`, or of all services that `list` returns. @throws MeshError SERVICE_NOT_FOUND */
   callers(
     caller: Principal,
     of: { readonly namespace: string; readonly service: string },

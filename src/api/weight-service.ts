@@ -1,7 +1,7 @@
 import type { Metadata } from "../shared/core/instance.ts";
 import type { Principal } from "../shared/listener/authorizer.ts";
 
-/** An operator's weight for one instance, or for all that have some labels. */
+/** The weight that an operator sets for one instance, or for all instances with the given labels. */
 export interface WeightChange {
   readonly namespace: string;
   readonly service: string;

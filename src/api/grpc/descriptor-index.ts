@@ -17,7 +17,7 @@ export class DescriptorIndex {
     for (const file of fromBinary(FileDescriptorSetSchema, set).file) this.#add(file, served);
   }
 
-  /** Descriptors of a file and then of all its imports, so that a client that caches them needs only one request. */
+  /** Returns the descriptors of a file and of all its imports, so that a caching client needs only one request. */
   file(name: string): Buffer[] | undefined {
     return this.#files.has(name) ? [...this.#closure(name, new Map()).values()] : undefined;
   }

@@ -152,7 +152,10 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     this.#session?.writable();
   }
 
-  /** Treats a half-close as a clean shutdown: an agent only ends its stream once it sends no more requests. */
+  /**
+   * Treats a half-close as a clean shutdown, because an agent ends its stream only after it has stopped calling
+   * services.
+   */
   halfClosed(): void {
     this.#isGoodbye = true;
     this.end();

@@ -287,12 +287,12 @@ test.each([
   expect(() => fromFile(text)).toThrow(message);
 });
 
-test("the probe of an instance in another namespace uses the host name of its requests", () => {
+test("an HTTP probe of an instance in another namespace includes the namespace in its Host header", () => {
   const config = fromFile("instances: [{ service: shop/a, id: b, port: 1, probe: { http: / } }]");
   expect(config.instances[0]?.probe?.target).toMatchObject({ authority: "a.shop.weir" });
 });
 
-test("an agent with --service derives its id and state folder from the port, unless they are set", () => {
+test("an agent with --service derives its default id and state folder from the port", () => {
   const flags = { service: "hello", port: 8080 };
   expect(agentConfigFrom({ flags, env: {} })).toMatchObject({
     id: expect.stringMatching(/^.+:8080$/),

@@ -40,7 +40,7 @@ test("the explain page shows the agent's own measurements and their age", () => 
   ]);
 });
 
-test("the explain page names a unix socket that the settings forbid", () => {
+test("the explain page reports that an endpoint is unused because the settings forbid its unix socket", () => {
   const { table, clock, watch } = startOrdersWatch();
   const address = { kind: "unix", value: "/run/engine.sock" } as const;
   table.apply(aSnapshot([ENDPOINT_A, { ...ENDPOINT_B, address }]), EPOCH);

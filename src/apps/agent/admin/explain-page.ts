@@ -51,7 +51,7 @@ export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number)
   return { why, forMs: Math.round(nowMs - sinceMs), endsInMs };
 }
 
-/** Marks an endpoint as receiving no requests, because a Route prefers its fallback service to ejected endpoints. */
+/** Sets an endpoint's share of requests to 0, for a Route that uses its fallback service instead of ejected endpoints. */
 function bypassed(endpoint: ExplainedEndpoint): ExplainedEndpoint {
   const { load, reason } = endpoint;
   if (load.ejection === undefined || reason === undefined) return { ...endpoint, probability: 0 };

@@ -4,7 +4,7 @@ import {
   seriesId,
 } from "../../../shared/core/metrics-text.ts";
 
-/** Gauges to which each process contributes a part. For other gauges, the first source's value applies. */
+/** Gauges whose values are summed over all processes. Other gauges take the value of the first process. */
 const SUMMED_GAUGES = new Set([
   "weir_agent_in_flight",
   "weir_agent_connections_open",

@@ -11,7 +11,7 @@ import { type Listener, listen } from "../../../shared/listener/listen.ts";
 import type { BindOptions } from "../../../shared/listener/listener.ts";
 import { MESH_SERVER_TLS } from "../../../shared/listener/tls-options.ts";
 
-/** A scraper needs only one connection. Connections over the limit get a few seconds for their request. */
+/** The connection limit; a scraper needs only one. Excess connections get a few seconds to send their request. */
 const MAX_CONNECTIONS = 64;
 
 const PORT = {

@@ -34,7 +34,7 @@ export interface AdminPagesInput {
   readonly watch: () => ConnectionState;
   readonly nowMs: () => number;
   readonly tap: RequestTap;
-  /** Returns the services for whose local instances this agent accepts requests. */
+  /** Returns the local services for which this agent accepts inbound requests. */
   readonly inboundServices: () => readonly string[];
 }
 

@@ -80,7 +80,7 @@ export function applicationConfig(
   return {
     ...settings,
     traces: spans?.url,
-    // Called services are subscribed at startup, because database clients have short connect timeouts.
+    // Subscribes to the called services at startup, because database clients have short connect timeouts.
     ...watchPlan({
       ...settings,
       subscribe: [...settings.subscribe, ...calledServices(settings, upstreams)],

@@ -52,7 +52,7 @@ test("inbound address errors name the cause and the fix", async () => {
   await expect(instanceOf({ inbound: "automatic" })).rejects.toThrow(/auto, none, or HOST:PORT/);
 });
 
-test("a joined agent on the control plane's machine registers the address that the control plane sees", async () => {
+test("an agent on the same machine as the control plane registers its network address, not loopback", async () => {
   const config = agentConfigFrom({ flags: { service: "orders", port: "8081" }, env: {} });
   const network = { ...fakeNetwork, routeTo: async () => ({ source: "10.0.0.7", isLocal: true }) };
   const [local] = (await withInboundAddresses(config, network, true)).instances;

@@ -43,9 +43,9 @@ export interface ApplicationProxy {
   readonly movedPorts: { readonly listen: string | undefined; readonly admin: string | undefined };
   /** `undefined` if the proxy has never had upstreams or capture rules. */
   readonly upstreams: Upstreams | undefined;
-  /** Adds the initial configuration to `change`. */
+  /** Adds the steps that apply the initial configuration to `change`. */
   start(change: ConfigChange): Promise<void>;
-  /** Adds to `change` the new settings that can be applied without a restart. */
+  /** Adds steps to `change` that apply the new settings, except those that need a restart. */
   reload(wanted: ApplicationConfig, change: ConfigChange): Promise<SettingsReloadResult>;
 }
 
@@ -60,7 +60,7 @@ export async function openApplication(
   const { hasCommand = false, choosePorts = configuredPorts, traits } = options;
   let current = first;
   let upstreams: Upstreams | undefined;
-  // Deferred first so that it runs after the proxy has closed: open connections still need the capture rules.
+  // Registered first, so it runs after the proxy has closed: open connections still need the capture rules.
   cleanup.defer(() => upstreams?.stop());
   const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
   const servicePorts = new ServicePorts(

@@ -16,7 +16,7 @@ const DEPENDENTS: DependentSettings = {
   tokenFile: ["listen"],
 };
 
-/** @param fixed reloadable settings that this role cannot change */
+/** @param fixed settings that are normally reloadable, but need a restart in this agent role */
 export function planApplicationReload(
   running: ApplicationConfig,
   wanted: ApplicationConfig,

@@ -40,7 +40,7 @@ function aPortWithoutInstances(keepsOpen: boolean) {
   return { setAccepting, stop, reportAfter };
 }
 
-test("a closed service port reports failed calls, which raise alarms, until the port is removed", () => {
+test("a closed local port of a TCP service is reported as failed calls, so that alarms can fire", () => {
   const { setAccepting, stop, reportAfter } = aPortWithoutInstances(false);
   expect(setAccepting.mock.calls).toEqual([[false]]);
   const report = reportAfter(60_000);

@@ -19,7 +19,7 @@ import type { ServicePort } from "./service-port.ts";
 /** How often the agent tries to reopen a port that another process has taken. */
 const RETRY_MS = 1_000;
 
-/** The agent cannot see refused connections, so a closed port counts one failure per interval to trigger alarms. */
+/** A closed port records one failed call per interval to trigger alarms, as the agent cannot see refused connections. */
 const FAILURE_EVERY_MS = 10_000;
 
 interface PortState {
@@ -87,7 +87,7 @@ export class ServicePorts {
     if (upstream === undefined && port.waitsForEndpoints) return;
     const reached = upstream && portForNewConnection(upstream, port.destination);
     if (reached !== undefined) this.#notePort(port, state, reached);
-    // A port that the OS assigned (port 0) stays open, because the OS could reassign a closed port.
+    // A port that was configured as 0 stays open, because the OS could give a closed port to another process.
     const isAccepting =
       this.#keepsOpen || !state.isTcp || portOf(port.address) === 0 || this.#hasInstance(port);
     if (isAccepting !== state.isAccepting) {

@@ -27,7 +27,7 @@ test.each([
     "b a",
   ],
 ])(
-  "a gateway reload to the settings %j applies certificate changes to the open ports",
+  "a gateway reload to the settings %j updates the certificates of the ports that stay open",
   (text, applied, needRestart, files) => {
     const ports = "route: edge\nhttp: 127.0.0.1:80\nhttps: 127.0.0.1:443\n";
     const of = (more: string) => gatewayConfigFrom({ flags: {}, env: {}, fileText: ports + more });

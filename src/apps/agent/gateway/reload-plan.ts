@@ -11,7 +11,7 @@ const LIVE: readonly string[] = liveKeysOf(gatewaySchema.shape);
 const PORTS = ["http", "https", "listeners", "redirect", "redirectPort"];
 const CERTIFICATES = ["httpsCert", "httpsKey", "certificates"];
 
-/** Port changes wait for these settings, or a new port could expose the old Route or ignore PROXY headers. */
+/** If these settings change, ports change only at restart. A new port could expose the old Route or ignore PROXY. */
 const DEPENDENTS: DependentSettings = { namespace: PORTS, route: PORTS, proxyProtocol: PORTS };
 
 /**

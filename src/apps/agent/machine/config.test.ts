@@ -30,7 +30,7 @@ test("a programs entry inherits the machine's settings, and has its own namespac
   expect(programs.map(({ timeouts }) => timeouts.request)).toEqual([3_000, 3_000]);
 });
 
-test("nested instances inherit their entry's service and metadata, and listen is optional", () => {
+test("the instances of a `programs` entry inherit the entry's service and metadata", () => {
   const [web] = programsOf(`programs:
   - service: shop/web
     port: 8080

@@ -17,9 +17,9 @@ export interface Program {
   /** `undefined` while the entry has not started. */
   running: RunningProgram | undefined;
   problem: unknown;
-  /** The error that this entry caused in the last reload, which therefore failed. */
+  /** The error with which this entry made the last reload fail. */
   notApplied: unknown;
-  /** Whether the entry was configured when the process started with `--take-over`. */
+  /** Whether to share ports with the previous process. True for the initial entries under `--take-over`. */
   readonly takeOver: boolean;
   /** The last attempt to start the entry. Attempts run one at a time. */
   attempt: Promise<void>;
@@ -209,7 +209,7 @@ export class Programs {
   }
 
   async #open(config: ProgramConfig, cleanup: CleanupStack): Promise<RunningProgram> {
-    // Another entry that started on this port still has the id derived from the port, so this entry needs another id.
+    // The default id is derived from the port. Use another id if a running entry had this port at its start.
     const isTaken = this.#programs.some(({ running }) => running?.firstListen === config.listen);
     const id = config.id === "" && isTaken ? idOfProgram(config.program) : config.id;
     return {
@@ -224,7 +224,7 @@ export class Programs {
     void work.then(() => this.#background.delete(work));
   }
 
-  /** The reload completes when the instances have drained. Connections may stay open longer, up to `closeTimeout`. */
+  /** Removes a program. The reload waits for its instances to drain; connections may last until `closeTimeout`. */
   #prepareRemoval({ application, cleanup }: RunningProgram, change: ConfigChange): void {
     const { proxy } = application;
     proxy.listeners.offer(change);

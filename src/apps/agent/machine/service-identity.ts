@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import type { Trust } from "../../../shared/core/trust.ts";
 
-/** Exposes only one service's certificate from an identity that may cover several. `use` replaces that identity. */
+/** Exposes one service's certificate from an identity that may cover several services. `use` swaps that identity. */
 export class ServiceIdentity implements MeshIdentity {
   readonly #service: ServiceKey;
   readonly #listeners = new Set<() => void>();
@@ -14,7 +14,7 @@ export class ServiceIdentity implements MeshIdentity {
   #known: readonly Svid[];
   #own: readonly [Svid];
 
-  /** @throws MeshError PERMISSION_DENIED if the source has no certificate for the service */
+  /** @throws MeshError PERMISSION_DENIED if `source` has no certificate for the service */
   constructor(source: MeshIdentity, service: ServiceKey) {
     this.#service = service;
     this.#source = source;
@@ -56,7 +56,7 @@ export class ServiceIdentity implements MeshIdentity {
     notify();
   }
 
-  /** Stops following the source, which other services may still use. */
+  /** Unsubscribes from the underlying identity without stopping it, because other services may still use it. */
   stop(): void {
     this.#unsubscribe();
   }

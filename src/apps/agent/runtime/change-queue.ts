@@ -8,7 +8,7 @@ import type { ConfigChange, PortOffer } from "./change.ts";
 export interface StartChangeOptions {
   /** Whether to share the ports with the running process that has bound them. */
   readonly takeOver: boolean;
-  /** Interrupts the change before its commit. */
+  /** Cancels the configuration change, unless it is already committed. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -16,7 +16,7 @@ export interface ConfigChange {
   onRollback(step: () => unknown): void;
   /** Registers a step that switches to the new configuration. All such steps run in one event loop turn, and must not fail. */
   onCommit(step: () => void): void;
-  /** Registers work that follows the commit, such as the drain of a removed instance. The next change waits for it. */
+  /** Registers a step to run after the commit, such as a drain. The next reload waits for the step. */
   onRetire(step: () => unknown): void;
   /** Declares that the new configuration no longer needs a listener, so that another listener may take its port. */
   offer(offer: PortOffer): void;
@@ -29,7 +29,7 @@ export interface ConfigChange {
 }
 
 export interface PortOffer {
-  /** The address as configured and as bound, which differ for a host name. */
+  /** The configured address and the bound address. They differ if a host name was configured. */
   readonly addresses: readonly string[];
   /**
    * The service of an inbound listener. Callers use the port until the instance has drained, so the listener stays open

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 3_000;
 /** A server must reject a request without a Host header, so no handler runs. Source: RFC 9112, 3.2. */
 const REQUEST = "OPTIONS * HTTP/1.1\r\n\r\n";
 
-/** The start of a response, or of a SETTINGS or GOAWAY frame of HTTP/2. */
+/** Matches the start of an HTTP/1 response, or of an HTTP/2 SETTINGS or GOAWAY frame, in hex. */
 const HTTP_START = /^(48545450|00.{4}0[47]0000000000)/;
 
 /** Go, nginx, Apache and Tomcat answer plaintext at a TLS port with an HTTP error. */

@@ -30,7 +30,7 @@ export interface ReviewedInstance {
   changed(): void;
 }
 
-/** Warns about two silent TCP misconfigurations: remote callers that appear local, and a TCP port registered as HTTP. */
+/** Warns if a TCP service sees remote callers as local, or if a non-HTTP port is registered as HTTP. */
 export class InstanceReview {
   /** The address at which the health check reached the application. */
   located: Pick<InboundInstance, "probe" | "programHost"> | undefined;
@@ -52,7 +52,7 @@ export class InstanceReview {
     return { ...inboundLabels(placed), [NOT_HTTP_LABEL]: this.#notHttp };
   }
 
-  /** Call it when the instance is registered and healthy. Only the first call has an effect. */
+  /** Schedules the first check, once the instance is registered and healthy. Only the first call has an effect. */
   start(): void {
     if (this.#abort.signal.aborted) return;
     this.#cancel ??= this.#deps.clock.after(FIRST_AFTER_MS, () => {

@@ -25,7 +25,7 @@ export class ListenerSet {
     return new Map(Array.from(this.#open, ([key, { address }]) => [key, address]));
   }
 
-  /** The address of a listener that the current change has opened or kept so far. */
+  /** The address of a listener that the start or reload in progress has already opened or kept. */
   preparedAddress(key: string): string | undefined {
     return this.#prepared.get(key)?.address;
   }
@@ -48,7 +48,7 @@ export class ListenerSet {
     });
   }
 
-  /** Lets other listeners inherit these ports. Ports that are not handed over stay open until `close`. */
+  /** Lets new listeners take over this set's ports. Ports that are not taken over stay open until `close`. */
   offer(change: ConfigChange): void {
     this.#offer(
       [...this.#open].filter(([, listener]) => !this.#stopped.has(listener)),

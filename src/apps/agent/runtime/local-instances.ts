@@ -30,7 +30,7 @@ import {
 import { ListenerSet } from "./listener-set.ts";
 import type { ProxyConfig } from "./settings.ts";
 
-/** How long a reload delays the drain of a removed instance, while the instances that it added are starting. */
+/** The maximum time that a reload waits for new instances to start before draining the removed instances. */
 const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 
 /** Time for callers to learn that an instance has moved, after its new registration was accepted. */
@@ -150,7 +150,7 @@ export class LocalInstances {
     for (const { listeners } of this.#served) listeners.offer(change);
   }
 
-  /** Closes the previous listeners of a moved instance when callers no longer use them. */
+  /** After an instance has registered a new address, closes its old listeners once callers have had time to switch. */
   registrationChanged({ key, status, health }: RegistrationView): void {
     const current = this.#current.get(key);
     if (status === "registered" && health === "healthy") current?.review.start();

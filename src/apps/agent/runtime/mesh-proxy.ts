@@ -118,7 +118,7 @@ export class MeshProxy {
     return this.adminListeners.addresses.get("admin") ?? "";
   }
 
-  /** Prepares everything that differs between the current configuration and `plan`. */
+  /** Prepares the switch from the current configuration to `plan`. */
   async prepare(
     plan: ProxyPlan,
     listeners: readonly ListenerSpec[],

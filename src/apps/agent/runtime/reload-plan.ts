@@ -20,7 +20,7 @@ const DEPENDENTS: DependentSettings = {
   // These settings contain service names that were already qualified with the new namespace.
   namespace: ["subscribe", "services"],
   subscribeAll: ["subscribe"],
-  // A new address may be safe only with the new certificate or tokens.
+  // A new admin address may be safe only with the new certificate or tokens, which need a restart.
   tls: ["admin"],
   tokenFile: ["admin"],
 };

@@ -15,7 +15,7 @@ export interface ProxyConfig
   readonly traces: string | undefined;
   readonly drainDeadline: number;
   readonly closeTimeout: number;
-  /** Exempts calls to undeclared host names from the default request timeout. See `DataPlaneConfig`. */
+  /** Whether the default request timeout is off for host names that the settings do not list. See `DataPlaneConfig`. */
   readonly sparesUndeclared?: boolean;
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];

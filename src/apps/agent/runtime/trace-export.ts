@@ -8,7 +8,7 @@ import type { ConfigChange } from "./change.ts";
 import type { ProxyConfig } from "./settings.ts";
 
 export interface TraceDependencies extends Pick<TracingOptions, "clock" | "random"> {
-  /** @returns `undefined` without a URL, or if the URL cannot be used */
+  /** @returns `undefined` if the URL is missing or unusable */
   openSpans(url: string | undefined): Promise<SpanWriter | undefined>;
 }
 

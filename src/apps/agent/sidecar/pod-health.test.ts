@@ -55,7 +55,7 @@ it("pod health follows the kubelet's result, and the agent runs no probes of its
   expect([seen, asked]).toEqual([[false, true, false, true], []]);
 });
 
-it("a pod stays unhealthy and labelled unselected until a current kubelet result shows that it is selected again", async () => {
+it("a pod that its Kubernetes Service stops selecting is unhealthy until it is selected again", async () => {
   const { hear, health, isHealthyAfter } = aPod([READY]);
   const config = agentConfigFrom({ flags: { service: "site", port: "80" }, env: {} });
   const marks: unknown[] = [];
@@ -94,7 +94,7 @@ it.each([
   },
 );
 
-it("the sidecar of a debug copy without the agent label registers no instances", () => {
+it("a sidecar registers no instances in a pod that was copied for debugging and lacks the agent label", () => {
   const instancesWith = (label: string, uid = "1") => {
     const sidecar = { host: "10.0.0.2", port: 15_003, leaveFile: "/leave", label, uid };
     const fileText = JSON.stringify({ sidecar });
@@ -119,7 +119,7 @@ it.each([
   [["ready", "unknown"], true],
   [["unavailable"], true],
 ])(
-  "with an exec probe and the stale kubelet results %j, the pod's health is %s",
+  "after the stale kubelet results %j, a pod with an exec probe counts as healthy: %s",
   async (states, is) => {
     const { hear, isHealthyAfter } = aPod([PORT], true);
     for (const state of states) hear(state, false);
@@ -164,7 +164,7 @@ it("an application without a probe is unhealthy after a restart until its port i
   ]);
 });
 
-it("a pod with an unhealthy instance may become ready if it waits for a readiness gate or its port stays closed", async () => {
+it("a sidecar does not block pod readiness while a readiness gate is pending or the port stays closed", async () => {
   const { hear, health, program, isHealthyAfter } = aPod([READY]);
   hear("gated");
   expect([await isHealthyAfter(0), health.isHeldBack]).toEqual([false, true]);

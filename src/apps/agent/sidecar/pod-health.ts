@@ -5,21 +5,21 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
 import { PodProbes, type ProbeDependencies, type SidecarSettings } from "./pod-probes.ts";
 
-/** How long a port must stay closed before `isHeldBack` applies; longer than the search for the application's address. */
+/** How long a port must stay closed before `isHeldBack` is true. Finding the application's address takes less time. */
 const CLOSED_MS = 10_000;
 
 /** How long a deselected pod keeps serving, so that callers can learn of the change and close their tunnels. */
 const UNSELECTED_GRACE_MS = 3_000;
 
-/** How long a pod keeps its unselected label after it is selected again, so that it is healthy before callers return. */
+/** How long the unselected label stays after a Service selects the pod again, so callers return to a healthy pod. */
 const RESELECTED_MS = 1_000;
 
 const ONLY_PORT =
   "the pod's readiness depends on a command or a gate, and the kubelet's verdict cannot be had, so an open port counts as ready";
 
 /**
- * Derives an instance's health from the kubelet's readiness result, which a replica relays. Without a current result,
- * the agent runs the pod's probes itself, starting from the last result. Other probes are passed through.
+ * Derives an instance's health from the kubelet's readiness result, which a replica relays. If that result is stale,
+ * the agent runs the pod's probes itself. Probes that do not follow the pod's readiness run unchanged.
  */
 export class PodHealth implements Prober {
   readonly #settings: SidecarSettings;
@@ -48,7 +48,10 @@ export class PodHealth implements Prober {
     return this.#markedUntilMs !== undefined;
   }
 
-  /** Whether the pod may become ready although unhealthy: it is unselected, gated, or ready with a closed port. */
+  /**
+   * Whether readiness ignores the instance's health: no Service selects the pod, a gate is pending, or the port stays
+   * closed.
+   */
   get isHeldBack(): boolean {
     if (this.#unselected || (this.#heard?.current && this.#heard.state === "gated")) return true;
     const { probes = [], needsKubelet = false } = this.#settings;
@@ -81,7 +84,7 @@ export class PodHealth implements Prober {
     this.#programHost = target.host;
     if (problem !== undefined) {
       [this.#openAt, this.#closedSinceMs] = [undefined, undefined];
-      // A refused connection is returned as is, so that the health check looks for the application at other addresses.
+      // Reports a refused connection unchanged, so that the health check tries the application's other addresses.
       const opened = this.#isFound ? undefined : await prober.probe(target, timeoutMs, signal);
       this.#isFound ||= opened?.ok === true;
       return opened?.isRefused ? opened : { ok: false, detail: problem, isStarting: true };

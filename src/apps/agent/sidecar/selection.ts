@@ -20,7 +20,7 @@ export function labelWhileUnselected(
 ): Reload {
   let config = first;
   const reloads = new SerialQueue();
-  /** Without `wanted`, applies the last configuration that was accepted. */
+  /** Reloads, adding the unselected label if needed. @param wanted default: the last accepted configuration */
   const marking = (wanted?: AgentConfig): ReturnType<Reload> =>
     reloads.run(async () => {
       const next = wanted ?? config;

@@ -24,7 +24,7 @@ function aSidecar(steps = new Set<string>()) {
   return { clock, state, drain, status };
 }
 
-it("/started passes when the agent is ready, and /serving keeps passing after it has passed once", async () => {
+it("the sidecar's /started and /serving probes pass once the agent is ready and serving", async () => {
   const { state, status } = aSidecar();
   const both = async () => [await status("/started"), await status("/serving")];
   expect(await both()).toEqual([503, 503]);
@@ -48,7 +48,7 @@ it("without a control plane, the kubelet's probes fail in a new pod, but pass in
   expect(await both({ isConnected: false })).toEqual([200, 200]);
 });
 
-it("/drained responds only after the drain, even if it is requested before the drain starts", async () => {
+it("the sidecar's /drained hook responds only after the drain has finished", async () => {
   const { clock, state, drain, status } = aSidecar();
   const hook = status("/drained");
   state.isAsked = true;

@@ -44,7 +44,7 @@ export function startKubeletPages(options: SidecarOptions): { pages: AdminRoutes
     "/started": () => answer(hasReached("connected", isConnected()) && isReady()),
     // Blocks a rolling update until the new pod is in the mesh. The application's own probe covers later failures.
     "/serving": () => answer(hasReached("served", isServing())),
-    // The kubelet also runs this hook when it restarts only the application's container; no drain starts in that case.
+    // Only waits for a drain, because the kubelet also calls this hook when just the application's container restarts.
     "/drained": async () => {
       await Promise.race([leaving.promise, pause(clock, LEAVE_EXPECTED_MS)]);
       await left;

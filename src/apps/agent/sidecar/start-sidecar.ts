@@ -23,7 +23,7 @@ import type { SidecarSettings } from "./pod-probes.ts";
 import { labelWhileUnselected } from "./selection.ts";
 import { type SidecarOptions, startKubeletPages } from "./sidecar.ts";
 
-/** How often to rejoin while a service's certificate is missing. Older replicas certify only the pod's account name. */
+/** The interval of new joins while a service has no certificate. Older replicas certify only the pod's account name. */
 const REJOIN_MS = 30_000;
 
 /** Settings that cannot be reloaded, because the pod's other containers received these addresses at creation. */

@@ -4,18 +4,18 @@ import type { PortChoice } from "../application/open-application.ts";
 export interface PortChoiceContext {
   readonly hasCommand: boolean;
   readonly hasIdentity: boolean;
-  /** Whether the agent left the default request port to another process at its first start. */
+  /** Whether another process held the default request port when the agent first started. */
   readonly hasYielded?: boolean;
 }
 
 /**
  * Decides which ports an agent may replace with free ones.
- *
- * Ports from a flag or a file are fixed, because other programs rely on them. With a command, `WEIR_*` variables count
- * as defaults: they often apply to a whole machine, and the command gets the agent's address from its environment.
- *
+ * Ports from a flag or a file never change, because other programs rely on them. If the agent runs a command, ports
+ * from `WEIR_*` variables may change: such variables often apply to a whole machine, and the command is told the
+ * agent's address.
  * Any local caller can use the agent's identity through the request port. So an agent with an identity avoids the
- * default port if it runs a command, or found that port in use before. Without instances, it requires that port.
+ * default port if the agent runs a command, or once found that port in use. An agent without instances requires that
+ * port.
  */
 export function choosePorts(
   config: ApplicationConfig,

@@ -20,7 +20,7 @@ export interface AgentStartOptions extends StartOptions {
   readonly command?: readonly string[];
 }
 
-/** A command reads these addresses from its environment, which cannot change while the command runs. */
+/** Settings that cannot be reloaded, because the running command has these addresses in its environment. */
 const IN_COMMAND_ENVIRONMENT = ["listen", "upstream"];
 
 /** @throws MeshError */

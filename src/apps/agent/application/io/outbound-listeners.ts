@@ -31,7 +31,7 @@ interface OutboundDependencies extends TcpListenerOptions {
   readonly servicePorts: { follow(port: ServicePort): () => void };
 }
 
-/** `security` applies only to `listen`, because clients of the other ports speak their service's protocol. */
+/** `security` applies only to the `listen` port, because clients of the other ports speak their service's protocol. */
 export function outboundListeners(
   { listen, mayMove, tcp, upstreams }: OutboundPorts,
   { admission, security, servicePorts, ...options }: OutboundDependencies,

@@ -17,7 +17,7 @@ export type AuthorityResult<Value> = Promise<{ readonly value: Value } | Authori
 
 export interface Challenge {
   readonly token: string;
-  /** The response body for the CA's HTTP request for the token. */
+  /** The body with which the gateway responds when the CA requests the token over HTTP. */
   readonly answer: string;
 }
 
@@ -49,7 +49,7 @@ export interface SavedOrder extends OpenedOrder {
   readonly key: string;
   /** The challenge that the gateway serves until the validation ends, even across a restart. */
   readonly challenge?: Challenge | undefined;
-  /** The last step that may have reached the authority. It is saved before the request is sent. */
+  /** The last order step whose request may have reached the CA. The step is saved before the request is sent. */
   readonly requested?: "validation" | "finalization" | undefined;
   /** Whether the CA rejected a request in the last attempt, or never finished validating. The order is still open. */
   readonly isRejected?: boolean | undefined;
@@ -97,7 +97,6 @@ export interface HostStore {
   hosts(): string[];
   /** Returns `undefined` if the host's file is missing or unusable. An unusable file is logged. */
   read(host: string): SavedHost | undefined;
-  /** @throws MeshError */
   write(saved: SavedHost): Promise<void>;
   remove(host: string): Promise<void>;
 }
@@ -106,7 +105,7 @@ export interface CertificateKeyOperations {
   /** This process's public key, with which other gateways encrypt certificates for it. */
   readonly publicKey: string;
   newKey(): string;
-  /** Puts the chain into the order that TLS needs. An unusable pair is returned unchanged. */
+  /** Sorts the certificate chain as TLS requires. An unusable certificate or key is returned unchanged. */
   normalized(pair: PemCertificatePair): PemCertificatePair;
   /** @returns the validity period, or an error message if the certificate does not match the key or the host */
   lifeOf(pair: PemCertificatePair, host: string): CertificateValidity | string;

@@ -154,7 +154,7 @@ test("without a control plane, a gateway orders only missing or overdue certific
   expect(fixture.issuedCount).toBe(2);
 });
 
-test("orders follow the Route's hosts, and a re-added host reuses its unexpired certificate", async () => {
+test("a host that is removed from a Route and added again reuses its unexpired certificate", async () => {
   const { fixture, a } = await twoGateways();
   fixture.hosts = ["new.example.com"];
   await fixture.pass(20);

@@ -19,7 +19,7 @@ import { AcmeSite, type SiteDependencies } from "./site.ts";
 /** The limit on concurrent orders. Certificate authorities allow about twenty requests per second. */
 const MAX_ORDERS = 5;
 
-/** The maximum wait for all gateways to serve a challenge; longer than a dead gateway's note takes to expire. */
+/** The maximum wait until all gateways serve a challenge. A dead gateway's report expires within this time. */
 const PRESENT_MS = 20_000;
 const PRESENT_POLL_MS = 100;
 
@@ -89,7 +89,7 @@ export class CertificateManager {
       site.isHurried = [site, ...this.#peers.of(site.host)].some(({ failure }) => failure);
   }
 
-  /** Readiness waits for the peers' certificates, but not for an order, whose challenge must reach this gateway. */
+  /** Readiness waits for the peers' certificates, but not for an order: the CA must be able to reach this gateway. */
   whyNotReady(): string[] {
     return this.#hasCaughtUp ? [] : ["it has not got the certificates of the other gateways yet"];
   }

@@ -104,7 +104,7 @@ async function newCertificateManager(
   return new CertificateManager({ runId, directory, authority, store, keys, clock, log });
 }
 
-/** Sends reports to the replica that serves the gateway's Watch stream, so reports follow its failover. */
+/** Sends certificate reports to whichever replica currently serves the gateway's Watch stream. */
 function reporter(
   runId: string,
   { namespace, service: route }: ExposedRouteRef,
@@ -123,7 +123,7 @@ function reporter(
     try {
       return await open.api.gateways.reportGateway({ runId, namespace, route, certificates, note });
     } catch (error) {
-      // Closes the channel, because a new channel has no backoff and uses a renewed identity certificate.
+      // Reconnects for the next report: a new gRPC channel has no backoff, and uses the renewed identity certificate.
       close();
       throw error;
     }

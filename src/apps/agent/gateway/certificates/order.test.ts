@@ -131,7 +131,7 @@ test("an ACME order is postponed if the CA asks for a long polling interval", as
   expect(await attempt()).toMatchObject({ kind: "away", retryAfterMs: 600_000 });
 });
 
-test("the saved ACME account is reused until its contact changes or the CA loses it", async () => {
+test("a gateway reuses its saved ACME account, and updates or recreates it only when necessary", async () => {
   const { mock, attempt, counts } = await aCustomer();
   const contacts = (): unknown[] => Array.from(mock.accounts.values(), ({ contact }) => contact);
   await attempt();

@@ -39,7 +39,7 @@ export interface OrderDependencies {
   readonly authority: AcmeAuthority;
   readonly keys: CertificateKeyOperations;
   readonly clock: Clock;
-  /** The authority's time, in milliseconds since 1970. */
+  /** The CA's current time, in milliseconds since 1970. */
   readonly wallMs: () => number;
   /** Resolves when all gateways serve the saved challenge, or the wait for one of them has timed out. */
   readonly present: (challenge: Challenge) => Promise<void>;
@@ -48,7 +48,7 @@ export interface OrderDependencies {
 
 type Outcome = Awaited<AuthorityResult<PemCertificatePair>>;
 
-/** Completes the site's saved order, or a new one. After a failure, the site keeps the order unless it is invalid or has expired. */
+/** Completes the host's saved order, or a new order. A failed order is kept unless it is invalid or has expired. */
 export async function completeOrder(
   site: AcmeSite,
   deps: OrderDependencies,
@@ -84,7 +84,7 @@ class OrderAttempt {
   readonly #deps: OrderDependencies;
   readonly #startedAtMs: number;
   readonly #expiresAtMs: number;
-  /** The step that an earlier attempt may have requested. */
+  /** The order step that an earlier attempt may already have sent to the CA. */
   readonly #inherited: SavedOrder["requested"];
   readonly #accepted = new Set<SavedOrder["requested"]>();
   #order: SavedOrder;
@@ -141,7 +141,7 @@ class OrderAttempt {
       state.status === "unknown" ? { kind: "away", problem: state.problem } : UNFINISHED;
     if (state.status === "ready")
       return this.#request("finalization", () => state.finalize(this.#site.host, key));
-    // A lagging database replica at the CA can report an earlier order state.
+    // The CA may report an outdated order state if its database replica lags.
     if (state.status !== "pending" || this.#order.requested === "finalization") return undefined;
     if (state.challenge.answer !== this.#order.challenge?.answer) {
       this.#accepted.delete("validation");
@@ -181,7 +181,7 @@ class OrderAttempt {
       this.#accepted.has("validation") &&
       isValidating(this.#site);
     if (!isStuck) return { ...this.#obstacle, retryAfterMs };
-    // Boulder never restarts a validation whose result it lost. Give up, so that another gateway's account can try.
+    // Let's Encrypt never restarts a validation whose result it lost. Give up, so another gateway's account can try.
     await this.#save({ isRejected: true });
     return { ...this.#obstacle, kind: "refused", retryAfterMs };
   }

@@ -4,7 +4,7 @@ import type { OrderDecisionInput } from "./core/turns.ts";
 import { type GatewayPeerNote, type PeerGateway, parsePeerNote } from "./note.ts";
 import type { AcmeSite, SiteDependencies } from "./site.ts";
 
-/** The characters that certificates may take in a note to peers: a third of the note, or about twenty certificates. */
+/** The maximum characters of certificates in a note to peers: a third of the note, or about twenty certificates. */
 const MAX_PARCELS_SIZE = 80_000;
 
 /** The state of the other gateways of a Route, as reported in the last coordination round. */
@@ -43,7 +43,7 @@ export class PeerGateways {
     return this.#byHost.get(host) ?? [];
   }
 
-  /** Stores the peers' notes, and imports the certificates in them. @param answer `undefined` without a control plane */
+  /** Stores the peers' reports and imports their certificates. `answer` is `undefined` without a control plane. */
   receiveNotes(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, AcmeSite>): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
     else this.#unsureSinceMs ??= this.#deps.clock.nowMs();

@@ -12,7 +12,7 @@ import type { CertificateManager } from "./certificate-manager.ts";
 /** The interval between coordination rounds. An order takes about six rounds. */
 const ROUND_MS = 1_000;
 
-/** The report interval without ACME, where only alarms use the reports. One report may be lost without expiring. */
+/** The report interval without ACME, when only alarms use reports. Short enough to tolerate one lost report. */
 const REPORT_MS = REPORT_LIFE_MS / 3;
 
 export interface CertificateReportDependencies {

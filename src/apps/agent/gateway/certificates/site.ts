@@ -30,7 +30,7 @@ export interface SiteDependencies {
 export class AcmeSite {
   readonly host: string;
   readonly file: RetriedSave;
-  /** The number of rounds in which this gateway has announced its claim; `undefined` without a claim. */
+  /** The number of rounds for which this gateway has announced that it wants to order; `undefined` if it does not. */
   claimedRounds: number | undefined;
   isOrdering = false;
   isHurried = false;
@@ -112,14 +112,18 @@ export class AcmeSite {
     return this.#save({ ...this.#saved, order: order && { ...order, directory } });
   }
 
-  /** Records a failed order. @param count consecutive failures across all gateways. @returns the backoff in ms */
+  /**
+   * Records a failed order.
+   * @param count the number of consecutive failures across all gateways
+   * @returns the backoff in ms
+   */
   recordFailure({ kind, problem, retryAfterMs }: AuthorityFailure, count: number): number {
     const waitMs = orderBackoffMs(kind, count, retryAfterMs);
     this.#wait({ kind, count, waitMs }, problem);
     return waitMs;
   }
 
-  /** Copies a peer's more recent failure, so that the backoff persists if that peer exits. */
+  /** Copies a peer's more recent order failure, so that the backoff continues if that peer exits. */
   adoptPeerFailure({ validFromMs, failure }: HostNote): void {
     if (failure === undefined || validFromMs !== (this.ownLife?.validFromMs ?? 0)) return;
     if (failure.count > (this.failure?.count ?? 0))

@@ -14,7 +14,7 @@ import type { NamedCertificate } from "../tls/named-certificates.ts";
 
 export interface AcceptorOptions {
   readonly admission: ProgramAdmission;
-  /** Whether a peer begins its connections with a PROXY header. */
+  /** Whether the address belongs to a load balancer, whose connections begin with a PROXY header. */
   readonly isBalancer: (address: string) => boolean;
   readonly refused: (why: string) => void;
   /** Selects the certificates for an SNI name. Omitted for a plaintext port. */

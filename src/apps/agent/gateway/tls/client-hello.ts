@@ -9,7 +9,7 @@ const MESSAGE_HEAD_BYTES = 4;
 const VERSION_AND_RANDOM_BYTES = 34;
 const SERVER_NAME = 0;
 
-/** A ClientHello is about two kilobytes in one record, which anti-censorship tools split into a few records. */
+/** The size limit. A ClientHello is usually 2 KB in one record; anti-censorship tools split it into a few records. */
 const MAX_HELLO_BYTES = 64 * 1_024;
 const MAX_RECORDS = 64;
 

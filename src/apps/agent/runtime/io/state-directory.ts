@@ -15,7 +15,7 @@ export interface CacheDirectory {
   mayWrite(): boolean;
 }
 
-/** Distinguishes an agent without an id from other agents that share its state directory. */
+/** Distinguishes agents that share a state directory and have no configured id. */
 export interface AgentDiscriminator {
   /** The agent's main port, as configured. */
   readonly address: string;
@@ -51,13 +51,12 @@ export function claimStateDirectory(
       if (!releases.has(file)) releases.set(file, lockFolder(stateDir, file));
       return true;
     } catch (error) {
-      // Only a lock held by another process counts. A read-only directory is allowed, and later writes report the
-      // error.
+      // Fails only if another process holds the lock. For a read-only directory, later writes report the error.
       return !isFolderLockedError(error);
     }
   };
   let hasName = lock(`agent-${digest}.lock`);
-  // A process that takes over the port of the running agent is its successor, even under a new id.
+  // A process that takes over the running agent's port is that agent's successor, even with a new id.
   const isSuccessor = !lock(portLock) && takeOver;
   const isFirst = !existsSync(subdirectory) && (!hasName || lock("agent.lock") || isSuccessor);
   const path = isFirst ? stateDir : subdirectory;
@@ -98,7 +97,7 @@ export function hasHostsFile(cache: CacheDirectory): boolean {
   return existsSync(hostsPathIn(cache));
 }
 
-/** Removes an unused subdirectory. Otherwise an agent whose start failed would keep using it after a restart. */
+/** Removes an empty subdirectory. Otherwise an agent that failed to start would keep using it after a restart. */
 function removeIfEmpty(folder: string): void {
   try {
     rmdirSync(folder);

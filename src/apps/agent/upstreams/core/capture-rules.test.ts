@@ -12,7 +12,7 @@ const OPTIONS = {
   allowed: ["10.0.0.0/8", "fd00::/8"],
 };
 
-test("capture rules redirect named upstreams but not local ports, and list exceptions before the reject rule", () => {
+test("the capture rules redirect upstream addresses, and block application ports except from allowed networks", () => {
   const { script, proofAddress } = captureRules(OPTIONS);
   expect(script.match(/\S.*dport.*/g)).toEqual([
     "ip daddr 127.129.0.1 tcp dport 5432 dnat ip to 127.130.0.9:15004",

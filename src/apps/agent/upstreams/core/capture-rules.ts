@@ -4,7 +4,7 @@ import { hash64 } from "../../../../shared/core/hash.ts";
 import { splitHostPort } from "../../../../shared/core/host-port.ts";
 
 export interface CaptureOptions {
-  /** A value that is stable across an agent's restarts, so that the agent replaces its own rules. */
+  /** A seed that stays the same across restarts, so that a restarted agent replaces its own nftables rules. */
   readonly salt: string;
   readonly upstreams: readonly PlacedUpstream[];
   readonly closedPorts: readonly number[];

@@ -20,7 +20,7 @@ const NFT = "/usr/sbin/nft";
 
 const PROOF_TIMEOUT_MS = 5_000;
 
-/** The interval between checks of the rules. A check costs one loopback connection. */
+/** The interval at which the agent verifies its nftables rules. A check costs one loopback connection. */
 const CHECK_MS = 1_000;
 
 const GONE =
@@ -29,12 +29,12 @@ const GONE =
 const NO_PRIVILEGES =
   "this change needs other --capture rules, and the agent lacks the privileges to set them. Run `weir capture` with the new settings as root, and restart the agent";
 
-/** Keeps the rules of one proxy in force: sets them, replaces them on a reload, and restores them after a firewall flush. */
+/** Installs one proxy's nftables rules, replaces them on a reload, and restores them after a firewall flush. */
 export class CaptureRuleManager {
   readonly #log: Log;
   #options: CaptureOptions | undefined;
   #rules: CaptureRules | undefined;
-  /** Removes the rules; `undefined` if `weir capture` set them instead of this process. */
+  /** Removes the nftables rules; `undefined` if `weir capture` installed them instead of this process. */
   #remove: (() => void) | undefined;
   /** Serializes changes and checks, so that a check never restores rules that a reload is replacing. */
   readonly #work = new SerialQueue();

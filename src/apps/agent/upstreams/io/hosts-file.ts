@@ -61,13 +61,13 @@ export function writeHosts(path: string, entries: ReadonlyMap<string, readonly s
   chmodSync(path, 0o644);
 }
 
-/** @returns a function that restores the current content of a file, or removes the file if it does not exist now */
+/** Returns a function that restores the file to its current content, or deletes the file if it does not exist now. */
 export function restorerOf(path: string): () => void {
   const content = existsSync(path) ? readFileSync(path) : undefined;
   return () => (content ? overwrite(path, content) : rmSync(path, { force: true }));
 }
 
-/** Writes in place, because a bind mount does not follow a rename. Truncates last, so the file is never empty. */
+/** Overwrites the file, because a bind mount does not follow a rename. Truncates last, so the file is never empty. */
 function overwrite(path: string, content: Buffer): void {
   const file = openSync(path, constants.O_WRONLY | constants.O_CREAT);
   try {
@@ -89,9 +89,9 @@ function systemText(): string {
 }
 
 export interface PrivateHostsFile {
-  /** Returns the wrapper to put before the program's command. The program keeps its pid, user and environment. */
+  /** Returns the arguments to put before the program's command. The program keeps its pid, user and environment. */
   prefix(env: Readonly<Record<string, string | undefined>>): string[];
-  /** Call it after the program has exited. */
+  /** Deletes the hosts file. Must not be called before the program has exited. */
   remove(): void;
 }
 

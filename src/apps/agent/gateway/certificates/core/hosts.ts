@@ -15,7 +15,7 @@ export function hostsOf({ rules = [] }: RouteSpec): string[] {
   return [...new Set(hosts.map((host) => host.toLowerCase()))].sort();
 }
 
-/** @param isHeld whether a host takes precedence when there are more than `MAX_HOSTS` hosts */
+/** @param isHeld returns true for the hosts to prefer when there are more than `MAX_HOSTS` */
 export function selectHostsToOrder(hosts: readonly string[], isHeld: (host: string) => boolean) {
   const names = hosts.filter(isDnsName).sort((a, b) => Number(isHeld(b)) - Number(isHeld(a)));
   const wanted = new Set(names.slice(0, MAX_HOSTS));

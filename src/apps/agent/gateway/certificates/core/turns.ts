@@ -22,7 +22,7 @@ export type OrderFailureKind = (typeof FAILURE_KINDS)[number];
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
-/** The longest backoff. Let's Encrypt's longest rate limits span a week, but refill within 34 hours. */
+/** The longest backoff. Let's Encrypt's longest rate limits span a week, but allow a new order within 34 hours. */
 export const MAX_ORDER_BACKOFF_MS = 48 * HOUR_MS;
 
 /**
@@ -53,7 +53,7 @@ const CLAIM_ROUNDS = 3;
 /** How long a gateway without peer contact waits before acting alone; longer than a control plane restart and settling. */
 export const ORDER_ALONE_AFTER_MS = 60_000;
 
-/** The state of one host that a gateway reports to the other gateways. */
+/** The certificate state of one host name, which a gateway reports to the other gateways. */
 export interface HostNote {
   readonly host: string;
   /** The start of the certificate's validity; 0 without a certificate from the current CA. */

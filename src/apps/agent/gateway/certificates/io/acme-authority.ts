@@ -97,7 +97,7 @@ async function validationOf(session: AcmeSession, order: Order): Promise<OrderSt
         status: "invalid",
         problem: "the authority offers no challenge of the type http-01",
       };
-    // Boulder responds with 409 if the validation is already running.
+    // Boulder, the server of Let's Encrypt, responds with 409 if the validation is already running.
     const validate = (): AuthorityResult<unknown> =>
       answerOf(session.post(url, {}).catch(tolerate(409)));
     return {
@@ -129,7 +129,7 @@ async function download(session: AcmeSession, url: string): Promise<OrderState> 
       status: "invalid",
       problem: "the issued chain contains something other than certificates",
     };
-  // Throws for a truncated download or a proxy's error page, so that the order is kept and retried.
+  // A truncated download or a proxy's error page must throw, so that the order is kept and retried.
   const isComplete = text.lastIndexOf("-----END CERTIFICATE-----") > text.lastIndexOf("-----BEGIN");
   if (!isComplete) throw new Error("its response is not a complete PEM chain");
   return { status: "valid", cert: text };

@@ -116,7 +116,7 @@ export class AcmeFolder implements HostStore, AccountStore {
     );
   }
 
-  /** Logs an unusable file and returns `undefined`, so that one bad file does not block the other sites. */
+  /** Logs an unusable file and returns `undefined`, so that one bad file does not block the other hosts. */
   #read<Content>(
     name: string,
     format: FileFormat,

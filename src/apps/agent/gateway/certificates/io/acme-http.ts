@@ -4,7 +4,7 @@ import { printableAscii } from "../../../../../shared/core/text.ts";
 import { sendRequest, trustContext } from "../../../../../shared/http/http-request.ts";
 import type { AuthorityFailure } from "../acme.ts";
 
-/** The limit for one request. An authority may issue the certificate before it responds. */
+/** The timeout of one ACME request. It is long because a CA may issue the certificate before responding. */
 const TIMEOUT_MS = 30_000;
 
 /** A certificate chain has a few kilobytes. */
@@ -91,7 +91,7 @@ export function acmeHttp(
   const tls = protocol === "https:" ? { secureContext: trustContext({ ca }) } : {};
   const limits = { timeoutMs: TIMEOUT_MS, maxBodyBytes: MAX_RESPONSE_BYTES };
   return async (method, url, body) => {
-    // A URL from a response must not downgrade the connection.
+    // A URL from the CA's response must not downgrade HTTPS to HTTP.
     const given = new URL(url).protocol;
     if (given !== protocol)
       throw new Error(`Protocol "${given}" not supported. Expected "${protocol}"`);

@@ -30,7 +30,7 @@ test("account and host files are private and survive a restart, even with two co
   expect(modes).toEqual([0o700, 0o600, 0o600]);
 });
 
-test("a corrupt ACME file is set aside, and a file from a later release is left untouched", async () => {
+test("the ACME store renames a corrupt file, but does not touch a file from a newer release", async () => {
   const { store, path, problems } = aFolder();
   await store.write(SAVED);
   writeFileSync(path(HOST), readFileSync(path(HOST)).subarray(0, -1));

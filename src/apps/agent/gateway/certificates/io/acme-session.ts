@@ -44,7 +44,7 @@ export class AcmeSession {
     this.#http = acmeHttp(options.directory, options.ca, options.softwareVersion);
   }
 
-  /** Downloads the directory again. `wallMs` is the authority's time, if the response has a date. */
+  /** Downloads the ACME directory again. `wallMs` is the CA's time, from the response's Date header. */
   async readDirectory(): Promise<Directory & { readonly wallMs: number | undefined }> {
     const { directory } = this.#options;
     const { json, headers } = successful(await this.#http("GET", directory));
@@ -67,7 +67,7 @@ export class AcmeSession {
   async post(url: string, payload?: object): Promise<AcmeResponse> {
     this.#accountUrl ??= this.#openAccount().catch((error: unknown) => {
       this.#accountUrl = undefined;
-      // Wrapped so that an account error is not mistaken for an error of the resource at `url`.
+      // Wraps the error, so that an account failure is not mistaken for a failure of the resource at `url`.
       throw new Error("the account cannot be registered", { cause: error });
     });
     const accountUrl = await this.#accountUrl;
@@ -81,7 +81,7 @@ export class AcmeSession {
     }
   }
 
-  /** The account is loaded lazily, because this process's predecessor may have created it after this process started. */
+  /** Loaded lazily, because the previous gateway process may have created the account after this process started. */
   get #saved(): SavedAccount {
     this.#account ??= this.#options.store.readAccount() ?? { key: generateKey() };
     return this.#account;
@@ -97,7 +97,7 @@ export class AcmeSession {
     const payload = { termsOfServiceAgreed: true, ...(email !== undefined && { contact }) };
     const response = await this.#signed(await this.urlOf("newAccount"), payload, undefined);
     const url = locationOf(response, directory);
-    // For an existing account, the CA ignores the contact in this request, so it is set separately.
+    // The CA ignores this request's contact if the account already exists, so a second request sets the contact.
     const hasContact =
       response.status === 201 || known?.email === email || (await this.#setContact(url, contact));
     this.#account = {
