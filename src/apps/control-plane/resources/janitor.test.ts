@@ -82,7 +82,7 @@ test("a replica that does not lead clears nothing until it leads", async () => {
   expect(policies.calls).toEqual(["Policy/default/a 1 term 9", "Policy/default/b 2 term 9"]);
 });
 
-test("the janitor stops clearing when its replica loses leadership during a write", async () => {
+test("the cleanup of deleted resources stops when its replica loses leadership", async () => {
   policies.meanwhile = () => {
     term = undefined;
   };
@@ -105,7 +105,7 @@ test("the cleanup of deleted resources retries a failed write an hour later", as
   ]);
 });
 
-test("the janitor starts no write after it is stopped", async () => {
+test("the cleanup of deleted resources starts no write after it is stopped", async () => {
   policies.meanwhile = () => janitor.stop();
   await pass(3 * HOUR_MS);
   expect(policies.calls).toEqual(["Policy/default/a 1 term 7"]);

@@ -60,13 +60,13 @@ export interface ValueSigner {
   sign(revision: NewRevision): string | undefined;
   /** @param mac `undefined` for an unsigned value */
   accepts(revision: NewRevision, mac: string | undefined): boolean;
-  /** Returns the data for verifying guard resources; `undefined` while the store's clients are trusted. */
+  /** Returns the data for verifying security resources; `undefined` while the store's clients are trusted. */
   guarding?(): GuardVerification | undefined;
 }
 
 /** Data for verifying that the store lacks no change of a guard resource (see `core/guards`). */
 export interface GuardVerification {
-  /** The number of guard changes that the certificate authority has recorded. */
+  /** The number of changes to security resources that the certificate authority has recorded. */
   readonly leastCount: number;
   readonly hasEarlierReplica: boolean;
 }

@@ -104,7 +104,7 @@ test("the number of resources is limited; a deletion makes room", async () => {
   await resources.apply([note("more")], ANY);
 });
 
-test("the total size of resources is limited, and so is the size of a list page", async () => {
+test("a resource is rejected if all resources together would exceed 64 MiB", async () => {
   const plane = aControlPlane(new FakeClock(), { kinds: [NOTE] });
   const text = "x".repeat(MAX_SPEC_BYTES - '{"text":""}'.length);
   await plane.resources.apply(

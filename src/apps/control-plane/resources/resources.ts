@@ -105,7 +105,7 @@ export class Resources {
     return kept.flatMap((one) => one ?? written.splice(0, 1));
   }
 
-  /** Skips a change to a resource that the control plane manages, because a saved copy would revert its state. */
+  /** Skips a change to a resource that the control plane manages, because applying a saved file would revert it. */
   #kept({ key, spec, etag }: Change): ResourceChangeResult | undefined {
     const { name, writtenBy } = this.kindOf(splitResourceKey(key).kind);
     const revision = this.store.history.newest(key);

@@ -10,7 +10,7 @@ export const DIGEST_INTERVAL_MS = 10_000;
 /** A replica that has missed three digests is assumed to have stopped, or to have no resources. */
 const FORGET_AFTER_MS = 3.5 * DIGEST_INTERVAL_MS;
 
-/** A new replica requests digests within this time of discovering a peer, before it becomes ready. */
+/** A new replica asks a peer for its resource digest within this time of discovering it, before becoming ready. */
 const ASK_WITHIN_MS = 250;
 
 const report = z.object({

@@ -16,7 +16,7 @@ export class WatchAccessDecisions implements AuthorizedStream {
   readonly end: AuthorizedStream["end"];
   readonly #guard: Guard;
   #wasAllowed: Map<ServiceKey, boolean> | undefined;
-  /** The rules that applied when `MAX_NAMES` was first exceeded. */
+  /** The rules that applied when the stream first had more than `MAX_NAMES` decisions to remember. */
   #overflowedIn: object | undefined;
 
   constructor(guard: Guard, caller: Principal, end: AuthorizedStream["end"]) {

@@ -64,7 +64,7 @@ test("a permission error names the caller, the missing right and the grant that 
   expect(verdict(plane, "reader/ci2", "drain", "shop/cart").allowed).toBe(false);
 });
 
-test("only operators change rights, in any mode and with any grant", async () => {
+test("only an operator can change a Rights resource, even in permissive mode", async () => {
   const { apply } = aSecuredPlane("permissive");
   await apply({ grants: [{ to: ["reader/*"], verbs: ["policy", "admin"], on: ["*"] }] });
   for (const by of ["anonymous", "reader/a", "default/orders"])
@@ -74,14 +74,14 @@ test("only operators change rights, in any mode and with any grant", async () =>
   await expect(apply({ ports: { dns: "operator/a" } })).rejects.toThrow("must be reader/NAME");
 });
 
-test("a cluster without identities allows everything except changes of rights, and records no instance owner", () => {
+test("before `weir init`, any caller may do anything except manage identities and rights", () => {
   const plane = aControlPlane(new FakeClock());
   expect(verdict(plane, "anonymous", "admin", "*").allowed).toBe(true);
   expect(verdict(plane, "operator/a", "identity", "*").reason).toContain("weir init");
   expect(register(plane, "default/orders").instance).not.toHaveProperty("registeredBy");
 });
 
-test("a service does not see the rights that are stored in its namespace", async () => {
+test("a service cannot list the Rights resources of its own namespace", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   await apply({});
   const list = (name: string) =>
@@ -90,7 +90,7 @@ test("a service does not see the rights that are stored in its namespace", async
   expect(list("reader/a").items).toHaveLength(1);
 });
 
-test("an instance belongs to the identity that registered it", async () => {
+test("a caller cannot replace, renew or deregister an instance that another identity registered", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   const { registry } = plane.access;
   await apply({ grants: [{ to: ["reader/m"], verbs: ["register", "deregister"], on: ["*"] }] });
@@ -108,7 +108,7 @@ test("an instance belongs to the identity that registered it", async () => {
   expect(await registry.deregister(aCaller("operator/a"), aLeaseKey("a"))).toBe("r2");
 });
 
-test("another replica knows an instance's owner, and counts the instance against the owner's quota", async () => {
+test("a peer replica counts an instance against the quota of the identity that registered it", async () => {
   const pair = new ReplicaPair();
   const trust = () => ({
     trustDomain: "weir",
@@ -134,7 +134,7 @@ test("a service's identity can take over an instance that was registered without
   expect(plane.rights.usage.instancesOf(ORDERS)).toBe(1);
 });
 
-test("an instance's owner is saved and replicated, and a client cannot set it", () => {
+test("the identity that registered an instance is saved and replicated, but cannot be set by a client", () => {
   const { instance, state, service, id } = register(
     aSecuredPlane("strict").plane,
     "default/orders",
@@ -157,7 +157,7 @@ test.each([
   ["0x7f000001", "192.0.2.7", false],
   ["169.254.0.1", "127.0.0.1", false],
   ["fe80::1", "127.0.0.1", false],
-])("by default, %s may be registered from %s: %s", (host, peer, is) => {
+])("the default address check judges the host %s registered by a caller at %s (allowed: %s)", (host, peer, is) => {
   expect(isHostAllowedByDefault(host, peer)).toBe(is);
 });
 

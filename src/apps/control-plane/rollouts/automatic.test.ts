@@ -31,7 +31,7 @@ test("under a Policy, a new version has no weight until its rollout starts autom
   expect(service.spec()?.from).toBeUndefined();
 });
 
-test("a version that replaces the old version at once is adopted, and is the baseline for the next rollout", async () => {
+test("a new version that replaces all old instances at once is accepted without a comparison", async () => {
   const service = aRolloutService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
@@ -65,7 +65,7 @@ test.each([true, false])(
   },
 );
 
-test("a version that serves while the old version is down does not become the next rollout's baseline", async () => {
+test("an untested version that serves during an outage is not used as the next rollout's old version", async () => {
   const service = aRolloutService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);

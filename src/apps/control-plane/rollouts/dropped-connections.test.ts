@@ -67,6 +67,6 @@ test.each([
   ["speaks a one-way protocol", LISTENS, LISTENS],
   ["hangs up after a message like the old version", DROPS, DROPS],
   ["closes one-way connections sooner than their clients", LISTENS, DROPS],
-])("a version that %s is promoted", async (_, old, fresh) => {
+])("a new version that %s is promoted", async (_, old, fresh) => {
   expect(await outcomeOf(old, fresh)).toMatch(/^promoted/);
 });

@@ -16,7 +16,7 @@ describe("a step does not pass", () => {
   test.each([
     ["all traffic", {}],
     ["the new version's traffic", { v1: [100] }],
-  ] as const)("a step does not pass after %s has stopped", async (_, rest) => {
+  ] as const)("a rollout does not advance after %s has stopped", async (_, rest) => {
     const service = await aRollout({ stepTimeMs: 20_000, stepTimeoutMs: 30_000 });
     await service.run(4, EQUAL_TRAFFIC);
     await service.run(40, rest);
@@ -43,7 +43,7 @@ describe("a step does not pass", () => {
     ["both versions", { v1: [0, 0, 0, 20], v2: [0, 0, 0, 5] }],
     ["the old version", { v1: [0, 0, 0, 20] }],
   ] as const)(
-    "a step does not pass if %s had only long-lived connections",
+    "a rollout does not advance if %s had only long-lived connections",
     async (_, open) => {
       const service = await aRollout({ stepTimeoutMs: 30_000 });
       await service.run(40, open);
@@ -133,7 +133,7 @@ describe("the status names a retired version", () => {
     ],
     ["promote", EQUAL_TRAFFIC, 100, "version=v1 is retired but still receives traffic"],
   ] as const)(
-    "after %s, the status reports a retired version until its traffic (%j) stops",
+    "after a rollout's %s command, the status reports the retired version until its traffic %j stops",
     async (action, traffic, servedPercent, text) => {
       const service = await aRollout();
       await service.run(5, EQUAL_TRAFFIC);

@@ -99,7 +99,7 @@ async function write(
   return { ...statusOf(service, rollout, rollouts), exceptions };
 }
 
-/** Lists waiting versions, and the rules that bypass the rollout's share. Omits Routes the caller may not list. */
+/** Lists versions that await a rollout, and rules that bypass its traffic split, in Routes visible to the caller. */
 function exceptionsOf(
   { discovery, guard, rollouts }: Parts,
   caller: Principal,
@@ -132,7 +132,7 @@ function beforeEnd(
     .find((spec) => spec.startedAtMs === startedAtMs && !isRolloutFinished(spec));
 }
 
-/** A replica that has just started would assume that versions it has not learned of yet have no instances. */
+/** Rejects commands at a replica that has just started, because the replica may not know all instances yet. */
 function checkSettled({ discovery }: Parts): void {
   if (discovery.isComplete) return;
   const message = "this replica has not heard from all instances yet; try again in a moment";

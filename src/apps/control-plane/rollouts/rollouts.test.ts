@@ -21,7 +21,7 @@ test.each([false, true])(
   },
 );
 
-test("a step with too few requests raises an alarm and reaches no verdict", async () => {
+test("a rollout step with too few requests raises an alarm and does not advance", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { stepTimeoutMs: 30_000 });
@@ -58,7 +58,7 @@ test("a fault that hits both versions alike rolls nothing back", async () => {
   expect((await service.status()).isOver).toBe(false);
 });
 
-test("at 100 % the new version is compared with the old version's earlier requests", async () => {
+test("in its last step, a rollout compares the new version with the old version's earlier requests", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { steps: [50, 100] });
@@ -74,7 +74,7 @@ test("at 100 % the new version is compared with the old version's earlier reques
   expect(await service.status()).toMatchObject({ state: "rolled-back", step: 1 });
 });
 
-test("a dependency that starts failing at the 100 % step causes no rollback", async () => {
+test("a rollout is not rolled back because a dependency starts failing during the last step", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2", { steps: [50, 100] });
@@ -85,7 +85,7 @@ test("a dependency that starts failing at the 100 % step causes no rollback", as
   expect((await service.status()).state).toBe("promoted");
 });
 
-test("a rollout waits for the new version's first instance, and is rolled back when its last instance is removed", async () => {
+test("a rollout is rolled back when the new version loses its last instance, but not before it gets its first", async () => {
   const service = aRolloutService("v1");
   await service.run(1);
   await service.start("v2");
@@ -115,7 +115,7 @@ test("a retired version stays retired in the next rollout, unless it is that rol
   expect(service.retired()).toEqual([{ version: "v2" }]);
 });
 
-test("versions stay retired while they are down, including a version that was down at the promotion", async () => {
+test("a retired version stays retired while it has no instances", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -197,7 +197,7 @@ test("a Rollout resource cannot be changed by `weir apply` or by a rollback", as
   expect(service.spec()).toBeUndefined();
 });
 
-test("a Route that overrides the rollout's share is rejected, and the status lists rules that pin a version", async () => {
+test("a Route that would override a running rollout's traffic split is rejected", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -216,7 +216,7 @@ test("a Route that overrides the rollout's share is rejected, and the status lis
   expect((await service.change("abort")).exceptions).toEqual([expect.stringContaining("retired")]);
 });
 
-test("a replaced version that runs alone becomes the next rollout's old version, but an aborted version does not", async () => {
+test("a version that was replaced and then redeployed by hand serves as the next rollout's old version", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");

@@ -153,7 +153,7 @@ test("no bypass warning is given if the guarded rule also lists the host, or for
   expect(bypassedGuards(compileRouteSpec({ rules }))).toEqual([]);
 });
 
-test("a Route converted for an earlier release keeps the rules that the release can protect, and rejects other requests", () => {
+test("a Route converted for older agents returns 503 only for rules whose restrictions they cannot enforce", () => {
   const otherIssuers = [{ ...jwt, issuer: "c", claimHeaders: { user: "sub" } }];
   const route: RouteSpec = {
     errorPages: [{ body: "Sorry" }],
@@ -237,7 +237,7 @@ test.each<RouteSpec>([
       { matches: [{ path: { regex: "/\\admin|/[[:digit:]]" }, headers: { v: { regex: "\\z" } } }] },
     ],
   },
-])("the Route %j is converted for earlier releases to valid Routes that fail closed", (route) => {
+])("older agents receive a valid Route that returns 503 if they cannot enforce the Route %j", (route) => {
   for (const kind of ["FilteredRoute", "Route"]) {
     const { backend } = decisionFor(compileRouteSpec(formOf(kind, route)), {
       host: "a",

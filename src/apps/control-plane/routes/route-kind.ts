@@ -28,7 +28,7 @@ export const ROUTE: ResourceKind<RouteSpec> = {
     if (hasFilterFields(spec) || usesGroups(spec)) return "route-filters";
     return hasLaterFields(spec) ? "route-backends" : undefined;
   },
-  // Agents save every form, so an agent of an earlier release that loads the saved file also fails closed.
+  // Agents save a variant of the Route for each release, so a downgraded agent also rejects restricted requests.
   deliveredAs(json) {
     const { data } = routeSchema.safeParse(JSON.parse(json));
     if (data === undefined || !(hasFilterFields(data) || hasGuardFields(data))) return undefined;
@@ -46,7 +46,7 @@ export const ROUTE: ResourceKind<RouteSpec> = {
 
 /**
  * Serializes a Route for an earlier release, dropping protected headers (such as `proxy-user`) from `remove` lists.
- * Otherwise an agent would reject the Route and keep its previous, unguarded rules.
+ * Otherwise an agent would reject the Route and keep its previous rules, which lack the access restrictions.
  */
 function earlierForm(route: RouteSpec): string {
   return JSON.stringify(route, (key, value: unknown) =>

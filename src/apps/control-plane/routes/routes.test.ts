@@ -87,13 +87,13 @@ test.each([
   [{ headers: { a: { prefix: "1" } } }, { headers: { a: { prefix: "12" } } }, true],
   [{ headers: { a: "1" } }, { headers: { a: { prefix: "1" } } }, false],
   [{ host: "*.example" }, { host: "a.example" }, false],
-])("after a rule for %j, a rule for %j is unreachable: %s", (first, second, isHidden) => {
+])("a Route review detects a rule hidden by an earlier rule (first %j, second %j, hidden: %s)", (first, second, isHidden) => {
   const rules = [first, second].map((match) => ({ matches: [match] }));
   const expected = isHidden ? ["rule rule-2 is unreachable: rule-1 takes all of its requests"] : [];
   expect(withOrders("v1").warnings({ rules })).toEqual(expected);
 });
 
-test("a service without instances exists while its Route forwards to another service", async () => {
+test("a service without instances is discoverable while its Route forwards to another service", async () => {
   const { plane } = withOrders("v1");
   const api = "default/api" as ServiceKey;
   await apply(plane, { rules: [{ backends: [{ service: "orders" }] }] }, "api");
@@ -198,7 +198,7 @@ const EXAMPLES = ["routes", "timeouts", "gateway", "gateway-rules", "gateway-tok
   (page) => [...markedCodeBlocksIn(`docs/tasks/${page}.md`, "route")],
 );
 
-test.each(EXAMPLES)("the example %s is valid", async (_, text) => {
+test.each(EXAMPLES)("the documentation's example Route %s is valid", async (_, text) => {
   await expect(apply(withOrders().plane, parse(text).spec)).resolves.toHaveLength(1);
   expect(withOrders().warnings(parse(text).spec).join()).not.toContain("requests from rule");
 });

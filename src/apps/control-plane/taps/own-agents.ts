@@ -22,7 +22,7 @@ const MAX_NAMED_GAPS = 10;
 /** The smallest fraction of a poll's request limit that one agent gets, so that idle agents do not starve it. */
 const LEAST_SHARE = 1 / 20;
 
-/** The timeout for an agent's response. A tap must not expire within this, the bus delay and one poll interval. */
+/** The timeout for an agent's response. A tap's expiry time must exceed this plus bus delay and poll interval. */
 export const TAP_ANSWER_TIMEOUT_MS = 1_500;
 
 export interface OwnAgentsOptions {

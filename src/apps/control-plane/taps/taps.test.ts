@@ -81,7 +81,7 @@ async function ended<T>(running: Promise<T>): Promise<T> {
 const poll = (query: Partial<TapQuery> = {}): Promise<TapBatch> => ended(start(query));
 const gaps = async (): Promise<string[]> => (await poll()).gaps.map(({ message }) => message);
 
-test("a tap poll returns requests from calling and serving agents at all replicas, or from one chosen agent", async () => {
+test("a tap collects requests from the agents of all replicas", async () => {
   agentAt(one, "a").calling();
   const refused = aTappedRequest({ outcome: "refused", refusedBy: "access" });
   agentAt(two, "b", { served: ["default/orders"] }).answer = { requests: [refused] };

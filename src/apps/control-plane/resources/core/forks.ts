@@ -32,8 +32,8 @@ export function whyForked(known: KnownStoreState, found: FetchedStoreState): str
 }
 
 /**
- * Explains which changes to authorization resources (see `isGuard`) the shared store lacks; `""` if none. Any NATS
- * client may have replaced the store's content or marked the store as repaired.
+ * Explains which changes to security resources (Access, BackendTls, Rights) the shared store lacks; `""` if none. Any
+ * NATS client may have replaced the store's content or marked the store as repaired.
  * @param leastCount the number of such changes that the cluster is known to have made
  */
 export function whyGuardsMissing(
@@ -53,8 +53,8 @@ function isLost(own: Revision, stored: Revision | undefined): boolean {
 }
 
 /**
- * Returns the writes, in order, that restore a replica's resources and their history to the shared store. Resources
- * that only the store has are kept, and so are its newer changes of guards (see `isGuard`).
+ * Returns the writes, in order, that restore a replica's resources and their history to the shared store. The writes
+ * keep resources that only the store has, and the store's newer changes to security resources.
  */
 export function planRepairWrites(own: ResourceHistory, stored: ResourceHistory): NewRevision[] {
   return own.latest().flatMap((newest) => {

@@ -31,13 +31,13 @@ test.each([
   ["an unsigned deletion", at(3, "nats-3", undefined), false, OF_AN_EARLIER_RELEASE, false, false],
   ["an unsigned deletion of nothing", at(3, "nats-3", undefined), false, [], false, true],
 ])(
-  "isAuthenticRevision accepts or rejects a stored guard revision: %s",
+  "isAuthenticRevision correctly judges a stored revision of a security resource: %s",
   (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
     expect(isAuthenticRevision({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
   },
 );
 
-test("only changes of guard resources are counted, and the count survives an uncounted deletion", () => {
+test("only changes to security resources are counted, and a deletion does not reset the count", () => {
   const route = keyOf("Route");
   const history = new ResourceHistory([
     ...COUNTED,

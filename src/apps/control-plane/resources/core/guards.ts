@@ -32,7 +32,7 @@ export function maxChangeCount(revisions: readonly Revision[]): number {
   return Math.max(0, ...revisions.map(changeCountOf));
 }
 
-/** Returns `changeId` with the next change count appended if the resource is a guard, otherwise unchanged. */
+/** Returns `changeId`, with the next change count appended if the resource is a security resource. */
 export function withNextChangeCount(
   changeId: string,
   key: ResourceKey,
@@ -41,7 +41,7 @@ export function withNextChangeCount(
   return isGuard(key) ? `${changeId}#${maxChangeCount(history.kept(key)) + 1}` : changeId;
 }
 
-/** Sums the change counts of all guards. Deletions are retained, so a lower sum reveals a missing change. */
+/** Sums the change counts of all security resources, even deleted ones. A lower sum reveals a missing change. */
 export function totalGuardChanges(history: RetainedRevisions & { latest(): Revision[] }): number {
   const guards = history.latest().filter(({ key }) => isGuard(key));
   return guards.reduce((sum, { key }) => sum + maxChangeCount(history.kept(key)), 0);
@@ -49,7 +49,7 @@ export function totalGuardChanges(history: RetainedRevisions & { latest(): Revis
 
 export interface IncomingGuardRevision {
   readonly revision: Revision;
-  /** False only for a deletion: other unsigned values are rejected earlier. */
+  /** Can be false only for a deletion. An unsigned revision with a spec is rejected before this check. */
   readonly isSigned: boolean;
   /** The known revisions of the same resource in the same store. */
   readonly known: readonly Revision[];
@@ -57,7 +57,7 @@ export interface IncomingGuardRevision {
   readonly hasEarlierReplica: boolean;
 }
 
-/** Whether a stored revision of a guard resource was written by a replica and is not a replay of an old one. */
+/** Whether a replica wrote this stored revision of a security resource, and the revision is not a replay. */
 export function isAuthenticRevision({
   revision,
   isSigned,

@@ -21,7 +21,7 @@ const random = '{"balancing":"random"}';
 const revisionsOf = (key: ResourceKey): number[] =>
   resourceHistory.of(key).map(({ revision }) => revision);
 
-test("a cleared policy has no history, only a marker", () => {
+test("erasing a deleted policy's history leaves only a marker revision", () => {
   resourceHistory.record(decided(orders, 1, { spec: random }));
   resourceHistory.record(decided(orders, 2));
   resourceHistory.record(decided(orders, 3, { clearedInTerm: 5 }));
@@ -40,7 +40,7 @@ test("a policy created after its history was erased is not affected by an old re
   expect(resourceHistory.get(orders)?.revision).toBe(4);
 });
 
-test("ResourceHistory ignores a clear by a former leader, and accepts a clear by the current leader", () => {
+test("only the current leader can erase a deleted resource's history", () => {
   resourceHistory.record(decided(orders, 1, { spec: random }));
   resourceHistory.record(decided(orders, 2));
   resourceHistory.record(decided(carts, 3));
@@ -56,7 +56,7 @@ test("ResourceHistory ignores a clear by a former leader, and accepts a clear by
   expect(revisionsOf(orders)).toEqual([]);
 });
 
-test("a history rebuilt from its revisions still rejects the terms of former leaders", () => {
+test("a restored resource history still ignores an erase request from a former leader", () => {
   resourceHistory.record(decided(orders, 1, { clearedInTerm: 5 }));
   resourceHistory.record(decided(carts, 2, { clearedInTerm: 9 }));
   resourceHistory.record(decided(orders, 3, { spec: random }));

@@ -47,7 +47,7 @@ export class StreamUsage {
     return this.#depthWithin(bytes, limit, (messages, age) => messages[age]);
   }
 
-  /** Like `depthWithin`, but assumes that each key at the depth limit receives more messages of its latest size. */
+  /** Like `depthWithin`, but assumes that keys with a full history keep receiving messages of their latest size. */
   depthToGrowWithin(bytes: number, limit: number): number {
     return this.#depthWithin(bytes, limit, (messages, age) =>
       messages.length < this.depth ? messages[age] : (messages[age] ?? messages[0]),

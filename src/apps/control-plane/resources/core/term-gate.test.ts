@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { TermGate } from "./term-gate.ts";
 
-test("a former leader is rejected after the first write of the next one", () => {
+test("a write by a former leader is rejected once a newer leader has written", () => {
   const gate = new TermGate();
   expect([3, 3, 7, 3, 7].map((term) => gate.admits(term))).toEqual([true, true, true, false, true]);
 });

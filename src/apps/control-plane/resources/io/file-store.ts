@@ -24,8 +24,8 @@ import { fileChunks, fileFromJson } from "./stored-json.ts";
 
 /**
  * Opens a single server's store: one file, which each change replaces. Only the process that holds the folder's lock
- * may write it. An unusable file is moved aside and reported in the store's `problem`. Guards (see `isGuard`) are also
- * kept in a second file, because their loss would admit unauthorized callers.
+ * may write it. An unusable file is moved aside and reported in the store's `problem`. Security resources are also kept
+ * in a second file, because their loss would admit unauthorized callers.
  * @throws MeshError STORAGE_FAILED when the file exists but cannot be read.
  */
 export function openFileStore(path: string, clock: Clock): ResourceStore {
@@ -58,7 +58,7 @@ export function openFileStore(path: string, clock: Clock): ResourceStore {
   });
 }
 
-/** Returns a function that saves the latest revision of each guard resource, unless the file is up to date. */
+/** Returns a function that saves the latest revision of each security resource, unless the file is up to date. */
 function guardWriter(
   path: string,
   inFile: readonly Revision[],

@@ -15,7 +15,7 @@ const stored = (name: string, revision: number): Revision =>
     1,
   );
 
-test("a revision that is superseded and removed while the stream is read is not reported as lost", async () => {
+test("a revision that is replaced while the replica reads the stream raises no data loss alarm", async () => {
   const [orders, carts, newer] = [stored("orders", 1), stored("carts", 2), stored("orders", 3)];
   let held = [orders, carts];
   const bucket = {
@@ -35,7 +35,7 @@ test("a revision that is superseded and removed while the stream is read is not 
   expect([copy.alarm, copy.history.lastRevision]).toEqual(["", 3]);
 });
 
-test("a replica with an empty disk notifies its listeners of a deletion that it reads", async () => {
+test("a replica without saved resources notifies its listeners of a deletion that it finds in NATS", async () => {
   const content = { ...stored("orders", 2), spec: undefined };
   const bucket = {
     usage: new StreamUsage(1),
@@ -57,7 +57,7 @@ test.each([
   { partialReads: 1, first: /^$/ },
   { partialReads: 3, first: /lacks revision 2/ },
 ])(
-  "$partialReads partial reads from a lagging NATS server raise no lasting alarm",
+  "a replica raises no lasting alarm when a lagging NATS server omits messages in $partialReads reads",
   async ({ partialReads, first }) => {
     const held = [stored("orders", 1), stored("carts", 2)];
     let reads = 0;

@@ -45,7 +45,7 @@ export class NatsFollower {
   found: BucketState | undefined;
   /** The stream's content at the last full read; kept only while the stream is not trusted. */
   untrusted: ResourceHistory | undefined;
-  /** True once an operator has confirmed this replica's resources. Skips the check for lost authorization changes. */
+  /** True once an operator has confirmed this replica's resources. Skips the minimum count of security changes. */
   isVouchedFor = false;
   readonly listeners = new Set<(key: ResourceKey) => void>();
   readonly untrustedListeners = new Set<(read: ResourceHistory) => void>();
@@ -55,7 +55,7 @@ export class NatsFollower {
   readonly #options: FollowerOptions;
   /** The stream's latest revision when the watch started. */
   #startRevision = 0;
-  /** The stream's message count minus the number of messages that the watch reported, capped at 0. */
+  /** The number of messages that the watch reported beyond the stream's own count, as a negative number or 0. */
   #surplus = 0;
   #stopWatch: () => void = () => undefined;
   #reading: Promise<void> | undefined;
@@ -102,7 +102,7 @@ export class NatsFollower {
     return this.#reading;
   }
 
-  /** Forces a full read if the watch has silently stalled. @param dueRevision the latest revision one interval ago */
+  /** Forces a full read if the watch has stalled. @param dueRevision the stream's last revision at the previous check */
   expectRevision(dueRevision: number, { pushedRevision }: NatsBucket): void {
     const seen = Math.max(this.#startRevision, pushedRevision);
     if (this.alarm !== "" || seen >= dueRevision) return;
@@ -149,7 +149,7 @@ export class NatsFollower {
     this.#expectConnection(connection);
     const read = await this.#follow(bucket, found);
     const why = this.#whyUntrusted(known, { ...found, history: read });
-    // The watch may have come from a NATS server that is still catching up.
+    // The read may be incomplete, because the watch may have used a NATS server that is still catching up.
     const isPartial = why !== "" && bucket.usage.count < found.messageCount;
     if (why !== "" && attempt < MAX_READS) {
       // Read again if the stream has changed: a concurrent write may have removed a revision before it was read.

@@ -95,7 +95,7 @@ test.each(["facts", "last", "publish"] as const)(
   },
 );
 
-test("a write that waits for a stalled read fails by its deadline, and is not sent afterwards", async () => {
+test("a write that is blocked by a stalled read fails at its deadline and is never sent", async () => {
   const { stream, timeOut, rereadSlowly, write, advance, outcomes } = await openStore();
   rereadSlowly();
   stream.last.mockImplementationOnce(timeOut);
@@ -106,7 +106,7 @@ test("a write that waits for a stalled read fails by its deadline, and is not se
   expect(stream.publish).not.toHaveBeenCalled();
 });
 
-test("a slow write succeeds while JetStream responds", async () => {
+test("a slow write may exceed its deadline while JetStream still responds", async () => {
   const { rereadSlowly, write, advance, outcomes } = await openStore();
   rereadSlowly();
   write();
@@ -114,7 +114,7 @@ test("a slow write succeeds while JetStream responds", async () => {
   expect(outcomes).toEqual(["stored"]);
 });
 
-test("a write succeeds after two timeouts", async () => {
+test("a write to NATS is retried and succeeds after two timeouts", async () => {
   const { stream, timeOut, write, advance, outcomes } = await openStore();
   stream.publish.mockImplementationOnce(timeOut).mockImplementationOnce(timeOut);
   write();
@@ -122,7 +122,7 @@ test("a write succeeds after two timeouts", async () => {
   expect(outcomes).toEqual(["stored"]);
 });
 
-test("a stream without a leader is not reported as disabled JetStream", async () => {
+test("a write to a stream without a leader fails with a no-quorum error", async () => {
   const { stream, write, advance, outcomes } = await openStore();
   stream.publish.mockRejectedValue(new NatsError("503", ErrorCode.NoResponders));
   write();
@@ -147,7 +147,7 @@ test("nothing is fetched from a stream that was recreated", async () => {
   expect(store.history.list()).toEqual([]);
 });
 
-test("a read that an election interrupts resumes, even if no watch can be created", async () => {
+test("the store resumes reading after a NATS election, even if it cannot create a watch", async () => {
   const { store, stream, timeOut, changeElsewhere, write, advance } = await openStore();
   const noLeader = new NatsError("503", ErrorCode.NoResponders);
   for (let attempt = 0; attempt < 3; attempt++) stream.facts.mockRejectedValueOnce(noLeader);
@@ -164,7 +164,7 @@ test("a read that an election interrupts resumes, even if no watch can be create
 test.each([
   ["last", "unsent"],
   ["publish", "unconfirmed"],
-] as const)("a write whose `%s` finds no leader is reported as %s", async (request, noQuorum) => {
+] as const)("when the NATS call `%s` finds no leader, the error marks the write as %s", async (request, noQuorum) => {
   const { store, stream } = await openStore();
   stream[request].mockRejectedValue(new NatsError("503", ErrorCode.NoResponders));
   const written = store.write(policyChange(serviceKey("default", "orders"), "random"));

@@ -272,7 +272,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     }
   }
 
-  /** Appends an authorization resource's change count to `changeId`, but only if the revision will be signed. */
+  /** Appends a security resource's change count to `changeId`, but only if the revision will be signed. */
   #counted(changeId: string, key: ResourceKey): string {
     return this.#options.signer?.guarding
       ? withNextChangeCount(changeId, key, this.history)

@@ -174,7 +174,7 @@ export class StreamStorageManager {
     if (excess.length === 0) return false;
     if (bucket.stream.miscountsTrimming)
       await this.#removeCounted(excess).catch((error: unknown) => {
-        // Rethrow all but permission errors, so that a later attempt can still remove the messages properly.
+        // Rethrow other errors, so that the depth is not lowered and a later attempt can still delete the messages.
         if (policyTrouble(error).kind !== "forbidden") throw error;
         this.#warn(error);
       });

@@ -7,9 +7,9 @@ const DEADLINE_MS = 3_500;
 const PROBE_AFTER_MS = 1_750;
 
 /**
- * Aborts a failing write early enough for its caller to receive the cause. A write consists of many JetStream requests,
- * so their timeouts alone do not limit it. A write that is merely slow, for example because it reads or trims a large
- * stream first, may exceed the deadline.
+ * Aborts a failing write in time for the caller to receive the cause. A write makes many JetStream requests, so request
+ * timeouts do not limit its duration. A write that is only slow, for example because it must first read a large stream,
+ * may exceed the deadline.
  */
 export class WriteDeadline {
   #cause: unknown;

@@ -74,7 +74,7 @@ export function nextRolloutUnderPolicy(
     : undefined;
 }
 
-/** Whether an unproven version serves while the old version may still return. It must not become the next baseline. */
+/** Whether an untested version is serving in place of the old version, which may still return. */
 function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
   if (
     isPromotedOrAdopted(spec)

@@ -20,7 +20,7 @@ export interface RolloutCommand extends RolloutContext {
   readonly service: string;
   /** The rollout's last state before it ended, if the history still has it. */
   readonly beforeEnd: RolloutSpec | undefined;
-  /** Set if the service's Route overrides the rollout's traffic share: the explanation. */
+  /** Explains how the service's Route overrides the rollout's traffic share; `undefined` if it does not. */
   readonly whyOverruled: string | undefined;
 }
 

@@ -16,7 +16,7 @@ export function connectionFailure(
   falseAlarm: number = FALSE_ALARM_RATE,
 ): Verdict | undefined {
   const isOneWay = old.sentBytes > 0 && old.receivedBytes === 0;
-  // No verdict: if both sides close after one message, only timing makes a connection `dropped` or `unanswered`.
+  // Skip one-way protocols that close after one message: whether a connection counts as `dropped` is then random.
   if (isOneWay && 2 * silentCount(old) > closedCount(old)) return undefined;
   const shareOf = (counts: ConnectionCounts): Share => ({
     // Some of the closed connections may have been opened before the step.

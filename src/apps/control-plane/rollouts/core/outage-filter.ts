@@ -76,7 +76,7 @@ export class OutageFilter {
       addTo(fresh, tallies[side].fresh);
       addTo(old, tallies[side].old);
       const isOldFailing = old.failed >= MIN_FAILURES || (isOldEjected && side === "callers");
-      // At a small share, the new version does not receive a request in every batch.
+      // During an outage, assume that the new version still fails: at a small share, it may have received no request.
       const isFreshFailing = fresh.failed > 0 || (old.failed > 0 && this.isInOutage(atMs));
       if (!isOldFailing || !isFreshFailing) return false;
       return Math.min(rateOf(old), rateOf(fresh)) >= DOWN || isSpillover(sum, percent);
@@ -84,7 +84,7 @@ export class OutageFilter {
   }
 }
 
-/** Whether both versions are degraded, and the old version's failures push the new version well beyond its share. */
+/** Whether both versions are degraded, and the old version's failures divert many requests to the new version. */
 function isSpillover({ fresh, old }: Tallies, percent: number): boolean {
   const ratio = percent / (100 - percent);
   const excess = fresh.requests - ratio * old.requests;

@@ -4,7 +4,7 @@ export interface Sample {
   readonly requests: number;
   /** The number of requests that ended in neither success nor a client error. */
   readonly failed: number;
-  /** The latency histogram of the successes, by half bucket. Trailing empty buckets may be omitted. */
+  /** The latency histogram of successful requests, at twice the usual resolution. May omit trailing empty buckets. */
   readonly latency: readonly number[];
 }
 
@@ -33,7 +33,7 @@ export function mergeSamples(a: Samples, b: Samples): Samples {
   return all;
 }
 
-/** Counts the successes in the latency half buckets from index `first` on. */
+/** Counts the successful requests in the latency histogram, from bucket `first` on. */
 export function successesOf({ latency }: Sample, first = 0): number {
   let count = 0;
   for (let i = first; i < latency.length; i++) count += latency[i] ?? 0;

@@ -6,8 +6,8 @@ import type { RequestCount, ServiceTraffic } from "../../../../telemetry/core/tr
 import type { Sample, Samples } from "./sample.ts";
 
 /**
- * Converts a traffic report to samples per instance. A failed attempt that was retried also counts against its
- * instance, because at 100 % no other version would receive the retry.
+ * Converts a traffic report to samples per instance. An attempt that failed counts as a failure even if a retry
+ * succeeded, because at 100 % there is no other version to retry on.
  */
 export function samplesByInstance(traffic: ServiceTraffic): [instanceId: string, Samples][] {
   const all = traffic.requests;

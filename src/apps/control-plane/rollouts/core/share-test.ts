@@ -15,7 +15,7 @@ export interface Shares {
 }
 
 export interface Hypotheses {
-  /** A share of bad requests up to this value is acceptable, however low the old version's share is. */
+  /** This share of bad requests is always acceptable, even if the old version has fewer. */
   readonly good: number;
   /** The difference between an unacceptable and an acceptable share of bad requests. */
   readonly gap: number;

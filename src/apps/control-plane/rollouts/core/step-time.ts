@@ -1,4 +1,4 @@
-/** A longer gap between two responses means that the traffic has stopped. Reports alone can be a few seconds late. */
+/** The shortest pause between responses that can count as stopped traffic. Reports can be a few seconds late. */
 const MIN_GAP_MS = 5_000;
 
 /** The longest tolerated gap between responses, as a share of the step time, so long steps allow sparse traffic. */

@@ -67,7 +67,7 @@ export class StepTraffic {
   readonly time: StepTime;
   readonly #stepTimeMs: number;
   readonly #all = noCounts();
-  /** The baseline by operation, limited to the requests that this replica has counted. */
+  /** The old version's samples from earlier steps, by operation. Includes only what this replica has counted. */
   #earlier: Readonly<Record<CountingSide, Samples>> = { callers: new Map(), served: new Map() };
   #earlierConnections: Record<CountingSide, ConnectionCounts> = {
     callers: NO_CONNECTIONS,
@@ -92,7 +92,7 @@ export class StepTraffic {
     return next;
   }
 
-  /** Returns empty counts whose baseline includes the old version's requests so far. */
+  /** Returns empty counts for the next step. The old version's requests so far are added to the baseline. */
   next(nowMs: number): StepTraffic {
     const next = this.restarted(nowMs);
     const earlier = (side: CountingSide): Samples =>

@@ -4,7 +4,7 @@ import { mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
 import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { coversOverlap, examplesOf, mayOverlap } from "./match-overlap.ts";
 
-/** The number of pairs grows with the square of the rules, and the search runs on the replica's main thread. */
+/** Limits the rule pairs to compare: their number grows quadratically, and the search blocks the main thread. */
 const MAX_COMPARED_PAIRS = 1_000_000;
 const MAX_OVERLAPS = 1_000;
 
@@ -22,8 +22,8 @@ interface Overlap {
 const cache = new WeakMap<ServiceRules, readonly string[]>();
 
 /**
- * Describes each rule that captures a guarded rule's requests without the same protection, with an example request. If
- * the overlap can be neither proved nor ruled out, the rule is reported without an example.
+ * Describes each rule that takes requests from an access-restricted rule without the same restrictions, with an example
+ * request. If the overlap can be neither proved nor ruled out, the rule is reported without an example.
  */
 export function bypassedGuards(rules: ServiceRules): readonly string[] {
   const lines = cache.get(rules) ?? describeAll(rules);
@@ -81,7 +81,7 @@ function isCatchAll({ path, conditions }: Match<Rule>): boolean {
 }
 
 /**
- * Warns that a rule bypasses a guarded rule; `undefined` if other rules capture all affected requests.
+ * Warns that a rule bypasses another rule's access restrictions; `undefined` if third rules take all affected requests.
  * @param overlaps the overlaps between one pair of rules
  */
 function describe(overlaps: readonly Overlap[], index: ServiceRules["index"]): string | undefined {

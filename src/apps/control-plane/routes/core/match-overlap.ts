@@ -21,7 +21,7 @@ export interface ExampleRequest extends RouteRequest {
   readonly text: string;
 }
 
-/** The number of example paths to try. More than one is needed only if other rules capture the first. */
+/** The number of example paths to try. The first is enough unless another rule takes precedence for that path. */
 const MAX_PATHS = 4;
 
 const literalStarts = new WeakMap<AnyMatch, string>();

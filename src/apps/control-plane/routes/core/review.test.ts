@@ -60,7 +60,7 @@ test.each([
   ["v1", "fail", 0],
   ["v3", undefined, 0],
 ])(
-  "a backend of version %s with whenEmpty %s causes %i warnings about failing requests",
+  "a Route review warns about an empty backend that fails its requests (version %s, whenEmpty %s, warnings: %i)",
   (version, whenEmpty, count) => {
     const metadata = new Map([["version", "v1"]]);
     const endpoint = { state: "healthy", weight: 100, metadata, ports: [] } as unknown as Endpoint;
@@ -77,7 +77,7 @@ test("a rule whose only backend service does not exist causes a warning", () => 
   ]);
 });
 
-test("a rewrite with a missing capture group, and a POSIX character class, cause warnings", () => {
+test("a Route review warns about regular expression syntax that would be treated as literal text", () => {
   const matches = [{ path: { regex: "/([[:digit:]]+)" } }];
   const rules = rulesOf("edge", { rules: [{ matches, rewrite: { path: "/$1/$2" } }] });
   expect(mistakenSyntax(rules)).toEqual([
@@ -99,7 +99,7 @@ test.each([
   ["admin.test", 0],
   ["*.test", 0],
   [undefined, 0],
-])("a guard for the host %s causes %i warnings", (host, count) => {
+])("a Route review warns about a guard whose host no rule serves (host %s, warnings: %i)", (host, count) => {
   const rules = rulesOf("edge", {
     guards: [{ matches: [{ host, path: { prefix: "/a" } }], networks: { allow: [] } }],
     rules: [{ matches: [{ host: "admin.test" }] }],
