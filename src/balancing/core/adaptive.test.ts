@@ -50,13 +50,13 @@ test("adaptive avoids an idle endpoint that reports errors", () => {
   expect(share).toBeLessThan(0.05);
 });
 
-test("adaptive ignores speed differences that may be noise", () => {
+test("the adaptive policy ignores small differences in endpoint speed", () => {
   const slower = { ...NORMAL, idleMs: 23 };
   const [share = 0] = sharesOf({ loads: equalLoads(2), reports: [slower, NORMAL] });
   expect(Math.abs(share - 0.5)).toBeLessThan(0.05);
 });
 
-test("adaptive follows the weights while all endpoints are idle", () => {
+test("the adaptive policy divides requests by weight while all endpoints are idle", () => {
   const idle = { ...NORMAL, inFlight: 0 };
   const [share = 0] = sharesOf({ loads: loadsWithWeights(100, 300), reports: [idle, idle] });
   expect(Math.abs(share - 0.25)).toBeLessThan(0.05);
@@ -76,7 +76,7 @@ test("without load reports, a slow endpoint gets fewer requests", () => {
   expect(slow).toBeLessThan(0.1);
 });
 
-test("an absurd load report reduces only the share of the endpoint that sent it", () => {
+test("a report of an impossibly high load diverts requests only from the endpoint that sent it", () => {
   const absurd = { inFlight: 1e12, idleMs: 1e12, errorRate: 0 };
   const [first = 1, ...others] = sharesOf({
     loads: equalLoads(4),
@@ -86,7 +86,7 @@ test("an absurd load report reduces only the share of the endpoint that sent it"
   for (const share of others) expect(Math.abs(share - 1 / 3)).toBeLessThan(0.06);
 });
 
-test("adaptive picks a new endpoint even though only the existing endpoints have reported", () => {
+test("the adaptive policy tries a new endpoint that has not sent a load report yet", () => {
   const loads = equalLoads(4);
   const policy = new Adaptive();
   const random = seededRandom(5);
@@ -108,7 +108,7 @@ test.each([
   { endpoints: 20, ageMs: 900, isUsed: true },
   { endpoints: 20, ageMs: 1_001, isUsed: false },
 ])(
-  "with $endpoints endpoints, a load report that is $ageMs ms old is used: $isUsed",
+  "adaptive uses only recent load reports ($endpoints endpoints, age $ageMs ms, used: $isUsed)",
   ({ endpoints, ageMs, isUsed }) => {
     const loads = equalLoads(endpoints);
     const policy = new Adaptive();

@@ -9,19 +9,19 @@ import { ReportPool } from "./report-pool.ts";
 import { TwoChoices } from "./two-choices.ts";
 import { isOfSimilarWeight } from "./weights.ts";
 
-/** The minimum probability of trying a new endpoint. Low, so that the clients together do not overload it. */
+/** The minimum probability of trying a new endpoint. Low, so that all clients together do not overload the endpoint. */
 const MIN_TRIED = 0.03;
 
 /** The window of the moving average `#silentShare`, in picks. */
 const TURNS = 50;
 
 /**
- * The probability that a reporting endpoint is compared with a random endpoint that sends no reports. It is below 1,
- * because extra load does less harm on an endpoint that reports its load.
+ * The probability that an endpoint with load reports is compared with a random endpoint without them. It is below 1 to
+ * favour endpoints with reports, on which extra load does less harm.
  */
 const SILENT_CHALLENGES = 0.55;
 
-/** The guard counts a failure as a response of this duration, so reports that cause failures count as harmful. */
+/** `ReportGuard` counts a failure as a response this slow, so that load reports that cause failures are paused. */
 const FAILURE_MS = 5_000;
 
 /**
@@ -81,7 +81,7 @@ export class Adaptive implements Policy {
   }
 }
 
-/** Whether load reports compare the two endpoints better than this client's own measurements do. */
+/** Whether to compare the two endpoints by their load reports, rather than by this client's own measurements. */
 function reportsCompare(holder: EndpointLoad, challenger: EndpointLoad, random: Random): boolean {
   if (holder.report === undefined || holder.isFailing) return false;
   if (!isOfSimilarWeight(holder, challenger)) return false;

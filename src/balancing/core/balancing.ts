@@ -10,13 +10,13 @@ export type SessionField = string;
 
 export interface Balancing {
   readonly policy: PolicyName;
-  /** Default: `ip`. */
+  /** The part of a request that `source_hash` hashes. Default: `ip`. */
   readonly hashOn?: HashOn;
   /** The load limit for `source_hash`: see `BoundedLoadOptions`. Default: no limit. */
   readonly maxLoad?: number;
   /** Enables sticky sessions: a client stays with the first instance that responded. Default: no sessions. */
   readonly session?: SessionField;
-  /** How long sessions stay on a draining instance. Default: 0. */
+  /** How long clients with a sticky session keep using a draining instance. Default: 0. */
   readonly sessionDrainMs?: number;
 }
 
@@ -31,7 +31,7 @@ const FIELD = /^(header|cookie):[!#$%'*+\-.^_`|~0-9A-Za-z]{1,64}$/;
 
 export const MAX_BALANCING_CHARACTERS = 256;
 
-/** The limit is longer than most sessions, and short enough for a timer. */
+/** Longer than most sessions last, and short enough for a timer. */
 const MAX_SESSION_DRAIN_MS = 24 * 3_600_000;
 
 type Parameter = (value: string) => Partial<Balancing> | string;

@@ -12,8 +12,8 @@ export interface BoundedLoadOptions {
 }
 
 /**
- * Limits how much of the load one endpoint gets when requests are not spread by load.
- * Source: Mirrokni et al., "Consistent hashing with bounded loads", 2018.
+ * Limits each endpoint's requests in flight, for policies that do not consider load. Source: Mirrokni et al.,
+ * "Consistent hashing with bounded loads", 2018.
  */
 export class BoundedLoad {
   readonly #options: BoundedLoadOptions;

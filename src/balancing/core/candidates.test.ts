@@ -7,7 +7,7 @@ import { EndpointLoad } from "./endpoint-load.ts";
 
 type Shape = [state: EndpointState, priority: number, weight: number];
 
-/** @returns the candidates' ids by level, each level followed by its share in percent unless that is 100 */
+/** Formats each level as its endpoint ids and its share in percent, such as `ab 60 ef 40`. Omits a share of 100. */
 function candidatesOf(shapes: readonly Shape[], ejected = ""): string {
   const loads = shapes.map(
     ([state, priority, weight], i) =>
@@ -88,7 +88,7 @@ test.each<{ shapes: Shape[]; picked: string; because: string }>([
     picked: "b",
     because: "draining with weight 0 comes last, but is still a candidate",
   },
-])("selects the candidates $picked: $because", ({ shapes, picked }) => {
+])("the endpoints $picked receive requests, because $because", ({ shapes, picked }) => {
   expect(candidatesOf(shapes)).toBe(picked);
 });
 
@@ -130,7 +130,7 @@ test.each<{ shapes: Shape[]; ejected: string; picked: string; because: string }>
     picked: "a",
     because: "a drain is SAFE although this agent cannot connect to the others",
   },
-])("selects $picked when $ejected is unreachable: $because", ({ shapes, ejected, picked }) => {
+])("when $ejected is unreachable, requests go to $picked, because $because", ({ shapes, ejected, picked }) => {
   expect(candidatesOf(shapes, ejected)).toBe(picked);
 });
 
@@ -172,13 +172,13 @@ test.each<{ shapes: Shape[]; ejected?: string; picked: string; because: string }
   },
   { shapes: [MASTER, LOST, LOST, LOST], picked: "a", because: "there are no backups" },
 ])(
-  "divides requests between priority levels as $picked: $because",
+  "requests are divided among primaries and backups as $picked, because $because",
   ({ shapes, ejected, picked }) => {
     expect(candidatesOf(shapes, ejected)).toBe(picked);
   },
 );
 
-test("levels are empty only if all endpoints are unhealthy, are sorted by priority, and their shares sum to 1", () => {
+test("selectLevels returns sorted priority levels whose shares sum to 1 for any set of endpoints", () => {
   const endpoint = fc
     .record({
       state: fc.constantFrom<EndpointState>("healthy", "unhealthy", "suspect", "draining"),

@@ -8,7 +8,7 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 
 /** Endpoints of one priority that get requests. */
 export interface Level {
-  /** 0 for masters, higher for backups. */
+  /** 0 for primaries, higher for backups. */
   readonly priority: number;
   readonly loads: readonly EndpointLoad[];
   /** The level's share of requests. Above 0; the shares of all levels sum to 1. */
@@ -19,13 +19,13 @@ export interface Level {
 
 /**
  * The factor by which an endpoint's load may grow when others fail, before traffic spills to the next level. Source:
- * Envoy, `overprovisioning_factor`. Envoy's 1.4 overloads 80 % busy servers in the simulation.
+ * Envoy, `overprovisioning_factor`. In simulations, Envoy's value of 1.4 overloads servers that are 80 % busy.
  */
 const OVERPROVISIONING = 1.2;
 
 /**
- * Selects the endpoints that may be picked: the masters, plus backups for the overflow when over a sixth of the masters
- * fail. If no endpoint is usable, falls back to the lowest priority number in the best `EndpointClass`.
+ * Selects the endpoints that may be picked. Backups take the overflow when over a sixth of the primaries fail. If no
+ * endpoint is usable, selects the best-ranked endpoints that have the lowest priority number.
  * @returns at least one level, lowest priority number first; the level is empty if no endpoint can serve
  */
 export function selectLevels(loads: Iterable<EndpointLoad>): readonly Level[] {

@@ -12,7 +12,7 @@ test.each([
   expect(ejectionMs(failures, () => random)).toBe(ms);
 });
 
-test("a failure soon after an ejection ends counts as consecutive, and a later one resets the count", () => {
+test("a failure soon after an ejection has ended continues the endpoint's failure streak", () => {
   expect(countConsecutiveFailures(3, 29_999)).toBe(4);
   expect(countConsecutiveFailures(3, 30_000)).toBe(1);
   expect(countConsecutiveFailures(0, Number.POSITIVE_INFINITY)).toBe(1);

@@ -1,6 +1,6 @@
 import type { Random } from "../../shared/core/random.ts";
 
-/** The first ejection is short: a restarting process is back within seconds, and one connect per second is cheap. */
+/** Kept short, because a process restarts within seconds, and one connection attempt per second is cheap. */
 export const FIRST_EJECTION_MS = 1_000;
 
 /**

@@ -1,22 +1,22 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 
 /**
- * An endpoint's rank for receiving requests; lower is preferred. The order is: healthy or suspect; the same with weight
- * 0; draining. Draining ranks last because a drain relies on the other endpoints taking over.
+ * An endpoint's rank for receiving requests; lower is preferred. Healthy and suspect endpoints come first, then those
+ * with weight 0, then draining endpoints. A drain relies on the other endpoints taking over.
  */
 export type EndpointClass = number;
 
 export const ORDINARY_CLASS: EndpointClass = 0;
 
-/** Added to the class of an endpoint with weight 0. */
+/** Added to the rank of an endpoint with weight 0. */
 const WEIGHTLESS = 1;
-/** The lowest class of draining endpoints. The gap below it leaves room for `EJECTED`. */
+/** The lowest rank of draining endpoints. It is above the rank of any ejected endpoint that is not draining. */
 export const DRAINING_CLASS: EndpointClass = 4;
 
-/** Added to the class of an endpoint that this agent has ejected. Trying it is still better than failing. */
+/** Added to the rank of an endpoint that this agent has ejected. Trying such an endpoint is better than failing. */
 export const EJECTED_PENALTY = 2;
 
-/** The class of unhealthy endpoints, which never receive requests. */
+/** The rank of unhealthy endpoints, which never receive requests. */
 export const UNUSABLE_CLASS: EndpointClass = 8;
 
 export function endpointClass({

@@ -52,9 +52,9 @@ export class EndpointLoad {
   likelySpeed = 1;
   /** Whether the endpoint has more errors than its peers. Errors are fast, so its low load must not attract traffic. */
   isFailing = false;
-  /** Recent turns that the endpoint lost to less loaded endpoints, minus the turns that it took from others. */
+  /** Recent picks that this endpoint lost to less loaded endpoints, minus the picks that it took from others. */
   owedTurns = 0;
-  /** The endpoint from which this endpoint took a turn. `owedTurns` is updated when the request begins. */
+  /** The endpoint that was picked before this one took over the pick. `owedTurns` changes when the request begins. */
   takenFrom: EndpointLoad | undefined;
   /** The share of recent responses that were not failures, 0 to 1. */
   successRate = 1;
@@ -70,15 +70,15 @@ export class EndpointLoad {
   ejection: Ejection | undefined;
   /** The grace period during which sessions stay on a draining endpoint; `undefined` if there is none. */
   sessionDrain: { readonly isOver: boolean } | undefined;
-  /** Whether connecting is slower than within a data centre. A far endpoint always gets the full connect timeout. */
+  /** Whether connecting takes longer than is usual in a data centre. If so, the connect timeout is never shortened. */
   isFar = false;
   /** Whether the ejection has expired and the endpoint may receive one trial request. */
   isOnTrial = false;
-  /** True until the application responds after an ejection. Until then, connections to backups stay open. */
+  /** True after an ejection until the endpoint's application responds. Meanwhile, connections to backups stay open. */
   isUnproven = false;
-  /** When this agent last cut the endpoint's long-lived connections. Attempts begun earlier do not count as failures. */
+  /** When this agent last cut the endpoint's long-lived connections. Earlier attempts then do not count as failures. */
   cutAtMs = Number.NEGATIVE_INFINITY;
-  /** Like `cutAtMs`, for upstreams that are pinned to this instance. A failback does not cut their connections. */
+  /** Like `cutAtMs`, for upstreams that may use only this instance. A return to the primaries does not cut them. */
   pinnedCutAtMs = Number.NEGATIVE_INFINITY;
   /** Callbacks that abort running calls on gRPC channels, which bypass the connection pool. */
   calls: Set<(why: string) => void> | undefined;
@@ -92,7 +92,7 @@ export class EndpointLoad {
     this.respondedAtMs = nowMs;
   }
 
-  /** Whether the attempt's connection was cut. @param isPinned the attempt's upstream is pinned to this instance */
+  /** Whether this agent cut the attempt's connection. @param isPinned the upstream may use only this instance */
   wasCut(beganAtMs: number, isPinned = false): boolean {
     return beganAtMs <= (isPinned ? this.pinnedCutAtMs : this.cutAtMs);
   }

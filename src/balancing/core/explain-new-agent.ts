@@ -7,8 +7,8 @@ import type { AvoidanceReason } from "./reason.ts";
 
 /**
  * Explains how a new agent with default settings and no request history would balance across the endpoints.
- * @param wanted the service's policy, with its parameters; `""` for none.
- * @param key see `explain`
+ * @param wanted the service's policy with its parameters, or `""` if the service specifies none
+ * @param key the value that the policy hashes, or `undefined` for any client
  * @throws MeshError INVALID_ARGUMENT
  */
 export function explainNewAgent(

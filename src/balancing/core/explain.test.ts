@@ -57,7 +57,7 @@ describe("explain names the reason why an endpoint gets no requests", () => {
   test.each([
     { what: "time ends", ejection: ejected(NOW + 2_500), why: /in a row failed: .* in 2\.5 s/ },
     { what: "a connection ends", ejection: ejected(), why: /cannot connect to it: 5 requests/ },
-  ])("explain describes an ejection that $what", ({ ejection, why }) => {
+  ])("explain says how an ejection will end (it lasts until $what)", ({ ejection, why }) => {
     const other = good();
     other.ejection = ejection;
     const found = explained([good(), other]);
@@ -65,7 +65,7 @@ describe("explain names the reason why an endpoint gets no requests", () => {
     expect(found.endpoints[1]?.reason?.why).toMatch(why);
   });
 
-  test("endpoints outside the agent's subset have the reason subset", () => {
+  test("explain reports the reason subset for endpoints outside the agent's subset", () => {
     const found = explained(equalLoads(10), { subset: { size: 2, seed: 7 } });
     const used = found.endpoints.filter(({ probability }) => probability > 0);
     expect(used).toHaveLength(2);
@@ -78,7 +78,7 @@ describe("explain names the reason why an endpoint gets no requests", () => {
     expect(linesOf(explained([good()], { objection }))).toEqual(["good 0.0 unix-socket"]);
   });
 
-  test("an endpoint with a missing port is still picked, and has the reason port", () => {
+  test("explain warns about an endpoint that lacks the configured port, but does not exclude it", () => {
     const missing: AvoidanceReason = { by: "port", why: "no such port" };
     const objection = ({ id }: { id: string }) => (id === "e0" ? missing : undefined);
     expect(linesOf(explained(equalLoads(2), { objection }))).toEqual(["e0 0.5 port", "e1 0.5 -"]);
@@ -92,7 +92,7 @@ test("if all endpoints are draining, explain reports an ejected endpoint as ejec
   expect(linesOf(explained(loads))).toEqual(["a 1.0 draining", "b 0.0 ejected"]);
 });
 
-test("explain ignores an expired ejection without modifying the original endpoint", () => {
+test("explain treats an endpoint whose ejection has expired as usable", () => {
   const loads = equalLoads(2);
   const [first] = loads;
   if (first === undefined) throw new Error("a load was expected");
@@ -102,7 +102,7 @@ test("explain ignores an expired ejection without modifying the original endpoin
 });
 
 describe.each(POLICY_NAMES)("explain with the policy %s", (policy) => {
-  test("idle endpoints get shares by weight, or equal shares with round_robin", () => {
+  test("idle endpoints share requests by weight, except that round_robin ignores weights", () => {
     const { endpoints, picks } = explained(loadsWithWeights(100, 300, 0), { policy });
     const [light = 0, heavy = 0, none] = endpoints.map(({ probability }) => probability);
     expect(picks).toBeGreaterThanOrEqual(1_000);
@@ -141,7 +141,7 @@ test.each(["least_request", "least_request_full_scan", "peak_ewma"] as const)(
   },
 );
 
-test("peak_ewma avoids the slow endpoint", () => {
+test("explain shows that the peak_ewma policy avoids a slow endpoint", () => {
   expect(
     firstShare("peak_ewma", (load) => Object.assign(load, { likelySpeed: 0.01 })),
   ).toBeLessThan(0.02);
@@ -153,7 +153,7 @@ test.each([
   { policy: "least_request", scores: { likelySpeed: 0.1 }, by: undefined },
   { policy: "round_robin", scores: { reliability: 0.1 }, by: undefined },
 ] as const)(
-  "$policy reports the reason $by for a candidate with $scores",
+  "explain says whether $policy avoids an endpoint with the scores $scores (reason: $by)",
   ({ policy, scores, by }) => {
     const loads = equalLoads(2).map((load, i) => (i === 0 ? Object.assign(load, scores) : load));
     const { endpoints } = explained(loads, { policy });
@@ -161,7 +161,7 @@ test.each([
   },
 );
 
-test("adaptive uses the reports for each pick while they are fresh", () => {
+test("the adaptive policy follows recent load reports, but ignores old reports", () => {
   const share = (ageMs: number, loads = equalLoads(20)) => {
     for (const [i, load] of loads.entries()) {
       load.report = { inFlight: i === 7 ? 0 : 30, idleMs: 10, errorRate: 0 };
@@ -212,7 +212,7 @@ describe("an agent with default settings", () => {
     { wanted: "of-the-future", policy: "adaptive" },
     { wanted: "round_robin?session=cookie:home", policy: "round_robin" },
   ])(
-    "a new agent uses $policy when the service specifies $wanted, and excludes unix sockets",
+    "a new agent uses the policy $policy when the service specifies $wanted",
     ({ wanted, policy }) => {
       const found = explainNewAgent(endpoints, wanted, undefined);
       expect(found.balancing.policy).toBe(policy);

@@ -13,7 +13,7 @@ export interface BalancingSituation extends PickSimulationInput {
   /** The endpoints that the agent uses. Default: all. */
   readonly subset?: Subset | undefined;
   readonly loads: Iterable<EndpointLoad>;
-  /** Returns why the agent's settings rule out an endpoint in any state: `unix-socket`, `loopback` or `port`. */
+  /** Returns why the agent's settings forbid an endpoint, whatever its health: `unix-socket`, `loopback` or `port`. */
   readonly objection: (endpoint: Endpoint) => AvoidanceReason | undefined;
 }
 

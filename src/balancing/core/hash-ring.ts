@@ -6,13 +6,13 @@ import { weightOf } from "./weights.ts";
 /** Ring points per endpoint. More points give more even shares, but cost memory and time in updates. */
 const POINTS = 8;
 
-/** The hash threshold at which one point in 64 accepts a key. A higher rate would make shares less even. */
+/** A point accepts a key if their combined hash is below this value: 1 in 64. More would make shares less even. */
 const TAKEN_BELOW = 2 ** 32 / 64;
 
-/** The number of positions on the ring. V8 stores smaller integers without allocating. */
+/** The number of positions on the ring. V8 stores integers below this value without allocating. */
 const TURN = 2 ** 31;
 
-/** The seed for a second hash of each id, so that two ids that collide in one hash both get their share. */
+/** The seed for a second hash of each id, so that two ids whose first hashes collide still both get keys. */
 const PLACE_SEED = 0x2545f491;
 
 /** Added to the key on each lap of the ring, so that different points accept the key. Any odd number works. */
@@ -53,7 +53,7 @@ export class HashRing {
   readonly #maxWeight: number;
   /** The ring positions of the points, ascending. */
   readonly #places: Uint32Array<ArrayBuffer>;
-  /** One hash per point. Mixed with a key, it decides whether the point accepts the key. */
+  /** One hash per point. The hash is mixed with a key to decide whether the point accepts that key. */
   readonly #marks: Uint32Array<ArrayBuffer>;
   /** The points in ring order, as indexes into the result of `hashesOf`. */
   readonly #points: Uint32Array<ArrayBuffer>;
@@ -75,7 +75,7 @@ export class HashRing {
     this.#marks = inOrder(hashesOf(ids, 0, 0), this.#points);
   }
 
-  /** Replaces `best` by an endpoint with a lower score, if there is one that is not full. */
+  /** Updates `best` if this ring has an endpoint that scores lower and is below its load limit. */
   search(key: number, best: BestScoredEndpoint, bound: BoundedLoad | undefined): void {
     const start = mix32(key ^ PLACE_SEED) >>> 1;
     let turnKey = key | 0;

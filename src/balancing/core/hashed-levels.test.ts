@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: 4_000 }, (_, i) => mix32(i));
 test.each([
   { primaries: 2, backupShare: 0.4 },
   { primaries: 4, backupShare: 0.1 },
-])("with $primaries primaries, a backup gets only the keys of the failed primary", (layout) => {
+])("with source_hash, only the keys of a failed primary move to the backup ($primaries primaries)", (layout) => {
   const ownersWhile = (failing: string) => {
     const primaries = Array.from({ length: layout.primaries }, (_, i) =>
       endpointNamed(`p${i}`, { state: `p${i}` === failing ? "unhealthy" : "healthy" }),

@@ -1,4 +1,3 @@
-/** A moving average. */
 export class Mean {
   // Initialised to numbers, because V8 allocates on each write to a field that was once `undefined`.
   value = 0;
@@ -17,13 +16,13 @@ export class Mean {
   }
 }
 
-/** Caps a sample at e^2 times the typical time, because it may be a download or a garbage collection pause. */
+/** Caps a sample at e^2 times the typical time, because a slower one may be a download or a garbage collection. */
 export const MAX_DEVIATION = 2;
 
-/** Below this sample count, the mean itself may be the outlier, rather than the newest sample. */
+/** With fewer samples than this, a large gap may mean that the mean is wrong, not that the new sample is an outlier. */
 export const FEW_SAMPLES = 8;
 
-/** A moving average of the logarithms of times. Times vary by factors, so it is far steadier than a plain mean. */
+/** A moving average of the logarithms of durations. Far steadier than a plain mean, as durations vary by factors. */
 export class LogTimeMean extends Mean {
   override add(logTime: number, window: number): void {
     if (this.count < FEW_SAMPLES) this.value = Math.min(this.value, logTime + MAX_DEVIATION);

@@ -18,7 +18,7 @@ export interface PolicyContext {
   readonly bound?: BoundedLoadOptions | undefined;
 }
 
-/** A new policy must pass the contract suite. */
+/** Creates each policy by name. Every policy that is added here must pass the shared contract tests. */
 const FACTORIES: Readonly<Record<PolicyName, (context: PolicyContext) => Policy>> = {
   adaptive: newAdaptive,
   random: () => new RandomChoice(),

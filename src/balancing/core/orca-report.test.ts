@@ -24,7 +24,7 @@ test("a nearly idle instance reports a non-zero utilisation, because other balan
   expect(text).toContain("application_utilization:0.00005,");
 });
 
-test("the load in a third-party report is derived from its utilisation", () => {
+test("a report without Weir's metrics yields a load that is derived from its utilisation", () => {
   const text = "TEXT cpu_utilization:0.75, mem_utilization:0.1, rps_fractional:200, eps:20";
   expect(readOrcaReport(text)).toEqual({ inFlight: 3, idleMs: 0, errorRate: 0.1 });
   const application = "TEXT cpu_utilization:0.1,application_utilization:1.7";

@@ -153,7 +153,7 @@ function inFlightAt(utilization: number | undefined): number | undefined {
   return busy / (1 - busy);
 }
 
-/** The inverse of `inFlightAt`. Other balancers weight an instance by its request rate divided by this value. */
+/** The inverse of `inFlightAt`. Third-party balancers weight an instance by its request rate divided by the result. */
 export function utilizationAt(inFlight: number): number {
   return inFlight / (1 + inFlight);
 }

@@ -4,28 +4,28 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 /** The number of consecutive failures that makes an endpoint an outlier. Source: Envoy, `consecutive_5xx`. */
 export const OUTLIER_FAILURES = 5;
 
-/** A failure streak counts as chance if the other endpoints would produce it with at least this probability. */
+/** A failure streak is ignored if the other endpoints would have such a streak with at least this probability. */
 const MAX_CHANCE = { usual: 1e-3, drastic: 1e-6 };
 
-/** Caps the streak length. Otherwise a long streak would outweigh any failure rate of the alternatives. */
+/** At most this many consecutive failures count. Otherwise a long streak would always look significant. */
 const MAX_COUNTED_ROW = 50;
 
-/** A rise of the alternatives' failure rate by this much suggests that they cannot take the load. */
+/** If the other endpoints' failure rate rises by this much after an ejection, they cannot take the extra load. */
 const HARMFUL_RISE = 0.15;
 
 /** The maximum number of alternative endpoints to sample. */
 const MAX_COMPARED = 16;
 
-/** After this time without a failure, an endpoint is presumed recovered, since a backup gets no requests to prove it. */
+/** An endpoint counts as recovered this long after its last failure, because an idle backup cannot prove recovery. */
 const FAILING_FOR_MS = 4_000;
 
-/** The time constant with which the failure rate of an endpoint without requests decays. */
+/** How fast an endpoint's failures are forgotten while it gets no requests (an exponential time constant). */
 const FORGETTING_MS = 30_000;
 
 /** The mean failure rates of the endpoints that could take over a failing endpoint's requests. */
 export interface AlternativeFailureRates {
   readonly measuredRate: number;
-  /** Also accounts for current failure streaks, which the measured average reflects only later. */
+  /** The failure rate including current failure streaks, which `measuredRate` reflects only later. */
   readonly expectedRate: number;
 }
 
@@ -43,7 +43,7 @@ export function meanFailureRates(
   for (const load of usable) {
     const { failuresInARow: row, failedAtMs, successRate } = load;
     const ageMs = nowMs - failedAtMs;
-    // An outlier that awaits its trial request counts as failing for longer, but not forever.
+    // An ejected endpoint that awaits its trial request counts as failing for longer than other endpoints do.
     const failingMs = load.isOnTrial ? 2 * FORGETTING_MS : FAILING_FOR_MS;
     if (load === except || (row >= OUTLIER_FAILURES && ageMs < failingMs)) continue;
     const kept = Math.exp(-ageMs / FORGETTING_MS);
@@ -57,9 +57,8 @@ export function meanFailureRates(
 }
 
 /**
- * Whether the alternatives are unlikely to fail as often in a row as `load` has.
- *
- * @param isDrastic the ejection would move much traffic, and so needs stronger evidence
+ * Whether the failure streak of `load` is too long to be chance, given the other endpoints' failure rate.
+ * @param isDrastic whether the ejection would move much traffic, and so needs stronger evidence
  */
 export function failsUnusually(
   load: EndpointLoad,
@@ -70,7 +69,7 @@ export function failsUnusually(
   return chance < MAX_CHANCE[isDrastic ? "drastic" : "usual"];
 }
 
-/** Whether the other endpoints now fail too. @param former their failure rates at the first ejection */
+/** Whether the other endpoints now fail too. @param former their failure rates when the endpoint was first ejected */
 export function isEjectionHarmful(
   former: AlternativeFailureRates,
   now: AlternativeFailureRates | undefined,

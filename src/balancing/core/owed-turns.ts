@@ -6,17 +6,17 @@ const MAX_UNANSWERED = 3;
 const MIN_SPEED = 0.8;
 
 /**
- * Whether an endpoint is compensated for the turns that it lost, so that a few long requests do not deprive it of its
- * share. False if the endpoint is slow or may be hung.
+ * Whether an endpoint later regains the picks that it lost to less loaded endpoints, so that a few long requests do not
+ * reduce its share. False if the endpoint is slow or may be hung.
  */
 export function getsLostTurnsBack({ unanswered, likelySpeed }: EndpointLoad): boolean {
   return unanswered < MAX_UNANSWERED && likelySpeed >= MIN_SPEED;
 }
 
-/** In load comparisons, this many `owedTurns` cancel out one request in flight. */
+/** When loads are compared, this many lost picks (`owedTurns`) offset one request in flight. */
 export const TURNS_PER_REQUEST = 5;
 
-/** Gives a turn to a less loaded endpoint, and records that the turn is owed to its original holder. */
+/** Redirects a pick from `holder` to the less loaded `taker`, and records which endpoint was picked first. */
 export function passTurn(holder: EndpointLoad, taker: EndpointLoad): EndpointLoad {
   const first = holder.takenFrom ?? holder;
   holder.takenFrom = undefined;

@@ -9,11 +9,11 @@ import { MAX_REPORTS } from "./report-pool.ts";
 /** With this many picks, the standard error of a share is at most 0.8 %. */
 const MAX_PICKS = 4_000;
 
-/** Policies that may scan all endpoints for each pick. Simulating them blocks the agent, so they get fewer picks. */
+/** Policies that may scan all endpoints per pick. Fewer picks are simulated, because simulation blocks the agent. */
 const SCANNING: ReadonlySet<PolicyName> = new Set(["least_request_full_scan", "source_hash"]);
 const MAX_ENDPOINTS_SEEN = 500_000;
 
-/** The number of initial picks in which `adaptive` learns how many endpoints report, and their typical load. */
+/** The number of uncounted warm-up picks, in which `adaptive` learns which share of endpoints report what load. */
 const WARM_UP = 250;
 
 /** An arbitrary fixed seed, so that the same state gives the same result. */
@@ -33,7 +33,7 @@ export interface PickShares {
 }
 
 /**
- * Estimates each candidate's probability of getting the next request, by simulating that pick many times. Hashing
+ * Estimates each candidate's probability of getting the next request, by simulating the pick many times. Hashing
  * policies get random keys.
  */
 export function pickShares(

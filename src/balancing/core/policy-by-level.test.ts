@@ -7,7 +7,7 @@ import { EndpointLoad } from "./endpoint-load.ts";
 import { POLICY_NAMES } from "./policy.ts";
 import { type Picker, PolicyByLevel } from "./policy-by-level.ts";
 
-/** Four masters, then four backups. */
+/** Four primaries, then four backups. */
 function newLoads(): EndpointLoad[] {
   return Array.from(
     "abcdefgh",
@@ -33,19 +33,19 @@ function countsOf(picker: Picker, requests: number): Map<string, number> {
 }
 
 test.each(POLICY_NAMES)(
-  "%s: each level gets its share, divided evenly among its endpoints",
+  "with %s, each priority level gets its share of requests, divided evenly among its endpoints",
   (name) => {
     const loads = newLoads();
     lose(loads, "cd");
     const counts = countsOf(new PolicyByLevel(name).update(selectLevels(loads)), 10_000);
     expect([...counts.keys()].sort().join("")).toBe("abefgh");
-    // 60 % for two masters, 40 % for four backups. The tolerance is five standard deviations (each at most 46).
+    // 60 % for two primaries, 40 % for four backups. The tolerance is five standard deviations (each at most 46).
     for (const id of "ab") expect(Math.abs((counts.get(id) ?? 0) - 3_000)).toBeLessThan(230);
     for (const id of "efgh") expect(Math.abs((counts.get(id) ?? 0) - 1_000)).toBeLessThan(150);
   },
 );
 
-test("with source_hash, clients keep their endpoint while others fail over, and all return after recovery", () => {
+test("with source_hash, clients return to their original endpoints after failed endpoints recover", () => {
   const loads = newLoads();
   const policy = new PolicyByLevel("source_hash");
   const random = seededRandom(1);
@@ -57,7 +57,7 @@ test("with source_hash, clients keep their endpoint while others fail over, and 
   const during = endpointsOf(picker);
   expect(endpointsOf(picker)).toEqual(during);
   const stayed = during.filter((id, i) => id === before[i]).length;
-  // Half of the clients used a or b, and 60 % of those clients stay with the masters.
+  // Half of the clients used a or b, and 60 % of those clients stay with the primaries.
   expect(stayed).toBeGreaterThan(120);
   lose(loads, "");
   expect(endpointsOf(policy.update(selectLevels(loads)))).toEqual(before);

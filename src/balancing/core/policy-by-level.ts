@@ -17,7 +17,7 @@ export class PolicyByLevel implements Picker {
   readonly #hashed: HashedLevels | undefined;
   #levels: readonly Level[] = [];
   #policies: Policy[] = [];
-  /** Each endpoint's policy. Not stored on the load, because a service and its subsets share load objects. */
+  /** The policy of each endpoint. Not a field of `EndpointLoad`, which a service shares with its subsets. */
   readonly #policyOf = new Map<EndpointLoad, Policy>();
 
   constructor(name: PolicyName, context: PolicyContext = {}) {
@@ -70,7 +70,7 @@ export class PolicyByLevel implements Picker {
     this.#policyOf.get(load)?.reported?.(load, report, nowMs);
   }
 
-  /** Forgets endpoints that may have left their priority level. @returns each level's possibly new endpoints */
+  /** Forgets endpoints that may have left their priority level. Returns the endpoints that may be new in each level. */
   #forgetLeft(levels: readonly Level[]): (readonly EndpointLoad[])[] {
     const arrivals = levels.map(({ loads }) => loads);
     for (const { priority, loads } of this.#levels) {

@@ -46,7 +46,7 @@ const FLAWS = [
   },
 ] as const;
 
-/** @param candidate any current candidate, if there is one */
+/** @param candidate any endpoint that currently receives requests, for comparison with `load` */
 export function whyNotCandidate(
   load: EndpointLoad,
   candidate: EndpointLoad | undefined,
@@ -68,7 +68,7 @@ export function whyLastResort(load: EndpointLoad, nowMs: number): AvoidanceReaso
   return flaw && { by: flaw.by, why: `${flaw.what(load, nowMs)}; no other endpoint is better` };
 }
 
-/** The policies that use the scores of `Scorekeeper`: only errors, or errors and speed. */
+/** Which `Scorekeeper` scores each policy uses. "speed" means both the error score and the speed score. */
 const SCORED: { readonly [Name in PolicyName]?: "errors" | "speed" } = {
   least_request: "errors",
   least_request_full_scan: "errors",

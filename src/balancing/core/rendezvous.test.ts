@@ -58,7 +58,7 @@ test("agents pick the same endpoint even when two ids have the same hash", () =>
   expect(owners(loads.toReversed())).toEqual(owners(loads));
 });
 
-test("a rendezvous pick does not depend on earlier updates", () => {
+test("rendezvous hashing depends only on the current endpoints, not on earlier ones", () => {
   const all = loadsWithWeights(...Array.from({ length: 20 }, (_, i) => 10 * (1 + (i % 7))));
   fc.assert(
     fc.property(
@@ -78,7 +78,7 @@ test("a rendezvous pick does not depend on earlier updates", () => {
   );
 });
 
-// Shares have a standard deviation of 3 %, and sampling 1,000 keys adds 3 %. 25 % is over five times the total.
+// Hashing and sampling each add a standard deviation of 3 %. The 25 % tolerance is over five times their total.
 test("rendezvous hashing gives 300 endpoints equal shares", () => {
   const policy = new Rendezvous();
   policy.update(equalLoads(300));
@@ -110,7 +110,7 @@ describe("bounded load", () => {
     return ids;
   }
 
-  test("the load limit is disabled by default", () => {
+  test("without maxLoad, all requests with the same key go to one endpoint", () => {
     expect(new Set(placed(loadsWithWeights(...weights), undefined)).size).toBe(1);
   });
 
@@ -127,7 +127,7 @@ describe("bounded load", () => {
     expect(placed(loadsWithWeights(...weights).toReversed(), 1.25)).toEqual(placed(loads, 1.25));
   });
 
-  test("a full endpoint does not move the keys of other endpoints", () => {
+  test("an endpoint that reaches its load limit does not affect the keys of other endpoints", () => {
     const loads = loadsWithWeights(...weights);
     const before = owners(loads);
     const [busy] = loads;
@@ -137,7 +137,7 @@ describe("bounded load", () => {
     for (const [i, owner] of before.entries()) if (owner !== "e0") expect(after[i]).toBe(owner);
   });
 
-  test("a maxLoad that is not above 1 is rejected", () => {
+  test("rendezvous hashing rejects a maxLoad of 1 or less", () => {
     for (const maxLoad of [1, 0, Number.NaN]) {
       expect(() => new Rendezvous({ maxLoad, inFlight: () => 0 })).toThrow(`maxLoad is ${maxLoad}`);
     }

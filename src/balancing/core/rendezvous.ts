@@ -31,7 +31,7 @@ export class Rendezvous implements Policy {
       if (similar === undefined) classes.set(magnitude, [load]);
       else similar.push(load);
     }
-    // Search the heaviest ring first: it probably has the lowest score, which shortens the other searches.
+    // Search the ring with the most weight first. It probably has the lowest score, which shortens later searches.
     this.#rings = [...classes.values()]
       .sort((a, b) => totalOf(b) - totalOf(a))
       .map((similar) => new HashRing(similar));

@@ -41,7 +41,7 @@ test("ReportGuard routes a small share of requests without load reports", () => 
   expect(trusted).toBeLessThan(0.99);
 });
 
-test("load reports that slow down requests are paused for a minute, and each further pause doubles", () => {
+test("ReportGuard ignores harmful load reports for 60 s, then 120 s, then 240 s", () => {
   const { pausesS } = run(500, (random, usesReports) =>
     drawLogNormal(random, usesReports ? 60 : 30),
   );
@@ -52,6 +52,6 @@ test.each([
   ["requests of any size", (random: Random) => drawLogNormal(random, 30)],
   ["quick and slow requests", (random: Random) => (random() < 0.9 ? 1 : 500) + random()],
   ["a cache that answers some", (random: Random) => (random() < 0.02 ? 0.1 : 200 + 20 * random())],
-])("load reports that do not affect response times stay in use: %s", (_name, responseMs) => {
+])("ReportGuard keeps using load reports if they do not slow down requests: %s", (_name, responseMs) => {
   expect(run(2_000, responseMs).pausesS).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** One pick in 64 is a trial that ignores reports. Twice as many trials slow down the other requests by 1 %. */
+/** One pick in 64 is a trial that ignores load reports. Doubling the trials would slow other requests by 1 %. */
 const TRIAL_BITS = 6;
 
 /** The Fibonacci hashing multiplier, which spreads start times evenly. */
@@ -10,23 +10,23 @@ const NEW_SHARE = 0.02;
 /** The minimum number of responses for a meaningful baseline. */
 const MIN_RESPONSES = 50;
 
-/** The CUSUM slack, in standard deviations. Reports that slow down requests by less are tolerated. */
+/** The CUSUM slack: reports may slow down requests by this many standard deviations without being paused. */
 const ALLOWANCE = 0.15;
 
 /** The CUSUM threshold at which reports are paused. Reaching it by chance takes some hundred million requests. */
 const ENOUGH = 40;
 
-/** Caps one sample's evidence, in standard deviations, so that a few very fast responses (cache hits) prove nothing. */
+/** Caps a sample at this many standard deviations, so that a few very fast responses (cache hits) cause no pause. */
 const MAX_FASTER = 2;
 
 const MIN_PAUSE_MS = 60_000;
 const MAX_PAUSE_MS = 3_600_000;
 
 /**
- * Detects when a service's load reports harm balancing, because they are wrong, late or misinterpreted. A few trial
- * requests are routed without reports. If the trials are faster, reports are ignored for a minute, and each further
- * pause doubles. A hash of the start time selects the trials, so no per-request state is needed.
- * Source: Page, "Continuous inspection schemes", 1954 (CUSUM), on logarithms, because response times differ by factors.
+ * Detects load reports that harm balancing because they are wrong, late or misinterpreted. A few trial requests are
+ * routed without reports. If the trials are faster, reports are ignored for a minute, and twice as long on each repeat.
+ * A hash of the start time selects the trials, so no per-request state is needed. Source: Page, "Continuous inspection
+ * schemes", 1954 (CUSUM). Uses logarithms, as response times differ by factors.
  */
 export class ReportGuard {
   #typical = 0;
