@@ -40,7 +40,7 @@ export type { PickOptions } from "./picker.ts";
 export type { Registration } from "./registration.ts";
 export { MeshError };
 
-/** A control plane responds in milliseconds. The long timeout allows for one that is still starting. */
+/** A control plane responds in milliseconds. The timeout is long in case the control plane is still starting. */
 const CONNECT_TIMEOUT_MS = 10_000;
 
 const servedPorts = new ServedPorts();

@@ -26,16 +26,16 @@ const meshSchema = z.strictObject({
   ...dataPlaneShape,
   // The name in gRPC targets like weir://NAME/orders, for programs with several meshes.
   name: nameField.default("default"),
-  // Empty means host name and process id, which is unique among agents.
+  // The agent id. If empty, the host name and process id are used, which are unique among agents.
   id: z.union([z.literal(""), idField]).default(""),
-  // When empty, nothing is saved, and the program cannot start without a control plane.
+  // The directory for saved endpoints. If empty, the program cannot start while the control plane is down.
   stateDir: z.string().default(""),
   // Files for connections to the control plane; they are read again for each connection.
   tls: controlPlaneAccessFields.controlPlaneTls,
   ...identityFields,
   token: z.string().min(1).optional(),
   tokenFile: filePath.optional(),
-  // The session key that the agents use, so that they and this program accept the same sessions.
+  // The key for sticky sessions. Use the agents' key, so that agents and this program accept the same sessions.
   sessionKeyFile: filePath.optional(),
   // Allows sending the token over a network in plaintext.
   insecure: flagField.default(false),

@@ -20,7 +20,7 @@ export class Pick {
   readonly address: string;
   /** 0 for a unix socket. */
   readonly port: number;
-  /** `10.0.0.7:80`, `[::1]:80` or `unix:/run/x.sock`. */
+  /** The address with the port: `10.0.0.7:80`, `[::1]:80` or `unix:/run/x.sock`. */
   readonly host: string;
   readonly metadata: Metadata;
   readonly load: EndpointLoad;

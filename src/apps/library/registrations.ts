@@ -72,7 +72,7 @@ export class Registrations {
     return Array.from(this.#open.values(), ({ local }) => local);
   }
 
-  /** Returns the traffic served since the last call. `ports` counts it for instances without inbound ports. */
+  /** Returns the traffic served since the last call. @param ports the counters for instances without inbound ports */
   takeServed(ports: ServedPorts): ServiceTraffic[] {
     const direct = this.instances().filter(({ key }) => !this.#served.has(key));
     return [
@@ -81,7 +81,7 @@ export class Registrations {
     ];
   }
 
-  /** Called by the data plane for every change. */
+  /** Called by the data plane whenever a registration's status changes. */
   changed(view: RegistrationView): void {
     this.#open.get(view.key)?.changed(view);
     this.#waiting.get(view.key)?.hear(view);

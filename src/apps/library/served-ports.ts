@@ -16,7 +16,7 @@ export class ServedPorts {
 
   /** Returns the instances' traffic since the last call. If two instances share a port, the first gets its counts. */
   take(instances: readonly LocalInstance[]): ServiceTraffic[] {
-    // Pair a sole instance with a sole server, because container port mapping may give them different ports.
+    // Match a single instance with a single server even if their ports differ, as with container port mapping.
     const isOnly = instances.length === 1 && this.#counters.size === 1;
     return instances.flatMap((local) => {
       const counters = isOnly

@@ -14,7 +14,7 @@ import { Mirror } from "./start.ts";
 
 export type { MigrationPlan };
 
-/** The mirror connects and reconnects on its own. @throws MeshError when files cannot be used */
+/** Starts a mirror, which connects and reconnects on its own. @throws MeshError if a configured file is unusable */
 export async function runMirror(config: MirrorConfig, softwareVersion: string): Promise<Mirror> {
   const log = logOf(config);
   const store = await openStore(config.store, log);
@@ -26,7 +26,7 @@ export async function runMirror(config: MirrorConfig, softwareVersion: string): 
   return mirror;
 }
 
-/** @throws MeshError when files cannot be used, or a registry is unreachable */
+/** @throws MeshError if a configured file is unusable, or a registry is unreachable */
 export async function runMigration(
   config: MigrationConfig,
   softwareVersion: string,
@@ -41,7 +41,7 @@ export async function runMigration(
   return migration;
 }
 
-/** Changes nothing. @throws MeshError */
+/** Plans a migration without changing either registry. @throws MeshError */
 export async function runMigrationPlan(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
   const { openApi } = clientDependencies(config.access, "", log);

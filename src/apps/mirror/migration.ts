@@ -85,7 +85,7 @@ export class Migration {
       mirror.start();
       this.#mirrors = [...this.#mirrors, mirror];
     } else {
-      // The new mirror has been running since the last poll, so stopping the old mirrors loses no updates.
+      // The newest mirror has been running since the last poll, so stopping the older mirrors loses no updates.
       const former = this.#mirrors.slice(0, -1);
       this.#mirrors = this.#mirrors.slice(-1);
       await Promise.all(former.map((mirror) => mirror.stop()));
@@ -201,7 +201,7 @@ function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: r
   });
 }
 
-/** @throws any other error, such as a rejected token */
+/** Returns false for an UNREACHABLE error, and rethrows any other error, such as a rejected token. */
 function falseIfUnreachable(error: unknown): false {
   if (error instanceof MeshError && error.code === "UNREACHABLE") return false;
   throw error;

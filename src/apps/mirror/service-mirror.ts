@@ -168,7 +168,7 @@ export class ServiceMirror {
     return endpointsFromStore(this.mirrored, this.#endpoints ?? []);
   }
 
-  /** Returns `present` only if both registries' data is current, so that stale data never causes a write. */
+  /** Returns `present`, or `undefined` while either registry's data is stale, because stale data must cause no write. */
   #inReach<Present>(present: Present): Present | undefined {
     const isKnown = this.#endpoints !== undefined && this.#isCurrent;
     return isKnown && this.#options.registries.weir() !== undefined ? present : undefined;

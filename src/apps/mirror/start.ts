@@ -13,7 +13,7 @@ import type { EntryStore } from "./entry-store.ts";
 import { ServiceMirror } from "./service-mirror.ts";
 import { StoreLink } from "./store-link.ts";
 
-/** The interval for detecting drift that no event reported. */
+/** How often the mirror checks for differences between the registries that no event reported. */
 const CHECK_MS = 1_000;
 
 const REMOVED_CHECK_MS = 100;

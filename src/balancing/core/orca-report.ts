@@ -19,7 +19,7 @@ const JSON_TEXT = "JSON ";
 /** Caps the utilisation, because the queue length cannot be estimated at 100 %. */
 const MAX_UTILIZATION = 0.99;
 
-/** For example `TEXT application_utilization:0.8,rps_fractional:200,eps:0,...`. */
+/** Formats a report as a header value, such as `TEXT application_utilization:0.8,rps_fractional:200,eps:0,...`. */
 export function formatOrcaReport(report: ServerLoadReport): string {
   if (report !== written.report) written = { report, text: textOf(report) };
   return written.text;

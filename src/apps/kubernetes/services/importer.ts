@@ -157,7 +157,7 @@ export class Importer {
     const { api } = this.#sides.mesh;
     const former = this.#find(entry);
     const isSamePlace = former?.endpoint.address.value === instance.address.value;
-    // A pod that reuses a terminated pod's name and address inherits its registration, so clear the drain.
+    // A new pod with a terminated pod's name and address inherits the draining registration, so cancel the drain.
     if (isSamePlace && isTerminating(former.endpoint) && !isTerminating(instance))
       await api.registry.undrain({ lease: former.lease }).catch(rethrowUnlessNotFound);
     const { registrationId } = await registerImportedInstance(api, instance);

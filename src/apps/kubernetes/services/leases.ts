@@ -12,13 +12,13 @@ const RENEW_MS = 60_000;
 
 export interface LeaseOptions {
   readonly mesh: MeshCache;
-  /** `undefined` until Kubernetes has been listed. */
+  /** Returns this cluster's name; `undefined` until the initial lists from Kubernetes have arrived. */
   clusterName(): string | undefined;
   /** Re-registers an instance that the control plane has lost. */
   restore(lease: LeaseName): Promise<void> | undefined;
 }
 
-/** Renews the leases of imported instances, whichever controller registered them, even without Kubernetes. */
+/** Renews the leases of instances that any controller imported, even while Kubernetes is unreachable. */
 export class Leases {
   readonly #options: LeaseOptions;
   readonly #log: Log;

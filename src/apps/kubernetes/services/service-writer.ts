@@ -28,7 +28,7 @@ export class ServiceWriter {
       write: (key: string) => this.#write(key as ServiceKey),
       remove: (key: string) => this.#remove(key as ServiceKey),
     };
-    // Always delay deleting a Service: its cluster IP is lost, and a controller with old settings may still be running.
+    // Always delay a deletion: it loses the Service's cluster IP, and a controller with old settings may still run.
     this.copy = new OneWayCopy(target, new OneWayMirror(), clock, log);
   }
 

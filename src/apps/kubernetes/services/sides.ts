@@ -41,7 +41,7 @@ export interface ClusterListener {
   listed(): void;
 }
 
-/** The controller's copy of Kubernetes. */
+/** The controller's cache of Kubernetes Services, pods and EndpointSlices. */
 export class ClusterCache {
   readonly services: FollowedObjects<KnownService>;
   readonly pods: FollowedObjects<KnownPod>;
@@ -81,7 +81,7 @@ export class ClusterCache {
     return [[SERVICE_KIND.plural, services], [POD_KIND.plural, pods], ...ofSlices];
   }
 
-  /** Whether every kind has been listed once. */
+  /** Whether the initial list of every watched resource kind has arrived. */
   get isListed(): boolean {
     return this.watches.every(([, { isListed }]) => isListed);
   }
@@ -144,7 +144,7 @@ export interface ServiceSyncContext {
 }
 
 /**
- * For this long after startup, the controller removes leftover objects without delay, because its lists are fresh. The
+ * For this long after startup, the controller removes leftover objects without delay, because its caches are fresh. The
  * value is below the 25 s that it takes to detect a dead watch.
  */
 export const STARTUP_TRUST_MS = 10_000;

@@ -22,7 +22,7 @@ export class SliceWriter {
     const remove = async (name: string): Promise<void> => {
       const wanted = [...(this.#wanted?.slices.keys() ?? [])];
       if (wanted.includes(name)) return;
-      // This slice's endpoints may be moving to a slice whose write failed.
+      // Keep this slice, because its endpoints may be moving to another slice that could not be written.
       if (wanted.some((one) => this.copy.problems.has(one)))
         throw new Error("it stays until the other slices are written");
       await kubernetes.remove(ENDPOINT_SLICE, { namespace, name });

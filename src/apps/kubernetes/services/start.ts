@@ -8,7 +8,7 @@ import { Importer } from "./importer.ts";
 import { Leases } from "./leases.ts";
 import { ClusterCache, MeshCache } from "./sides.ts";
 
-/** The interval for detecting drift that no event reported, and for retrying failed writes. */
+/** How often the controller retries failed writes, and checks for differences that no event reported. */
 const CHECK_MS = 1_000;
 
 export interface ServiceSyncSettings {
@@ -88,7 +88,7 @@ class Services implements ServiceSyncPart {
     this.#importer?.require(this.#required);
   }
 
-  /** Reports only startup problems: becoming unready in an outage would make the webhook unreachable too. */
+  /** Reports only startup problems. If an outage made the controller unready, its webhook would be unreachable too. */
   whyNotReady(): readonly string[] {
     if (this.#importer !== undefined) return [];
     const unlisted = this.#cluster.watches.filter(([, { isListed }]) => !isListed);

@@ -8,7 +8,7 @@ import { openInboundListener } from "../../../proxy/relay/inbound-listener.ts";
 import type { ProgramAdmission } from "../../../shared/listener/admission.ts";
 import type { OpenListener } from "../../../shared/listener/listener.ts";
 
-/** The grace period for idle connections. It is short, because callers do not reuse them after a drain. */
+/** How long idle connections stay open at shutdown. Short, because callers do not reuse connections after a drain. */
 const IDLE_GRACE_MS = 100;
 
 /**

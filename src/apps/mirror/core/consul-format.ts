@@ -23,7 +23,7 @@ interface ConsulFields {
 /** Additional Consul fields of an instance that was not registered by a mirror. */
 interface ForeignFields {
   readonly Name: string;
-  /** For example `connect-proxy`; empty for an ordinary service. */
+  /** The Consul service kind, such as `connect-proxy`; empty for an ordinary service. */
   readonly Kind: string;
   readonly IsCritical: boolean;
   /** The types of the instance's health checks, such as `http` or `ttl`. */

@@ -54,7 +54,10 @@ const CURATOR: EntryFormat = {
     }),
 };
 
-/** Finagle's serversets, which Prometheus reads, too. Source: com.twitter.serverset, and Prometheus' discovery/zookeeper. */
+/**
+ * The format of Finagle's serversets, which Prometheus also reads. Source: com.twitter.serverset, and Prometheus'
+ * discovery/zookeeper.
+ */
 const SERVERSET: EntryFormat = {
   traffic: "http",
   prefix: "member_",
@@ -74,7 +77,7 @@ const SERVERSET: EntryFormat = {
     }),
 };
 
-/** Keyed by command-line name. */
+/** The entry formats, by the name that selects them on the command line. */
 export const ENTRY_FORMATS = {
   "grpc-go": GRPC_GO,
   curator: CURATOR,

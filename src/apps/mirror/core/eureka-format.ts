@@ -76,7 +76,7 @@ export function eurekaNameOf(service: string, metadata: Metadata): string {
   return typeof app === "string" ? app : service.toUpperCase();
 }
 
-/** Returns `hostName`, or `ipAddr` if the name is invalid and so cannot be resolved. Weir's Eureka API does too. */
+/** Returns `hostName` if it is a valid name or address, and `ipAddr` otherwise, like Weir's own Eureka API. */
 function hostOf({ hostName, ipAddr }: Fields): unknown {
   const address = addressOf(typeof hostName === "string" ? hostName : "");
   const isIp = (text: string): boolean => addressOf(text).kind === "ip";

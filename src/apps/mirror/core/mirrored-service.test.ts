@@ -73,19 +73,19 @@ test.each<{ what: string; endpoints: readonly Endpoint[]; listed: readonly strin
     endpoints: [endpoint("a", { weight: 0 }), endpoint("b")],
     listed: ["b"],
   },
-])("the external registry lists $what", ({ endpoints, listed }) => {
+])("a mirror copies only serving instances to the external registry: $what", ({ endpoints, listed }) => {
   const entries = entriesForStore(SHOP, endpoints, new Map());
   const names = [...entries].flatMap(([name, value]) => (value === undefined ? [] : [name]));
   expect(names).toEqual(listed.map((id) => `weir:default.orders:${id}`));
 });
 
-test("gRPC clients are given the instance's gRPC port", () => {
+test("a mirrored entry for gRPC clients contains the instance's gRPC port, not its HTTP port", () => {
   const http = { name: "http", port: 80, protocol: "http1" as const };
   const both = endpoint("a", { ports: [http, ...at(5_000).ports] });
   expect([...entriesForStore(SHOP, [both], new Map()).values()]).toEqual([entry(5_000)]);
 });
 
-test("an instance imported from an external registry is registered once, and is never mirrored back", () => {
+test("an instance imported from an external registry is not copied back to that registry", () => {
   const entries = new Map([["127.0.0.1:5000", entry(5_000)]]);
   const wanted = instancesForWeir(SHOP, [], entries);
   const [instance] = [...wanted.values()];
@@ -97,7 +97,7 @@ test("an instance imported from an external registry is registered once, and is 
   expect(entriesForStore(SHOP, endpoints, entries).size).toBe(0);
 });
 
-test("entries that a mirror wrote are never imported, whichever mesh and service they come from", () => {
+test("a mirror never imports entries that any mirror wrote", () => {
   const own = new Map([[`${SHOP.mark}a`, entry(80)]]);
   const others = new Map([[`${mirrorEntryPrefix("other", "default", "orders", "")}b`, entry(81)]]);
   const entries = new Map([...own, ...others]);
@@ -111,7 +111,7 @@ test("a program that registers with both registries is listed once in each", () 
   expect(instancesForWeir(SHOP, [native], entries).size).toBe(0);
 });
 
-test("entry names that are not valid instance ids get hashed ids", () => {
+test("an imported entry whose name is not a valid instance id gets a hash as its id", () => {
   const entries = new Map([
     ["a/b", entry(1)],
     ["[::1]:80", entry(2)],

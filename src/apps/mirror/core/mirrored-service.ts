@@ -24,7 +24,7 @@ export const ORIGIN_LABEL = "mirrored-from";
 /** The name prefix of entries that Weir wrote to an external registry. Mirrors never import such entries. */
 export const MIRROR_ENTRY_MARK = "weir:";
 
-/** The name of a TLS port, as used for Eureka clients. */
+/** The port name for an instance that accepts only TLS. Weir uses the same name for Eureka clients. */
 const SECURE_PORT = "https";
 
 export interface MirroredService {
@@ -42,7 +42,7 @@ export interface MirroredService {
 /** The entry values in one folder of an external registry, by entry name. */
 export type StoredEntries = ReadonlyMap<string, string>;
 
-/** @param mesh distinguishes meshes that share a folder; empty if there is only one mesh */
+/** @param mesh the mesh's name, which separates meshes that share a folder; empty if there is only one mesh */
 export function mirrorEntryPrefix(
   mesh: string,
   namespace: string,
@@ -76,7 +76,7 @@ export function entriesForStore(
   );
 }
 
-/** The entries that mirrors of this service wrote. */
+/** Returns the folder's entries that were copied from this Weir service. */
 export function entriesFromWeir({ mark }: MirroredService, entries: StoredEntries): StoredEntries {
   return new Map([...entries].filter(([name]) => name.startsWith(mark)));
 }
@@ -191,7 +191,7 @@ export function foreignEntryToInstance(from: MirroredService, entry: ForeignEntr
     metadata: new Map([...metadata, [ORIGIN_LABEL, originOf(from)]]),
     // Liveness is tracked by the program's lease in the external registry.
     health: "healthy",
-    // The control plane derives the id and generation from the other fields, so all mirrors get one registration.
+    // Left empty: the control plane derives both from the other fields, so all mirrors share one registration.
     registrationId: "" as RegistrationId,
     generation: 0,
     leaseMs: MAX_LEASE_MS,

@@ -44,7 +44,7 @@ test.each([
     there: 1,
     note: /than script in Weir/,
   },
-])("a migration plan counts the remaining instances: $what", ({ entries, there, note }) => {
+])("a migration plan counts the instances that are only in the source registry: $what", ({ entries, there, note }) => {
   const ports = [{ name: "http", port: 80, protocol: "http1" as const }];
   const known = [anInstance({ id: "x", service: "users", ports })];
   const plan = planServiceMigration(USERS, known, new Map(Object.entries(entries)));

@@ -9,7 +9,7 @@ export interface ServicePair {
 
 export interface ServiceNames {
   readonly theirs: readonly string[];
-  /** Weir's services, each with the name by which the source registry's clients look it up. */
+  /** Weir's services, each paired with the name that the source registry's clients use for the service. */
   readonly ours: readonly ServicePair[];
   /** The services to pair, by their name in either registry; empty for all services. */
   readonly only: readonly string[];

@@ -73,7 +73,7 @@ export interface KnownService {
   /** The address type that is imported for a pod with two addresses. */
   readonly family: string;
   readonly ports: readonly KubernetesPort[];
-  /** The name of a Weir label whose value is neither `true` nor `false`. */
+  /** The name of a Weir label on this Service that has an invalid value (neither `true` nor `false`). */
   readonly badLabel: string | undefined;
 }
 

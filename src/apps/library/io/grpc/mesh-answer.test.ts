@@ -42,7 +42,7 @@ test.each([Code.CANCELLED, Code.DEADLINE_EXCEEDED])(
   },
 );
 
-test("a buffered gRPC response is delivered before a status such as INTERNAL", () => {
+test("a buffered gRPC response is still delivered if the call fails with INTERNAL", () => {
   expect(playing()("headers", "one", Code.INTERNAL)).toEqual(["headers", "one", "status 13"]);
   expect(playing()(Code.NOT_FOUND)).toEqual(["status 5"]);
 });
@@ -55,7 +55,7 @@ test("a buffered gRPC response is delivered when its second message arrives", ()
 });
 
 test.each([[["headers"]], [["headers", "one"]]])(
-  "a buffered gRPC response with only %j is delivered after the maximum delay",
+  "a gRPC response that stalls after %j is delivered when the buffering time limit expires",
   (pieces) => {
     const play = playing();
     play(...pieces);

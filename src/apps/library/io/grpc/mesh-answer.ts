@@ -13,7 +13,7 @@ export const MAX_RESPONSE_DELAY_MS = 100;
 /** The maximum number of methods remembered as streaming. For further methods, the first message is delayed. */
 const MAX_METHODS = 1_000;
 
-/** A delayed response is discarded on these codes, because gRPC retries the call or the caller has aborted it. */
+/** These codes discard a buffered response, because gRPC will retry the call or the caller has aborted the call. */
 const DISCARD_RESPONSE_CODES: ReadonlySet<Code> = new Set([
   Code.UNAVAILABLE,
   Code.CANCELLED,

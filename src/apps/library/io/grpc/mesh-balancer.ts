@@ -137,8 +137,8 @@ export class MeshBalancer implements experimental.LoadBalancer {
     const connections = { leaves, unready, isConnecting, lastError: this.#lastError };
     const picker = new MeshPicker(service, connections, this.#retries);
     this.#helper.updateState(stateOf(connections), picker, this.#lastError);
-    // Reconnect idle connections before a call needs them. Look each one up again, because `updateState` runs the
-    // channel's watcher callbacks, which may have removed it.
+    // Reconnect idle connections before a call needs them. Look up each connection again, because a callback that
+    // `updateState` ran may have removed the connection.
     for (const endpoint of idle) this.#leaves.get(endpoint)?.exitIdle();
   }
 }

@@ -77,7 +77,7 @@ class Stage {
   }
 }
 
-test("a call is counted exactly once, from its pick to its end", async () => {
+test("a gRPC call counts as in flight from its pick until it ends, and its end is recorded once", async () => {
   const stage = new Stage();
   const call = stage.call();
   expect(stage.told).toEqual(["begin"]);
@@ -102,7 +102,7 @@ test("a picked call that never starts counts as in flight until the event loop t
   ]);
 });
 
-test("a call that starts in a later event loop turn counts as in flight again from its start", async () => {
+test("a gRPC call that starts long after it was picked counts as in flight again", async () => {
   const stage = new Stage();
   const call = stage.call();
   await turn();
@@ -117,7 +117,7 @@ test("a call that starts in a later event loop turn counts as in flight again fr
   ]);
 });
 
-test("a call's response time is the arrival time of its headers", () => {
+test("a gRPC call's response time is measured until its headers arrive", () => {
   const stage = new Stage();
   const call = stage.call();
   stage.start(call);
@@ -129,7 +129,7 @@ test("a call's response time is the arrival time of its headers", () => {
   expect(stage.told).toEqual(["begin", "headers", "message", "success 100 105"]);
 });
 
-test("a call ends when its status arrives, even if gRPC never invokes onCallEnded", () => {
+test("a gRPC call is recorded as ended when its status arrives, even if onCallEnded is never invoked", () => {
   const stage = new Stage();
   stage.start(stage.call());
   const status: StatusObject = {
@@ -141,7 +141,7 @@ test("a call ends when its status arrives, even if gRPC never invokes onCallEnde
   expect(stage.told).toEqual(["begin", "failure 100 undefined", "status"]);
 });
 
-test("a call that has not started sees its connection as IDLE once the endpoint begins to drain", () => {
+test("a picked gRPC call cannot start on an endpoint that has since begun to drain", () => {
   const stage = new Stage();
   const { subchannel } = stage.call();
   expect(subchannel.getConnectivityState()).toBe(State.READY);
@@ -149,7 +149,7 @@ test("a call that has not started sees its connection as IDLE once the endpoint 
   expect(subchannel.getConnectivityState()).toBe(State.IDLE);
 });
 
-test("a call that the destination's agent refuses for overload is recorded as a 503 for the endpoint", () => {
+test("a gRPC call that an overloaded agent refuses is recorded as a 503 for that endpoint", () => {
   const stage = new Stage();
   stage.start(stage.call());
   const metadata = new Metadata();

@@ -52,7 +52,7 @@ export class MeshCall implements experimental.PickResult {
   readonly status = null;
   readonly #service: ChannelService;
   readonly #endpoint: ChannelEndpoint;
-  /** `undefined` while the call is not counted as in flight. */
+  /** When the call began to count as in flight; `undefined` while it does not count. */
   #beganAtMs: number | undefined;
   #respondedAtMs: number | undefined;
   readonly #retries: boolean;
@@ -162,7 +162,7 @@ export class MeshCall implements experimental.PickResult {
       onReceiveStatus: (status) => {
         this.#untrack?.();
         this.#readReport(status.metadata);
-        // End the call here too, because gRPC skips `onCallEnded` if it failed the call before starting it.
+        // End the call here too, because gRPC skips `onCallEnded` for a call that fails before it starts.
         const outcome = outcomeOfCall(status.code);
         const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
         this.#endWith(status.code, status.metadata);

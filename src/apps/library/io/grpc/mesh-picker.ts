@@ -52,7 +52,7 @@ export class MeshPicker implements experimental.Picker {
     return this.#call(first, args) ?? this.#pickAmongReady(args) ?? this.#noneReady();
   }
 
-  /** While the chosen backend is connecting, the call waits. If it is down, the call may use another backend. */
+  /** Waits while the chosen backend is connecting. If that backend is down, the call may use another backend. */
   #pickByRule(route: CallRoute, args: experimental.PickArgs): experimental.PickResult {
     const { redirect } = route.decision;
     if (redirect !== undefined) return refusal(`Moved to ${redirect.location}`, true);

@@ -14,7 +14,7 @@ export type MeshPlan =
     }
   | { readonly failure: MeshLookupFailure };
 
-/** Passes a plan from the resolver to the balancer by reference, since both run in the same process. */
+/** Passes the resolver's result to the balancer by reference, since both run in the same process. */
 export class MeshBalancerConfig implements experimental.TypedLoadBalancingConfig {
   readonly plan: MeshPlan;
 

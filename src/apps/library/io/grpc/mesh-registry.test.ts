@@ -17,7 +17,7 @@ test.each([
   { open: ["eu", "us"], asks: "us", gets: "us", because: "it is named" },
   { open: ["eu", "default"], asks: undefined, gets: "default", because: "it is the default" },
 ])(
-  "with open meshes $open, a target that names $asks resolves to $gets because $because",
+  "a gRPC target for mesh $asks selects $gets among the open meshes $open, because $because",
   ({ open, asks, gets }) => {
     expect(registryOf(open).find(asks)).toMatchObject({ name: gets, isOpen: true });
   },
@@ -39,7 +39,7 @@ test.each([
   },
   { open: ["default", "default"], closed: [], asks: undefined, says: /^several/, final: true },
 ])(
-  "with open meshes $open and closed meshes $closed, looking up $asks fails with $says",
+  "looking up mesh $asks fails with the message $says (open: $open, closed: $closed)",
   ({ open, closed, asks, says, final }) => {
     expect(registryOf(open, closed).find(asks)).toEqual({
       problem: expect.stringMatching(says),
@@ -65,7 +65,7 @@ test("the mesh registry notifies its listeners once when a mesh opens, and once 
   expect(count).toBe(2);
 });
 
-test("the registry remembers the last 100 closed mesh names", () => {
+test("the mesh registry remembers only the last 100 names of closed meshes", () => {
   const names = Array.from({ length: 101 }, (_, i) => `m${i}`);
   const registry = registryOf([], names);
   expect(registry.find("m0")).toMatchObject({ isFinal: false });

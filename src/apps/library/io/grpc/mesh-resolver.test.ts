@@ -42,7 +42,7 @@ function resolving() {
   return { mesh, clock, resolver, plans, opened, open };
 }
 
-test("the resolver reports only after updateResolution, and never synchronously", async () => {
+test("the gRPC resolver reports its first result asynchronously after updateResolution", async () => {
   const { resolver, plans } = resolving();
   await turn();
   expect(plans).toEqual([]);
@@ -53,7 +53,7 @@ test("the resolver reports only after updateResolution, and never synchronously"
   expect(plans).toEqual(["no mesh is open "]);
 });
 
-test("the resolver reports a missing mesh, a timeout, the first endpoints and a closed mesh once each", async () => {
+test("the gRPC resolver reports each change of the mesh's state exactly once", async () => {
   const { mesh, clock, resolver, plans, opened, open } = resolving();
   resolver.updateResolution();
   await turn();

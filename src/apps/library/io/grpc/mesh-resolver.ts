@@ -52,7 +52,7 @@ class MeshResolver implements experimental.Resolver {
     this.#leave();
   }
 
-  /** A client keeps its mesh while that mesh is open, even if other meshes open. */
+  /** Finds the target's mesh. Keeps the current mesh while it is open, even if other meshes open later. */
   #lookUp(): void {
     if (this.#mesh?.isOpen) return;
     this.#leave();

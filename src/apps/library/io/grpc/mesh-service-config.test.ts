@@ -23,7 +23,7 @@ test("the default service config uses the weir policy and has no retries", () =>
   });
 });
 
-test("retries apply only to UNAVAILABLE, are throttled, and skip methods with their own configuration", () => {
+test("gRPC retries are enabled only for UNAVAILABLE, and only for methods that the user has not configured", () => {
   const options = { "grpc.service_config": JSON.stringify({ methodConfig: WRITTEN.methodConfig }) };
   const { methodConfig, retryThrottling } = meshServiceConfig(AGAIN, options);
   expect(methodConfig).toEqual([
@@ -54,6 +54,6 @@ test("the user's service config is kept, with durations converted to gRPC's form
   });
 });
 
-test("other resolvers cannot use the weir balancing policy", () => {
+test("the weir gRPC policy rejects a configuration that does not come from Weir's resolver", () => {
   expect(() => MeshBalancerConfig.createFromJson({})).toThrow(/weir:orders/);
 });

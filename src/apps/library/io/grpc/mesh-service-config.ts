@@ -7,7 +7,7 @@ import {
 } from "@grpc/grpc-js";
 import { MESH_POLICY, MeshBalancerConfig, type MeshPlan } from "./mesh-plan.ts";
 
-/** Includes the first attempt. Further attempts are unlikely to succeed. */
+/** The number of attempts per call, including the first. Further attempts would be unlikely to succeed. */
 const MAX_ATTEMPTS = 3;
 
 /**

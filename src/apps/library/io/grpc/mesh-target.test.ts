@@ -14,7 +14,7 @@ test.each([
   { authority: "eu", path: "orders", names: ["eu", undefined, "orders"] },
   { authority: "eu", path: "shop/orders", names: ["eu", "shop", "orders"] },
 ])(
-  "a target with authority $authority and path $path is parsed as $names",
+  "a gRPC target with authority $authority and path $path yields the mesh, namespace and service $names",
   ({ authority, path, names }) => {
     const [mesh, namespace, service] = names;
     expect(parseMeshTarget(uri(authority, path))).toEqual({ mesh, namespace, service });

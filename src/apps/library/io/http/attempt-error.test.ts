@@ -24,13 +24,13 @@ test.each([
   { error: failure("ECONNRESET"), sent: true, relayed: true, end: "truncated" },
   { error: "no error at all", sent: true, relayed: false, end: "reset" },
 ])(
-  "error $error.code with sent=$sent and relayed=$relayed is classified as $end",
+  "error $error.code is classified as $end (request sent: $sent, response begun: $relayed)",
   ({ error, sent, relayed, end }) => {
     expect(attemptFailure(error, sent, relayed).end).toBe(end);
   },
 );
 
-test("the failure detail has the error code, and the first message of an AggregateError", () => {
+test("an AggregateError is described by its code and the message of its first error", () => {
   const several = Object.assign(new AggregateError([failure("ECONNREFUSED")]), {
     code: "ECONNREFUSED",
   });

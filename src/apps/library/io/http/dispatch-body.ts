@@ -80,7 +80,7 @@ export class ApplicationBody {
   }
 }
 
-/** Converts any body that the platform's `fetch` or undici's `request` accepts. */
+/** Converts any body that the platform's `fetch` or undici's `request` accepts to a form that undici can send. */
 function sendable(body: unknown): unknown {
   if (body instanceof Readable) return bytesIfFullyBuffered(body);
   if (body instanceof URLSearchParams) return blobOf(body);

@@ -48,7 +48,7 @@ import type { UpstreamPools } from "./upstream-pools.ts";
 
 export interface DispatchContext {
   readonly pools: UpstreamPools;
-  /** Replaces the client address in hash policies, since an in-process caller has no address. */
+  /** The value that hash policies use in place of the client address, which an in-process caller does not have. */
   readonly identity: string;
   /** Set when the mesh is closed and its connections are being aborted. No further requests are sent. */
   isCut: boolean;

@@ -45,7 +45,7 @@ export class Http2Attempt implements Handler {
     this.options = { ...options, headers, body: body as null };
   }
 
-  /** undici opens the stream in the same tick, after this callback. Retrying a refused stream repeats the callback. */
+  /** undici opens the stream right after this callback, in the same tick. It calls again if it retries the stream. */
   onRequestStart(controller: Controller, context: unknown): void {
     subscribe(STREAM_CREATED, this.#onStream);
     queueMicrotask(() => unsubscribe(STREAM_CREATED, this.#onStream));
@@ -88,7 +88,7 @@ export class Http2Attempt implements Handler {
   onResponseError(controller: Controller, error: Error): void {
     this.#isOver = true;
     unsubscribe(STREAM_CREATED, this.#onStream);
-    // Only Node's own AbortError resets a stream with CANCEL without ending it first.
+    // Abort through a signal: only Node's own AbortError sends CANCEL without first ending the stream normally.
     if (this.#stream !== undefined) addAbortSignal(AbortSignal.abort(), this.#stream);
     // Deferred, because undici is still modifying the queue that a retry may enter.
     queueMicrotask(() => this.#handler.onResponseError?.(controller, error));

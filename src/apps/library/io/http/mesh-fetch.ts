@@ -12,7 +12,7 @@ import { makeUndiciCompatible } from "./undici-response.ts";
 type Input = Parameters<typeof globalThis.fetch>[0];
 type Init = Parameters<typeof globalThis.fetch>[1];
 
-/** Declares `fetch` as a method, whose parameters are bivariant, so the platform's `fetch` is assignable to it. */
+/** Declares `fetch` as a method, because only then does TypeScript accept the platform's `fetch` for this type. */
 interface Fetcher {
   fetch<Result extends Response | UndiciResponse = Response>(
     input: Input | UndiciInput,
@@ -42,7 +42,7 @@ export function meshFetch(dispatcher: Dispatcher): MeshFetch {
 function withDispatcher(input: Input, init: Init, dispatcher: Dispatcher): [Input, RequestInit] {
   // `dispatcher` is a Node extension, whose type refers to a different copy of the Dispatcher class.
   const through = { dispatcher } as object;
-  // Getters of a class instance, such as another Request, are lost when it is spread.
+  // Wrap a class instance, such as another Request, because spreading it would lose its getters.
   if (!isPlain(init)) return [new Request(input, init), through];
   if (init?.body === undefined) return [input, { ...init, ...through }];
   const body = convertForeignFormData(init.body, FormData) as FormData;

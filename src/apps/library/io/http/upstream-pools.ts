@@ -32,7 +32,7 @@ const HTTP2: Pool.Options & { readonly useH2c: true } = {
   useH2c: true,
   // After a GOAWAY, undici reconnects only while fewer requests than this remain on the old connection.
   pipelining: 100,
-  // The most that an unread response can buffer. It allows 50 MB/s at a round trip of 20 ms.
+  // The buffer limit for an unread response. This size allows 50 MB/s at a round trip of 20 ms.
   initialWindowSize: 1024 * 1024,
   // Node replenishes this window even if the application does not read, so a large value costs no memory.
   connectionWindowSize: 16 * 1024 * 1024,
@@ -151,7 +151,7 @@ export class UpstreamPools {
     this.#retire(key + HTTP2_SUFFIX);
   }
 
-  /** Counts a server-sent event stream. Such streams use up undici's connection limit, so the pool is replaced early. */
+  /** Counts a server-sent event stream. Replaces the pool once such streams occupy half of its connections. */
   streamBegan(key: string): void {
     const entry = this.#entries.get(key);
     if (!entry || ++entry.streamCount < entry.limits.maxConnectionsPerEndpoint / 2) return;
@@ -177,7 +177,7 @@ export class UpstreamPools {
         for (const socket of sockets) socket.on("error", () => undefined).destroy(new Error(why));
       };
       setTimeout(breakOff, graceMs).unref();
-      // A pool that is closed has no requests left, so its open sockets are the upgraded ones.
+      // Once the pool has closed, no requests remain, so all sockets that are still open are upgraded sockets.
       pool.close(breakOff);
     }
   }
@@ -222,7 +222,7 @@ function sendWaiting(entry: PoolEntry): void {
   }
 }
 
-/** Checks the pool's size too, because undici also returns false for a rejected request, and no `drain` follows. */
+/** undici also returns false for a rejected request, without a later `drain` event. So check the pool's size too. */
 function sendNow(entry: PoolEntry, send: Send): void {
   entry.isFull = !send(entry.pool) && entry.pool.stats.size >= entry.maxConnections;
 }

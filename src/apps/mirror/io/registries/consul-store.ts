@@ -12,7 +12,7 @@ import type {
 import { RecentWriteOverlay } from "./own-writes.ts";
 import { MAX_CONNECTIONS, type RegistryAccess, RegistryClient } from "./registry-client.ts";
 
-/** Entries survive for an hour while no mirror runs, which gives an operator time to restart it. */
+/** A mirrored entry survives for an hour while no mirror runs, so that an operator has time to restart the mirror. */
 const COPY_CHECK = { TTL: "1h", Status: "passing", DeregisterCriticalServiceAfter: "1m" };
 const REPORT_MS = 600_000;
 /** The first TTL update is sent early, because the previous mirror may have died nearly an hour ago. */
@@ -24,13 +24,13 @@ const PAUSE_MS = 200;
 const OLD_ANSWERS_MS = 1_000;
 
 const WAIT = "60s";
-/** The blocking query wait when there are more services than connections, so queries must take turns. */
+/** How long a blocking query waits if there are more services than connections, so that the queries take turns. */
 const SHORT_WAIT = "2s";
 
 /** The service under which Consul lists its own servers. */
 const OWN_SERVICE = "consul";
 
-/** Source: `/v1/health/service/NAME`. */
+/** One element of Consul's response to `/v1/health/service/NAME`. */
 interface HealthEntry {
   readonly Node: { readonly Node: string; readonly Address: string };
   readonly Service: {
@@ -81,7 +81,7 @@ class ConsulSession implements StoreSession {
     this.#clock = clock;
     this.#listener = listener;
     this.#writes = new RecentWriteOverlay(OLD_ANSWERS_MS, clock);
-    // Long waits are used only if they leave one connection free for writes.
+    // Long blocking queries occupy one connection per folder, so use them only if a connection remains for writes.
     this.#wait = folders.length < MAX_CONNECTIONS ? WAIT : SHORT_WAIT;
     for (const folder of folders)
       this.#follow(folder).catch((error: unknown) => this.#failed(error));

@@ -2,7 +2,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { StoreFolder } from "../../entry-store.ts";
 
 interface Write {
-  /** `undefined` for a removal. */
+  /** The written value; `undefined` if the entry was removed. */
   readonly value: string | undefined;
   readonly untilMs: number;
 }
@@ -30,7 +30,7 @@ export class RecentWriteOverlay {
     this.#writes.get(folder)?.delete(name);
   }
 
-  /** @returns the listed entries with the recent writes applied */
+  /** Returns the entries that the registry listed, with this session's recent writes applied. */
   over(folder: StoreFolder, answered: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const entries = new Map(answered);
     const writes = this.#writes.get(folder) ?? new Map<string, Write>();

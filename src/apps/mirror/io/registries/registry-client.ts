@@ -15,7 +15,7 @@ export interface RegistryAccess {
   readonly name: string;
   /** The base URL, without credentials or a trailing slash. */
   readonly url: string;
-  /** `undefined` trusts the system's CAs. */
+  /** The TLS certificates. If `undefined`, the system's CAs are trusted. */
   readonly certificates: ClientCertificates | undefined;
   /** Called for each request, so that a rotated secret takes effect. */
   readonly headers: () => Readonly<Record<string, string>>;
@@ -33,7 +33,7 @@ export const MAX_CONNECTIONS = 80;
 /** The response timeout, which is longer than any blocking query. */
 const ANSWER_MS = 90_000;
 
-/** The idle timeout is shorter than that of common servers, so that no request meets a closing connection. */
+/** The idle timeout. Shorter than that of common servers, so that no request is sent on a closing connection. */
 const IDLE_MS = 4_000;
 
 /** Large enough for a list of 100,000 instances. */

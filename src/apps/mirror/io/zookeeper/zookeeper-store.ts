@@ -10,7 +10,7 @@ import {
   ZookeeperError,
 } from "./zookeeper-connection.ts";
 
-/** Source: ZooDefs.OpCode. */
+/** ZooKeeper's operation codes. Source: ZooDefs.OpCode. */
 const CREATE = 1;
 const DELETE = 2;
 const GET_DATA = 4;
