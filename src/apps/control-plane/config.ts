@@ -153,7 +153,7 @@ function withOwnNats(
   return { ...parsed, violations: ownNatsViolations(parsed, natsMember?.cluster) };
 }
 
-/** All interfaces, unless the cluster runs on loopback. */
+/** Returns the default listen address: all interfaces, unless the cluster runs on loopback. */
 function defaultListen(advertised: string | undefined, token = ""): string {
   const [first = "0.0.0.0"] = parseJoinToken(token)?.addresses ?? [];
   const known = advertised || joinHostPort(hostOf(first), DEFAULT_PORT);

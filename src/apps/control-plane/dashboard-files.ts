@@ -9,7 +9,7 @@ import { gzip } from "node:zlib";
 import type { AdminFiles } from "../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../shared/http/http-answer.ts";
 
-/** The path works both in the sources and in the package. */
+/** The dashboard's directory. The relative path is the same in the sources and in the package. */
 const FOLDER = fileURLToPath(new URL("../../dashboard/", import.meta.url));
 
 const INDEX = "index.html";

@@ -219,7 +219,7 @@ async function startServer(
   const fence = Promise.withResolvers<string>();
   const stateFiles =
     config.stateDir === undefined ? undefined : new StateFiles(config.stateDir, log);
-  // The replica stops before the gRPC and admin ports, because it needs them open to disconnect its clients.
+  // The replica stops first, because it needs the gRPC and admin ports open to disconnect its clients.
   const replica = new CleanupStack();
   cleanup.defer(replica.close);
   const state = { fenced: fence.resolve, stateFiles };

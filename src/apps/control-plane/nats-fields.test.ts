@@ -22,7 +22,7 @@ test("only one NATS authentication method is accepted", () => {
   ]);
 });
 
-test("NATS user and password, or certificate and key, must be set together, and the server list must not be empty", () => {
+test("incomplete NATS settings are rejected, such as a user without a password", () => {
   const nats = ["nats://127.0.0.1:4222"];
   expect(pathsOf({ nats, natsUser: "weir" })).toEqual(["natsUser"]);
   expect(pathsOf({ nats, natsUser: "weir", natsPasswordFile: "p" })).toEqual([]);

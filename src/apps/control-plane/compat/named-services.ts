@@ -9,7 +9,7 @@ import { isMissingService } from "../missing-service.ts";
 /** The service keys to which another registry's name can map: the plain label (if valid), then the hashed name. */
 export type ServiceKeyCandidates = readonly [ServiceKey, ServiceKey?];
 
-/** Selects the service for a new instance: the plain label, unless another name of the same registry uses it. */
+/** Selects a new instance's service: the plain name, or the hashed name if another foreign name has taken it. */
 export function serviceFor(
   registry: Pick<RegistryService, "holderOf">,
   [plain, hashed = plain]: ServiceKeyCandidates,
@@ -22,8 +22,8 @@ export function serviceFor(
 
 export interface CandidateViews {
   /**
-   * The views of the candidates that exist. Empty while the replica awaits its peers, because clients would accept an
-   * incomplete list.
+   * The views of the candidate services that exist. Empty while the replica awaits its peers, because clients would
+   * accept an incomplete list.
    */
   readonly views: readonly ServiceView[];
   /** Changes when a candidate service changes, or when the replica's sync state changes. */
@@ -34,7 +34,7 @@ export interface CandidateViews {
 /** `undefined` for a service that does not exist. */
 type States = readonly (ServiceState | undefined)[];
 
-/** Returns the candidates' views. If their version equals `known`, first waits for a change or for `signal` to abort. */
+/** Returns the candidate services' views. If their version equals `known`, first waits for a change or an abort. */
 export async function viewsSince(
   registry: RegistryService,
   caller: Principal,

@@ -8,7 +8,7 @@ import { Topic, type TopicPeers } from "../topic.ts";
 
 const SHARE_MS = 5_000;
 
-/** How long a disconnected gateway stays listed. It is longer than the traffic statistics keep the gateway's calls. */
+/** How long a disconnected gateway stays listed: longer than its calls stay in the traffic statistics. */
 const KEEP_MS = 180_000;
 
 /** The limit on gateway names, which agents choose freely. The mesh map would be unreadable with more. */

@@ -8,7 +8,7 @@ export interface AuthorityStore {
   write(spec: object, etag: string): Promise<unknown>;
   /** @returns a function that unsubscribes */
   watch(listener: () => void): () => void;
-  /** Calls `listener` with the CA state in a store that this replica distrusts. @returns a function that unsubscribes */
+  /** Passes `listener` the CA state from an untrusted store. @returns a function that unsubscribes */
   watchUntrusted?(listener: (json: string) => void): (() => void) | undefined;
   /** Rewrites all other resources to sign them, because strict mode ignores unsigned writes from unjoined replicas. */
   signResources(): Promise<void>;

@@ -16,7 +16,7 @@ export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unj
   readonly fenced?: (reason: string) => void;
 }
 
-/** The CA starts from local files, because the listeners and NATS need it, then follows the resource store. */
+/** The cluster's CA. It starts from local files, because the ports and NATS need it, and then syncs with the store. */
 export const identity = {
   kinds: [AUTHORITY],
   // Simulations skip this step, and should not load its adapters.

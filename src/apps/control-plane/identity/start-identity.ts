@@ -156,7 +156,7 @@ async function obtainInitialCaFiles(
   const state = parseVerifiedAuthority(authority, token.pin);
   if (state === undefined)
     throw new MeshError("PROTOCOL_VIOLATION", "the CA that the replica sent is not the pinned one");
-  // A replica of an earlier release ignores the request for a NATS member.
+  // Check the result, because a replica on an earlier release ignores the request to add a NATS server.
   if (isOwn) checkNatsMember(state.authority, { replicaId, publicKey: publicKeyOf(key) }, nats);
   await saveAuthority(stateDir, state);
   return { key, state };

@@ -36,7 +36,7 @@ function twoReplicas() {
   return { clock, network, state, a: a as NonNullable<typeof a>, b: b as NonNullable<typeof b> };
 }
 
-test("agents at different replicas share a rate by demand, and a silent agent's share is released", () => {
+test("agents at different replicas share a rate limit in proportion to their demand", () => {
   const { clock, a, b } = twoReplicas();
   const [quiet, flooded] = [{}, {}];
   a(quiet, 25);
@@ -66,7 +66,7 @@ test("a partition does not increase an agent's share of a rate limit before the 
   }
 });
 
-test("an agent gets no share for a rate limit that is unshared or unknown, or for an invalid demand", () => {
+test("an agent gets a share only for a known, shared rate limit and a valid demand", () => {
   const { a } = twoReplicas();
   expect([a({}, 5, "each"), a({}, 5, "none"), a({}, Number.NaN), a({}, -1)]).toEqual(
     Array(4).fill(undefined),

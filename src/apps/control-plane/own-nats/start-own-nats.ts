@@ -24,7 +24,7 @@ import { saveAddressIsLocal, sourceAddressToPeers } from "./io/own-address.ts";
 import { type SelfManagedReplica, startSelfManaged } from "./io/self-managed-replica.ts";
 import { contentOfFile } from "./io/stream-copy.ts";
 
-/** Settings that are validated before the join token is consumed. */
+/** The settings for the replica's NATS server, validated before the join token is consumed. */
 export interface OwnNatsPlan {
   readonly stateDir: string;
   readonly program: string;
@@ -121,7 +121,7 @@ function prepareFolder(stateDir: string, { shared }: ClusterCa): string {
   const member = shared.current.authority.replicas.find((one) => shared.isOwn(one))?.nats;
   try {
     makeFolder(folder);
-    // A join or a rebuild has just chosen the address, so replace the marker of the previous address.
+    // A join or rebuild has just chosen a new address, so record again whether the address is a local one.
     if (member !== undefined && !existsSync(join(folder, member.name)))
       saveAddressIsLocal(stateDir, systemNetwork.has(hostOf(member.address)));
   } catch (error) {

@@ -62,7 +62,7 @@ test("a balancing policy for an unregistered service takes effect when the first
   expect(agent.updateLines.at(-1)).toContain("+a:healthy");
 });
 
-test("defaults that change while a policy overrides them take effect when the policy is deleted", async () => {
+test("an instance's balancing default that changed under a policy takes effect when the policy is deleted", async () => {
   register("a", "random");
   await overrule("peak_ewma");
   const agent = new TestAgent(plane, "agent").watch();

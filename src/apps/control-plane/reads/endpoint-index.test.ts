@@ -36,7 +36,7 @@ function aFleet() {
   };
 }
 
-test("the endpoint index and state counts match a full scan, also after more changes than the change log holds", async () => {
+test("the endpoint index matches a full scan after any number of random changes", async () => {
   const { plane, index, put, catalog } = aFleet();
   const random = seededRandom(3);
   const upTo = (count: number) => Math.floor(random() * count);
@@ -105,7 +105,7 @@ test("TurnPacer sorts a long list in the same order as the built-in sort", async
   );
 });
 
-test("SharedRuns merges calls made during a run into one next run, which uses the last input", async () => {
+test("SharedRuns combines all calls made during a run into a single further run", async () => {
   const gate = Promise.withResolvers<void>();
   const runs = new SharedRuns((input: number) => gate.promise.then(() => input));
   const first = runs.run(1);

@@ -103,7 +103,7 @@ test.each([
   },
 );
 
-test("a group's services are listed by their own names, in pages", async () => {
+test("a Nacos group's services are listed in pages, without the group prefix", async () => {
   for (const id of ["a", "b", "c"])
     plane.replica.register(aRegisterInput({ service: `shop-${id}`, id }));
   plane.replica.register(aRegisterInput({ service: "orders", id: "d" }));
@@ -113,7 +113,7 @@ test("a group's services are listed by their own names, in pages", async () => {
   expect(answer).toMatchObject({ count: 3, serviceNames: ["c"] });
 });
 
-test("a client's new set of instances replaces its last one", async () => {
+test("a Nacos client's new set of instances replaces its previous set", async () => {
   await ask("InstanceRequest", ofOrders());
   const [{ instance: one }, { instance: two }] = [ofOrders({ port: 1 }), ofOrders({ port: 2 })];
   await ask("BatchInstanceRequest", { ...ofOrders(), instances: [one, two] });
@@ -163,7 +163,7 @@ test("an expired client's instances are registered again at its next request", a
   expect(isListed()).toBe(true);
 });
 
-test("subscribers are notified of each change, with increasing timestamps", async () => {
+test("Nacos subscribers are notified of each change, with increasing timestamps", async () => {
   const wanted = { ...ofOrders(), subscribe: true, clusters: "" };
   expect(await ask("SubscribeServiceRequest", wanted)).toMatchObject({
     serviceInfo: { hosts: [] },
@@ -182,7 +182,7 @@ test("subscribers are notified of each change, with increasing timestamps", asyn
   expect(pushed).toHaveLength(2);
 });
 
-test("a newly started server pushes no empty list until it is settled", async () => {
+test("a replica pushes no empty instance list to Nacos clients until the replica is settled", async () => {
   start({ settleAfterMs: 30_000 });
   await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true, clusters: "" });
   clock.advance(20_000);
@@ -191,7 +191,7 @@ test("a newly started server pushes no empty list until it is settled", async ()
   await waitUntil(() => expect(pushed.length).toBeGreaterThan(0));
 });
 
-test("a newly started server answers a subscription with null hosts, and then pushes the first instance", async () => {
+test("before a replica is settled, a Nacos subscription to an unknown service returns null instead of an empty list", async () => {
   start({ settleAfterMs: 30_000 });
   const { serviceInfo } = await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true });
   expect(serviceInfo).toMatchObject({ hosts: null });
@@ -202,7 +202,7 @@ test("a newly started server answers a subscription with null hosts, and then pu
   );
 });
 
-test("Nacos names that map to the same label, or to none, stay separate, and long metadata is preserved", async () => {
+test("different Nacos names stay separate services, even if they map to the same Weir name", async () => {
   const names = [
     { serviceName: "shop-orders" },
     { serviceName: "orders", groupName: "SHOP" },
@@ -221,7 +221,7 @@ test("Nacos names that map to the same label, or to none, stay separate, and lon
   });
 });
 
-test("a Nacos HTTP client is listed while it sends heartbeats, and a full heartbeat registers it again", async () => {
+test("a Nacos HTTP client can register, renew and deregister an instance", async () => {
   const http = nacosHttpApi(plane.access.registry, clock);
   const send = async (method: string, path: string, more = "") => {
     const query = new URLSearchParams(`serviceName=DEFAULT_GROUP@@orders&${more}`);
@@ -264,7 +264,7 @@ test.each([
   expect(await ask(type, body)).toMatchObject(refusal);
 });
 
-test("a request without a stream tells its client to connect again", async () => {
+test("a Nacos client that sends a request without an open stream is told to reconnect", async () => {
   expect(await ask("ServerCheckRequest", {}, { ...CALLER, peer: "x" })).toMatchObject({
     resultCode: 200,
   });
@@ -273,7 +273,7 @@ test("a request without a stream tells its client to connect again", async () =>
   });
 });
 
-test("clients get the weight that an operator set", async () => {
+test("Nacos clients receive the instance weight that an operator has set", async () => {
   await ask("InstanceRequest", ofOrders());
   const names = { namespace: "default", service: "orders", labels: new Map() };
   const instanceId = endpoints()[0]?.id ?? "";

@@ -63,7 +63,7 @@ export function nacosApi(
 
 /** Marks a caller as connected through a Nacos port, whose clients cannot present a token. */
 export function atNacosPort(caller: Principal): Principal {
-  // No spread: `peer` may be a getter.
+  // Copy the fields by name, because a spread would miss `peer` if it is a getter on the prototype.
   const { name, peer, holder, services } = caller;
   return { name, peer, port: "nacos", ...(holder && { holder }), ...(services && { services }) };
 }

@@ -22,7 +22,7 @@ export interface NacosConnection {
 
 /** The server side of Nacos' protocol. A client's requests and its stream share one connection. */
 export interface NacosApi {
-  /** Also resolves for a rejected request, with an error message. */
+  /** Handles a request. A rejected request also resolves, with an error message. */
   request(caller: Principal, message: NacosMessage): Promise<NacosMessage>;
   /** @throws MeshError if this replica accepts no more clients */
   connect(caller: Principal, sink: NacosSink): NacosConnection;

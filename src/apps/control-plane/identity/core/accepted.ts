@@ -2,7 +2,7 @@ import { type Authority, trustedRoots } from "./authority.ts";
 import { holdersOf } from "./holders.ts";
 import { isUsedUp } from "./tokens.ts";
 
-/** Lists the credentials that a restore of this state accepts, even if revoked since. Services are only counted. */
+/** Lists the credentials that are valid after a restore of this state. Service holders appear only as a count. */
 export function describeAcceptedCallers(authority: Authority, nowMs: number): string[] {
   const holders = holdersOf(authority);
   const others = holders.filter(({ role }) => role !== "service");

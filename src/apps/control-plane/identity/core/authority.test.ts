@@ -53,7 +53,7 @@ describe("CA roots", () => {
     expect(statesOf(tidied(retired, 2 * DAY_MS + GRACE_MS))).toEqual(["dead", "active"]);
   });
 
-  test("shortening the leaf lifetime does not shorten the trust in leaves issued earlier", () => {
+  test("after the leaf lifetime is shortened, a rotation still trusts the old root until the longer-lived leaves expire", () => {
     const shortened = withRoot(
       withNewGeneration(BASE_AUTHORITY, 0, HOUR_MS),
       anActiveRoot("B"),
@@ -191,7 +191,7 @@ describe("tokens", () => {
     [1, "once"],
     [2, "2 times"],
   ])(
-    "a token with %i uses admits that many keys, and a repeated key is not counted again",
+    "a join token with %i uses admits that many distinct keys",
     (uses, times) => {
       let authority = holding(aToken({ uses }), aToken({}, "other"));
       const join = (key: string) => {

@@ -102,7 +102,7 @@ export interface RefusedName {
   readonly untilMs: number;
 }
 
-/** The number of changes to a store's guard resources (Access, BackendTls and Rights). */
+/** The number of changes to a store's access-control resources (Access, BackendTls and Rights). */
 export interface AccessChangeCount {
   /** The store's identity number, which increases with each repair. */
   readonly store: number;

@@ -20,7 +20,10 @@ export function lineageOf({ recoveredAtMs = 0, nats, version }: Authority): Line
   };
 }
 
-/** Returns a positive number if `one` has replaced the history of `other`, a negative number for the reverse, and otherwise 0. */
+/**
+ * Compares the rebuilds and NATS migrations of two states. Positive if `one` is later, negative if `other` is,
+ * otherwise 0.
+ */
 export function compareHistories(one: Lineage, other: Lineage): number {
   const byMigration =
     one.founder === other.founder ? Number(one.hasMoved) - Number(other.hasMoved) : 0;

@@ -51,7 +51,7 @@ test.each([
   ['a"b:7400', /is not HOST:PORT/],
   ["0.0.0.0:7400", /names no machine/],
   ["[::]:7400", /names no machine/],
-])("advertiseProblem validates the address %s", (address, why) => {
+])("a replica's advertised address is accepted only if peers could dial it: %s", (address, why) => {
   expect(advertiseProblem(address)).toMatch(why);
 });
 
@@ -65,7 +65,7 @@ test("a replica that joins again gets a new NATS server name, and the old name i
   );
 });
 
-test("a cluster with external NATS has no NATS members, and a join must match the cluster's NATS mode", () => {
+test("a joining replica is rejected if its choice of built-in or external NATS differs from the cluster's", () => {
   const me = { replicaId: "x", publicKey: "x" };
   expect(natsReplicas(joined({ ...BASE_AUTHORITY, replicas: [] }, "x"))).toEqual([]);
   expect(() => checkNatsMember(BASE_AUTHORITY, me, undefined)).not.toThrow();
@@ -86,7 +86,7 @@ test.each([
   ["b", "x:7400", true, "choose another --replica-id, or if it is gone for good"],
   ["x", "b:7400", true, "choose another --listen, or if it is gone for good"],
 ])(
-  "checkNatsMember validates a join as %s at %s (data moved: %s)",
+  "a join as replica %s at %s is checked for conflicts with existing replicas (NATS data migrated: %s)",
   (replicaId, address, hasMoved, why) => {
     const me = { replicaId, publicKey: "new" };
     const check = () => checkNatsMember(cluster(["a", "b"], hasMoved), me, { pin: PIN, address });

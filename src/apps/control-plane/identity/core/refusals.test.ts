@@ -31,7 +31,7 @@ const LOST: Authority = {
   generation: 3,
 };
 
-test("a restored CA state regains all revocations and deletions of the lost state, idempotently", () => {
+test("a CA state restored from a backup regains later revocations by merging a revocation list", () => {
   const healed = mergeRevocationState(BACKUP, revocationStateOf(LOST));
   expect(healed).toEqual(LOST);
   expect(mergeRevocationState(healed, revocationStateOf(LOST))).toBe(healed);
@@ -65,7 +65,7 @@ test("a merge removes a deleted token that a backup restored, even if the deleti
   expect(mergeRevocationState(healed, revocationStateOf(LOST))).toBe(healed);
 });
 
-test("a restore lists the callers and credentials that the restored state accepts", () => {
+test("a restore lists the callers and credentials that the backup's CA state would accept", () => {
   expect(describeAcceptedCallers(BACKUP, 0).join()).toMatch(
     /permissive.*token deleted for service shop\/cart.*replica\/two/,
   );
@@ -76,7 +76,7 @@ test.each([
   ["this release", { ...LOST, passedMs: 0 }],
   ["an earlier release", LOST],
 ])(
-  "in a CA state of %s, entries expire by running time, not by a clock that is months ahead",
+  "a clock that is months ahead does not expire tokens and revocations early (CA state written by %s)",
   (_, state) => {
     const [time, wallMs] = [new RunningTime(), 90 * DAY_MS];
     const after = (ms: number) =>
@@ -88,7 +88,7 @@ test.each([
   },
 );
 
-test("a clock that is behind revives neither an expired token nor a certificate whose revocation has lapsed", () => {
+test("a clock that is behind does not make expired credentials valid again", () => {
   const token = aToken({}, "kept");
   const expired = withoutExpiredEntries(LOST, token.expiresAtMs, token.expiresAtMs);
   expect([expired.tokens, expiryCheckTimeMs(expired, 0)]).toEqual([[token], token.expiresAtMs]);

@@ -8,7 +8,7 @@ const MAX_DELETED = 200;
 export interface RevocationState
   extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked" | "recoveredAtMs"> {
   readonly deleted: readonly RefusedName[];
-  /** 0 in permissive mode. */
+  /** When the cluster became strict, or 0 in permissive mode. */
   readonly strictSinceMs: number;
 }
 

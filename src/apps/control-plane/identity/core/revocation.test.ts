@@ -60,7 +60,7 @@ test.each([
   ["service/shop/cart", [id("d")], [], []],
   ["replica/two", ["two.k"], [], []],
 ])(
-  "revoking %s selects its holders, and lists the related tokens and holders that stay valid",
+  "planRevocation for %s lists what would be revoked, and which related credentials would stay valid",
   (name, ...expected) => {
     const { names, tokens, holders } = planRevocation(mesh(), name, 0);
     expect([names, tokens.map((one) => one.id), holders.map((one) => one.holder)]).toEqual(
@@ -69,7 +69,7 @@ test.each([
   },
 );
 
-test("a revocation with `all` also removes the related tokens and holders, and nothing else", () => {
+test("a revocation with `all` also revokes the tokens that the target used or created", () => {
   const left = (name: string, isAll: boolean) => {
     const after = withRevocation(mesh(), planRevocation(mesh(), name, 0), isAll, 0);
     const machines = holdersOf(trimHolders(after)).flatMap(({ machine }) => machine || []);
@@ -80,7 +80,7 @@ test("a revocation with `all` also removes the related tokens and holders, and n
   expect(left("machine/d1", true)).toBe("a0,c0,d0 a,c");
 });
 
-test("a revoked holder's tokens can be revoked later, and its record is dropped when the revocation expires", () => {
+test("the tokens that a member created can still be revoked after the member was revoked", () => {
   const first = trimHolders(
     withRevocation(mesh(), planRevocation(mesh(), "operator/ann", 0), false, 0),
   );
@@ -88,7 +88,7 @@ test("a revoked holder's tokens can be revoked later, and its record is dropped 
   expect(trimHolders({ ...first, revoked: [] }).holders).toHaveLength(3);
 });
 
-test("a token from an earlier release is attributed to its creator by name", () => {
+test("revoking a member finds the tokens that it created under an earlier release", () => {
   const old = { ...mesh(), tokens: [{ ...aToken(), createdBy: ANN }] };
   expect(planRevocation(old, holder("a"), 0).tokens).toEqual(old.tokens);
 });
@@ -98,7 +98,7 @@ test("revoking a malformed or unknown name is rejected", () => {
   expect(() => planRevocation(mesh(), "reader/ann", 0)).toThrow("is on record");
 });
 
-test("trimHolders drops the oldest service holders and counts them", () => {
+test("when the CA state is too large, the oldest records of service members are dropped", () => {
   const fleet = Array.from({ length: 2_000 }, (_, i): Holder => {
     return { ...UNKNOWN_JOIN_FIELDS, holder: `f.${i}`, role: "service", names: ["shop/cart"] };
   });

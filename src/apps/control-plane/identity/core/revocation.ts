@@ -39,7 +39,7 @@ export function planRevocation(authority: Authority, name: string, nowMs: number
   const known = [...recorded, ...authority.tokens.filter(({ id }) => isMeant(id))];
   const found = known.flatMap((one) => spiffeIdsOfGrant(authority.trustDomain, one));
   const ids = [...new Set(found.length > 0 ? found : idsOfHolder(authority, name))];
-  // Holders may share a name, so match by name only when revoking an operator or if no creator chain is recorded.
+  // Holders may share a name, so match the creator by name only for an operator, or if no creator chain exists.
   const isIssued = ({ createdBy, makers }: Token | Holder): boolean =>
     makers?.some(isMeant) === true ||
     ((makers === undefined || kind === "operator") && ids.includes(createdBy));

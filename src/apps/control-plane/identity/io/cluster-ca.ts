@@ -286,7 +286,7 @@ export class ClusterCa {
     return { ...authority, replicas };
   }
 
-  /** Runs a job unless it is already running. A failure is logged once (the store logs its own) and retried next tick. */
+  /** Runs a job unless it is already running. A failed job is logged once, and retried at the next tick. */
   #run(job: "certificate" | "store" | "guards", work: () => Promise<unknown>): void {
     if (this.#running.has(job)) return;
     this.#running.add(job);

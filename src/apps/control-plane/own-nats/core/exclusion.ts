@@ -8,7 +8,7 @@ export interface UnlistedCallerInfo {
   readonly wasRemoved: boolean;
 }
 
-/** Also checks the names of former NATS members, because they outlast revocations, which expire after about a month. */
+/** Reports whether an unlisted caller was removed. Also checks removed NATS names, because revocations expire. */
 export function describeUnlistedCaller(
   authority: Authority,
   caller: { readonly holder: string; readonly memberName: string },

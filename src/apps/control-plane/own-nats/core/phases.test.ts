@@ -28,6 +28,6 @@ test.each<[Partial<PhaseInputs>, Phase]>([
   [{ ownsMember: false }, "replacing"],
   [{ ownsMember: false, isAddressVerified: false }, "awaiting-address"],
   [{ isExcluded: true }, "excluded"],
-])("phaseOf maps the observation %j to the phase %s", (change, phase) => {
+])("the NATS supervisor maps the facts %j to the phase %s", (change, phase) => {
   expect(phaseOf({ ...MEMBER, ...change })).toBe(phase);
 });

@@ -44,7 +44,7 @@ export interface PhaseInputs {
 export function phaseOf(observed: PhaseInputs): Phase {
   if (observed.isExcluded) return "excluded";
   if (observed.isFounder && !observed.hasMoved) return founderPhase(observed);
-  // Two servers with one name can lose acknowledged writes, and a moved disk cannot be distinguished from a copy.
+  // A new address may mean a copied disk, and two NATS servers with one name can lose acknowledged writes.
   if (!observed.isAddressVerified) return "awaiting-address";
   if (!observed.ownsMember) return "replacing";
   return observed.hasMoved ? "clustered" : "joining";

@@ -55,7 +55,7 @@ test.each([
   });
 });
 
-test("five replicas tolerate one failure while a bucket has three copies", () => {
+test("five replicas tolerate only one failure if a bucket has only three copies", () => {
   const groups = [
     { size: 5, current: [..."abcde"] },
     { size: 3, current: [..."abc"] },
@@ -108,7 +108,7 @@ test("if a replica's port is open but unresponsive, the suggested fix names over
   expect(redundancyOf(situation).faults[0]?.fix).toContain("c is overloaded");
 });
 
-test("a clock fault names the replica that disagrees with the majority, even the local replica", () => {
+test("a wrong clock is blamed on the replica that disagrees with the majority, even if it is the local replica", () => {
   const at = (clockOffsetMs: number) => ({ ...HEALTHY, clockOffsetMs });
   const situation = cluster("abc", {
     reports: reports({ a: at(0), b: at(-3_600_000), c: at(-3_600_020) }),
@@ -118,7 +118,7 @@ test("a clock fault names the replica that disagrees with the majority, even the
   ]);
 });
 
-test("a full disk is a fault before NATS has failed a write", () => {
+test("a full disk is reported as a fault even before a NATS write fails", () => {
   const facts = {
     replicaId: "b",
     address: "b:7400",
@@ -131,7 +131,7 @@ test("a full disk is a fault before NATS has failed a write", () => {
   expect([faultWith(0), faultWith(1e9)]).toEqual(["the disk of replica b is full", undefined]);
 });
 
-test("the advice for an unreachable replica suggests only commands that can succeed in the cluster's state", () => {
+test("the suggested fix for an unreachable replica depends on whether the cluster has a quorum", () => {
   const fixFor = (change: Partial<RedundancyInputs>) =>
     redundancyOf(cluster("abc", change)).faults[0]?.fix;
   const oneLost = { aliveIds: ["a", "b"], reports: reports({ a: misses("c:7400"), b: HEALTHY }) };
@@ -150,7 +150,7 @@ test.each([
   [4, 5, "abcde", undefined],
   [2, 2, "ab", undefined],
 ])(
-  "with %i members, %i known to JetStream and %s current, the target number of copies is %s",
+  "with %i replicas, %i servers known to JetStream and the servers %s up to date, the desired bucket copies are %s",
   (members, size, current, copies) => {
     expect(wantedCopies(members, { size, current: [...current] })).toBe(copies);
   },
@@ -162,7 +162,7 @@ test.each([
   ["14@19 15@20 15@20", undefined],
   ["9@20 9@20 15@20", undefined],
   ["9@20 15@20", undefined],
-])("among stream copies with messages@revision %s, the damaged copy is %s", (text, name) => {
+])("of the stream copies %s (message count@last revision), the damaged copy has the index %s", (text, name) => {
   const copies = text.split(" ").map((one, i) => {
     const [messages = 0, lastRevision = 0] = one.split("@").map(Number);
     return { name: String(i), messages, lastRevision };

@@ -81,7 +81,7 @@ function fixForRunning(replicaId: string, address: string, blocked: readonly str
     : `check whether ${replicaId} is overloaded, or whether another server uses its address`;
 }
 
-/** Returns the advice for an unreachable replica. A revocation is suggested only with a quorum, which it needs. */
+/** Suggests a fix for an unreachable replica. Suggests revoking the replica only if the cluster has a quorum. */
 function fixForSilent(replicaId: string, hasQuorum: boolean, needsRebuild: boolean): string {
   const start = `start ${replicaId} or repair its network`;
   if (hasQuorum)

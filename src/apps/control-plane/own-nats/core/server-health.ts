@@ -5,8 +5,8 @@ export interface HealthCheck {
 }
 
 /**
- * How many consecutive checks with each status cause a restart. Counting checks instead of time keeps a pause of the replica itself
- * from causing a restart.
+ * The number of consecutive checks with each status that trigger a restart. Checks are counted instead of time, so that
+ * a pause of the replica causes no restart.
  */
 const RESTART_AFTER_CHECKS = {
   healthy: Number.POSITIVE_INFINITY,

@@ -64,8 +64,8 @@ export async function advanceMigration(site: NatsStepContext): Promise<void> {
 }
 
 /**
- * Whether this replica's clustered server has the migrated data. Asking locally avoids depending on the founder.
- * @param isExpected false while the cluster is too small to respond, which suppresses the error
+ * Whether this replica's clustered server has the migrated data. Asks the local server, so the founder may be down.
+ * @param isExpected whether a failed query is an error; false while the cluster is too small to respond
  */
 export async function isMigrated(site: NatsStepContext, isExpected: boolean): Promise<boolean> {
   const { resources } = await jetStreamAt(site, "cluster");

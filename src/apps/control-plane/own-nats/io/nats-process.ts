@@ -87,8 +87,8 @@ export class NatsProcess {
   }
 
   /**
-   * Restarts a running server. The server keeps running while its disk is full or unwritable, because it still relays messages and
-   * could not start again.
+   * Restarts a running server, unless its disk is full or unwritable. Such a server still relays messages, but could
+   * not start again.
    */
   async restart(): Promise<void> {
     const { config } = this.#running ?? {};

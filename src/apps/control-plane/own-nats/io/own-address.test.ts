@@ -50,7 +50,7 @@ test("a replica switches to its machine's new address after a grace period, and 
   expect(await after(0)).toEqual(["10.0.0.1:7400", true]);
 });
 
-test("a replica keeps a NAT address that its machine never had", async () => {
+test("a replica keeps its stored address if that address is a NAT address rather than a local one", async () => {
   expect(await startAt("10.0.0.11", {}, false).after(60_000)).toEqual(["10.0.0.1:7400", true]);
 });
 
@@ -59,7 +59,7 @@ test.each([
   ["192.0.2.1:7400", ["10.0.0.2:7400"], ["10.0.0.1:7400", false]],
   ["192.0.2.1:7400", [], ["192.0.2.1:7400", true]],
 ])(
-  "--advertise %s with the peers %j results in the address and verified flag %j",
+  "a replica with --advertise %s and the peers %j ends up with [address, isVerified] = %j",
   async (configured, peers, expected) => {
     expect(await startAt("10.0.0.1", { configured, peers: () => peers }).after(0)).toEqual(
       expected,

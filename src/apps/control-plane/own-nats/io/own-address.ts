@@ -49,7 +49,7 @@ export class OwnAddress {
     return this.#current;
   }
 
-  /** False until this process is known to own the address. Until then, the process may be running on a copy of the disk. */
+  /** Whether this process is known to own the address. If false, the process may be a clone on a copied disk. */
   get isVerified(): boolean {
     return this.#isVerified;
   }

@@ -264,7 +264,7 @@ export class OwnNatsServer {
       const next = new NatsMemberServers(name, credentials, { ...this.#options, advertise });
       await this.#servers.stop();
       [this.#servers, this.#key, this.#survey] = [next, key, undefined];
-      // Start over, because the NATS member may have changed again meanwhile, and an outdated member must never start.
+      // Check again, because the server's name may have changed meanwhile, and must never be used once outdated.
       return this.#keepServers();
     }
     const phase = this.#phase();
@@ -306,7 +306,7 @@ export class OwnNatsServer {
     const isDamaged =
       atMs - (this.#lacksSinceMs ?? atMs) >= DAMAGED_AFTER_MS ||
       servers.health(wanted).some((health) => isBeyondRepair(health, this.#freeBytes));
-    // A new NATS member starts with an empty store, which only a quorum of the others can fill.
+    // Discard the store only if the other servers have a quorum, which is needed to fill a new store.
     if (isDamaged && hasQuorumWithout(groups, servers.name)) this.#abandonStore();
   }
 

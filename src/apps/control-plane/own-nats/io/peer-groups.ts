@@ -102,7 +102,7 @@ export function raftGroupStatusOf({ leader, replicas }: RaftGroupReport): RaftGr
   return { size: replicas.length + 1, current: [leader, ...current.map(({ name }) => name)] };
 }
 
-/** Removes one former member from JetStream, which moves its data. @returns its name; `undefined` if there is none */
+/** Removes one former server from JetStream, which then rebalances. @returns the removed server's name, if any */
 export async function removeFormerNatsServer(
   system: NatsConnection,
   { replicas }: RaftGroupReport,

@@ -55,7 +55,7 @@ export class MemberCallHandlers {
   async renewCertificates(request: RenewCertificatesRequest): Promise<RenewCertificatesResponse> {
     const { enrolment, shared } = this.#ca;
     const { certificate, publicKey, signature, receipt } = request;
-    // Merge the member's revocation list first, because the member replaces it with the list in the response.
+    // Merge the member's revocation list first, because the list in the response replaces the member's copy.
     if (receipt !== "") shared.recall(receipt);
     this.#checkCurrent();
     const { certificates, trust } = await enrolment.renew(certificate, publicKey, signature);

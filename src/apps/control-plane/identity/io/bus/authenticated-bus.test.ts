@@ -39,7 +39,7 @@ function aWire() {
   return { plain, sent, send, join };
 }
 
-test("in strict mode the bus delivers only recent messages signed by a replica, each once", () => {
+test("in strict mode the bus rejects unsigned, forged, old and replayed messages", () => {
   const { sent, send, join } = aWire();
   const receiver = join([OTHER, KEY]);
   receiver.listen();

@@ -14,7 +14,7 @@ import type { LeafOrder, Signer, SigningPair } from "../../signer.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 
-/** An issuer's lifetime, in leaf lifetimes. It is replaced after one leaf lifetime, so that no leaf outlives it. */
+/** An intermediate CA's lifetime, in leaf lifetimes. The CA issues only during the first, so no leaf outlives it. */
 const ISSUER_LIVES = 3;
 
 /**
@@ -36,7 +36,7 @@ export function hasNameConstraints(authority: Authority): boolean {
 
 export type Leaf = Pick<LeafOrder, "id" | "holder" | "services" | "hosts" | "publicKey">;
 
-/** This replica's intermediate CA. Its key is in memory only, and is replaced when due or on a new root or generation. */
+/** This replica's intermediate CA. Its in-memory key is replaced periodically, and for a new root or generation. */
 export class Issuer {
   readonly #sign: Signer;
   #current:
@@ -50,7 +50,7 @@ export class Issuer {
   /** @returns the leaf with its chain. @throws MeshError when the root has expired */
   async issue(open: OpenAuthority, leaf: Leaf, nowMs: number): Promise<string> {
     const { authority } = open;
-    // Replicas always use the new root: old members verify it through the previous root, and new ones know no other.
+    // Replicas always use the new root. Old members accept its cross-signature, and new members trust no other root.
     const isReplica = leaf.hosts.length > 0;
     const root = isReplica ? activeRoot(authority) : issuingRoot(authority, nowMs);
     const { expiresAtMs } = root;

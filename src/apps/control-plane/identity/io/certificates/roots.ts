@@ -96,7 +96,7 @@ export async function rotateAuthorityRoot(
     secrets: { ...former, rootKey: key, formerKey: undefined, busKeys },
   };
   if (root.isOwn) await checkWorks(open, params);
-  // Roots that Weir generates have no constraints, so their cross-signature always works.
+  // A generated root has no name constraints, so it can always cross-sign its successor.
   const isVouchedFor =
     isCompromised || !old.isOwn || (await whyNotTrusted(open, old.anchor, params)) === "";
   const announced = isVouchedFor ? next : withRootAnnounced(next, nowMs);

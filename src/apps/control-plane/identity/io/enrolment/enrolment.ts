@@ -51,7 +51,7 @@ const MAX_RENEWALS_A_MINUTE = 60;
 /** How long to wait for a token that another replica has just created. */
 const TOKEN_DELAY_MS = 500;
 
-/** Enough for a leaf and three RSA CAs. */
+/** The size limit of a PEM chain, enough for a leaf and three RSA CAs. */
 const MAX_CHAIN_CHARACTERS = 32 * 1024;
 
 /** Source: HOST_NAME_MAX of Linux. */
@@ -103,7 +103,7 @@ export interface EnrolmentOptions {
   readonly accounts: Accounts | undefined;
 }
 
-/** Issues certificates in exchange for a token or certificate, which sets the identity. Callers choose only the key. */
+/** Issues certificates. The caller's token or old certificate determines the identity; the caller picks the key. */
 export class Enrolment {
   readonly #options: EnrolmentOptions;
   #renewals = { minute: 0, counts: new Map<string, number>() };
@@ -192,7 +192,7 @@ export class Enrolment {
         return { authority: withReplica({ ...authority, replicas }, replica), secrets };
       });
     }
-    // The annotation is trusted, because whoever can create a pod could also give it that service's account.
+    // Trust the pod's annotation: anyone who can create the pod could also run it under that service's account.
     const own = grant.role === "service" ? await accounts.serviceOf(account) : undefined;
     const names = [...new Set([...grant.names, ...(own ? [`${account.namespace}/${own}`] : [])])];
     return issueCertificates(
@@ -286,7 +286,7 @@ function withJoined(
   });
 }
 
-/** Rejects a token for another identity, even an expired token, so the caller cannot silently keep its old one. */
+/** Rejects a token, even an expired one, for an identity other than the caller's, so the mismatch is not silent. */
 function checkSameIdentity(
   { tokens, trustDomain }: Authority,
   shown: PresentedToken,

@@ -14,7 +14,7 @@ export function receiptOf({ authority, secrets }: OpenAuthority): string {
   return `${signText(secrets.rootKey, PURPOSE, body)} ${body}`;
 }
 
-/** @returns `undefined` unless the receipt is signed by a root that has not been withdrawn */
+/** @returns `undefined` unless the revocation list is signed by a root that is not `dead` */
 export function parseVerifiedReceipt(
   receipt: string,
   { roots }: Authority,

@@ -28,7 +28,7 @@ export function seal(secrets: Secrets, publicKey: string): string {
   return sealText(JSON.stringify(secrets), publicKey);
 }
 
-/** @throws Error when it was sealed for another key */
+/** @throws Error if the secrets were encrypted for another key */
 export function unseal(sealed: string, key: string): Secrets {
   return JSON.parse(unsealText(sealed, key)) as Secrets;
 }

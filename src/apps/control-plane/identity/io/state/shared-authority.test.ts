@@ -134,7 +134,7 @@ test("a revocation that arrives while the disk is full is saved on retry", async
   expect(save.mock.calls[1]?.[0].authority.revoked).toEqual(LOST.revoked);
 });
 
-test("a receipt from before a rebuild revokes members, but not the rebuilt cluster's replicas", () => {
+test("a revocation list from before a cluster rebuild cannot revoke the rebuilt cluster's replicas", () => {
   const rebuilt = replicaWith({ authority: { ...FIRST.authority, recoveredAtMs: 1 }, secrets });
   const own = FIRST.authority.replicas.map(({ holder }) => ({
     name: holder,

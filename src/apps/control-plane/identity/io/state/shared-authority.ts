@@ -45,9 +45,9 @@ export interface SharedAuthorityOptions {
 }
 
 /**
- * This replica's view of the CA state. It starts from a local file, so it needs no NATS, and accepts only stored states
- * signed by its root or a successor. Revocations learned from an earlier state or from a member's receipt take effect
- * even before they are stored.
+ * This replica's view of the CA state. It is loaded from a local file, so it needs no NATS. A stored state is accepted
+ * only if the current root or a successor signed it. Revocations learned from an older state or from a member take
+ * effect even before they are stored.
  */
 export class SharedAuthority {
   readonly #options: SharedAuthorityOptions;
@@ -113,13 +113,13 @@ export class SharedAuthority {
   /** The signed revocation list for members to keep, or `""` if this replica is revoked. */
   get receipt(): string {
     if (this.#isRemoved) return "";
-    // A member replaces its receipt with this one, so include revocations that it reported but that are not stored yet.
+    // Include revocations that are not stored yet, because a member replaces its own list with this list.
     if (this.#receipt?.of !== this.#open)
       this.#receipt = { of: this.#open, text: receiptOf(this.#open) };
     return this.#receipt.text;
   }
 
-  /** Merges the revocations from a member's receipt, to recover any that a restore lost. */
+  /** Merges the signed revocation list that a member has kept, to recover revocations that a restore lost. */
   recall(receipt: string): void {
     const { authority } = this.#open;
     const refusals =
@@ -240,7 +240,7 @@ export class SharedAuthority {
     }
   }
 
-  /** @param storeFailure the previous write's error; rethrown, because a second attempt would time out the callers */
+  /** @param storeFailure the previous batch's error; rethrown, because callers would time out during another write */
   async #write(
     batch: readonly Waiting[],
     storeFailure?: MeshError,
@@ -340,7 +340,7 @@ export class SharedAuthority {
       secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
     };
     const saving = this.#file.save();
-    // Listeners cancel revoked holders' calls, so notify them only when the response to this write is ready.
+    // During a write, notify listeners only when the response is ready, because they cancel revoked holders' calls.
     if (this.#isWriting) this.#saved = this.#atMostPatience(saving).then(() => this.#notify());
     else this.#notify();
   }
@@ -365,7 +365,7 @@ export class SharedAuthority {
   }
 }
 
-/** Whether `one` is at least as new as `other`. A newer root beats a higher version, as rotation may run offline. */
+/** Whether `one` is at least as new as `other`. Roots count before versions, because a rotation may run offline. */
 function isLater(one: Authority, other: Authority): boolean {
   const byHistory = compareHistories(lineageOf(one), lineageOf(other));
   if (byHistory !== 0) return byHistory > 0;

@@ -104,7 +104,7 @@ test.each<[string, Partial<Authority>, Partial<Authority>, number]>([
   expect([response?.report, response?.state]).toEqual([undefined, undefined]);
 });
 
-test("a server with another root cannot exclude a replica", async () => {
+test("a server of another CA cannot force a replica out of the cluster", async () => {
   const { start } = aNetwork();
   start("c", "c", { id: CA.authority.id, recoveredAtMs: 1 }, await newCa());
   const b = start("b", "bc");
@@ -112,7 +112,7 @@ test("a server with another root cannot exclude a replica", async () => {
   expect(b.exclusions).toEqual([]);
 });
 
-test("a revoked replica cannot install a CA state, although it has the root key", async () => {
+test("a revoked replica cannot make its peers adopt its CA state, even with the root key", async () => {
   const { start } = aNetwork();
   const a = start("a", "ac", REVOKED);
   await start("b", "ab", { recoveredAtMs: 1 }).protocol.check("a:7400");

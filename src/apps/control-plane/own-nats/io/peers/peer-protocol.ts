@@ -47,7 +47,7 @@ export interface PeerProtocolOptions {
   readonly onExcluded: (reason: string) => void;
 }
 
-/** Sends and answers direct checks between replicas. Both adopt the newer CA state, so that NATS can reconnect. */
+/** Sends and answers direct checks between replicas. Both sides adopt the newer CA state, so NATS can reconnect. */
 export class PeerProtocol {
   readonly #options: PeerProtocolOptions;
   readonly #runId = randomUUID();
