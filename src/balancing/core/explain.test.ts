@@ -57,7 +57,7 @@ describe("explain names the reason why an endpoint gets no requests", () => {
   test.each([
     { what: "time ends", ejection: ejected(NOW + 2_500), why: /in a row failed: .* in 2\.5 s/ },
     { what: "a connection ends", ejection: ejected(), why: /cannot connect to it: 5 requests/ },
-  ])("explain says how an ejection will end (it lasts until $what)", ({ ejection, why }) => {
+  ])("explain gives the cause of an ejection, for an ejection that $what", ({ ejection, why }) => {
     const other = good();
     other.ejection = ejection;
     const found = explained([good(), other]);
