@@ -30,7 +30,7 @@ export interface PolicyService {
   list(caller: Principal, namespace: string, page: PageRequest): Page<PolicyRevision>;
   /** @throws MeshError POLICY_NOT_FOUND, ETAG_MISMATCH, STORAGE_FAILED */
   delete(caller: Principal, key: ServiceKey, change: PolicyChangeFields): Promise<void>;
-  /** Newest first. @throws MeshError POLICY_NOT_FOUND, STORAGE_FAILED */
+  /** Lists the policy's revisions, newest first. @throws MeshError POLICY_NOT_FOUND, STORAGE_FAILED */
   history(caller: Principal, key: ServiceKey): Promise<readonly PolicyRevision[]>;
   /** Stores an earlier revision's content as a new revision. @throws MeshError as `apply` and `history` */
   rollback(

@@ -86,7 +86,7 @@ export interface RegistryService {
   readonly isComplete: boolean;
   /** Whether this replica's changes cannot reach the other replicas. */
   readonly isCutOff: boolean;
-  /** Whether the replica has not received its peers' instances since startup, so that lists are probably incomplete. */
+  /** Whether the replica still lacks its peers' instances after startup, so its instance lists are probably incomplete. */
   readonly awaitsPeers: boolean;
   /** Whether the replica has loaded its instances since startup, from a settled peer or, if standalone, from disk. */
   readonly isRestored: boolean;
@@ -209,6 +209,6 @@ export interface AdminService {
   resources(caller: Principal): ServerResources;
   /** Returns `undefined` for a standalone replica. */
   cluster(caller: Principal): ClusterStatus | undefined;
-  /** Newest first. */
+  /** Returns the latest events, newest first. */
   events(caller: Principal, count: number): readonly MeshEvent[];
 }

@@ -14,7 +14,7 @@ export interface ServerHost {
   dnsAnswers(): ReadonlyMap<string, number>;
   /** Expiry of the current certificate, in milliseconds since 1970; `undefined` without TLS. */
   certificateExpiresAtMs(): number | undefined;
-  /** `undefined` in a cluster that was never initialised. */
+  /** The certificate authority's status; `undefined` in a cluster that was never initialised. */
   readonly ca?:
     | {
         facts(): CaExpiryStatus;

@@ -5,7 +5,7 @@ import type { EndpointState } from "../shared/core/endpoint.ts";
  * times are in milliseconds; `null` means unknown.
  */
 export interface ServiceExplanation {
-  /** `namespace/service`. */
+  /** The service's name as `namespace/service`. */
   readonly service: string;
   readonly policy: string;
   /** The key of a hashing policy: `ip`, `path`, `header:NAME` or `cookie:NAME`; `null` for other policies. */
@@ -15,7 +15,7 @@ export interface ServiceExplanation {
   readonly list: ListSource;
   /** The number of simulated picks that the probabilities are based on; 1 if a hash key was given. */
   readonly picks: number;
-  /** How weights adapt to load, or why they do not; `""` without `weights: auto`. Set only by a control plane. */
+  /** Explains how weights adapt to load, or why they do not; `""` without `weights: auto`. Only replicas set it. */
   readonly weights?: string;
   /** Ordered by id. */
   readonly endpoints: readonly EndpointExplanation[];
@@ -56,7 +56,7 @@ export interface EndpointExplanation {
   /** The agent's own measurements; `null` from a control plane. */
   readonly measured: {
     readonly inFlight: number;
-    /** An average in which a failure counts as 5 s or more; `null` before the first response. */
+    /** The average response time, with each failure counted as at least 5 s; `null` before the first response. */
     readonly responseMs: number | null;
     /** The time since the last measured response. */
     readonly responseAgeMs: number | null;

@@ -33,7 +33,7 @@ import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "./traffic.ts";
 /** Added to a drain's deadline to get the RPC timeout, so that a DEADLINE response arrives in time. */
 const DRAIN_GRACE_MS = 5_000;
 
-/** Small, because a service may have 2,000 callers and a response is limited to 4 MiB. */
+/** The page size is small, because a service may have 2,000 callers and a response is limited to 4 MiB. */
 const CALLERS_PAGE_SIZE = 25;
 
 const EXPLANATION = message<discovery.ExplainResponse>()({

@@ -43,7 +43,7 @@ export function adminHandlers(
       CLUSTER_MESSAGE.write(admin.cluster(principal) ?? STANDALONE_CLUSTER_SUMMARY),
     ),
     listAlarms: unary((_request, { principal }) => {
-      // Called for its permission check: throws if the caller may not read the server's status.
+      // Only checks the permission: `status` throws if the caller may not read the server's status.
       admin.status(principal);
       return ALARMS.write(alarms());
     }),

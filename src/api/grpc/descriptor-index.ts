@@ -12,7 +12,7 @@ export class DescriptorIndex {
   readonly #files = new Map<string, { imports: readonly string[]; bytes: Buffer }>();
   readonly #fileOfSymbol = new Map<string, string>();
 
-  /** @param set bytes of a `google.protobuf.FileDescriptorSet`. @param served full names; other services are left out */
+  /** Indexes `set`, an encoded `FileDescriptorSet`. Only the services whose full names are in `served` are listed. */
   constructor(set: Uint8Array, served: ReadonlySet<string>) {
     for (const file of fromBinary(FileDescriptorSetSchema, set).file) this.#add(file, served);
   }

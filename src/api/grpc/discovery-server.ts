@@ -152,10 +152,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     this.#session?.writable();
   }
 
-  /**
-   * Treats a half-close as a clean shutdown, because an agent ends its stream only after it has stopped calling
-   * services.
-   */
+  /** A half-close is a clean shutdown, because an agent ends its stream only after it has stopped calling services. */
   halfClosed(): void {
     this.#isGoodbye = true;
     this.end();

@@ -6,7 +6,7 @@ import {
 } from "../../gen/weir/v1/registry.ts";
 import { type RegistrationBatch, splitBatch } from "../../registry/wire/registration.ts";
 
-/** An AttachRequest, with the registrations of a batch still as bytes. */
+/** An AttachRequest whose batch of registrations is not decoded yet. */
 export interface LazyAttachRequest {
   readonly message:
     | Exclude<AttachRequest["message"], { readonly $case: "register" }>
@@ -26,7 +26,7 @@ function readAttachRequest(bytes: Buffer): LazyAttachRequest {
   }
   const { message } = AttachRequest.decode(bytes);
   if (message?.$case !== "register") return { message };
-  // Slow path: the message holds a batch together with unknown fields from a newer client.
+  // Slow path for a registration batch that arrives together with unknown fields from a newer client.
   const value = splitBatch(RegisterBatch.encode(message.value).finish());
   return { message: { $case: "register", value } };
 }

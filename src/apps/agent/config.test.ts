@@ -112,7 +112,7 @@ instances:
   ]);
 });
 
-test("flags override the environment, the file and the defaults, and each setting has its source", () => {
+test("flags override environment variables, which override the settings file", () => {
   const { listen, admin, namespace, policy, timeouts, sources } = agentConfigFrom({
     flags: { listen: "127.0.0.1:1" },
     env: { WEIR_LISTEN: "127.0.0.1:2", WEIR_ADMIN: "127.0.0.1:3", WEIR_TIMEOUTS_REQUEST: "7s" },
@@ -171,7 +171,7 @@ test.each([
   expect(problemsOf(file)).toContain(says);
 });
 
-test("a tcp entry resolves its service name and subscribes to the service at startup", () => {
+test("the agent subscribes at startup to each service in its tcp setting", () => {
   const { tcp, subscribe } = fromFile(`
 namespace: shop
 tcp:
@@ -302,7 +302,7 @@ test("an agent with --service derives its default id and state folder from the p
   expect(agentConfigFrom({ flags, env })).toMatchObject({ id: "web-1", stateDir: "/var/lib/weir" });
 });
 
-test("the --service instance is added to the settings file's instances, with its own id", () => {
+test("the --service flag adds an instance to those in the settings file", () => {
   const { instances } = agentConfigFrom({
     flags: { service: "shop/hello", port: 8080 },
     env: { WEIR_PORT: "tcp://10.0.0.1:7400", WEIR_SERVICE_PORT: "7400" },
@@ -361,7 +361,7 @@ test.each([
     "ports: [{ name: a, port: 1 }, { name: b, port: 2 }], inbound: '10.0.0.7:1'",
     "register each port as an instance",
   ],
-])("the inbound instance { %s } is rejected with advice on how to fix it", (entry, advice) => {
+])("the invalid inbound setting { %s } is rejected with advice on how to fix it", (entry, advice) => {
   const problems = problemsOf(`instances: [{ service: orders, id: o-1, ${entry} }]`);
   expect(problems).toContain("agent.yaml:1: instances[0].inbound: ");
   expect(problems).toContain(advice);

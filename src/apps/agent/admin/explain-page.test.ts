@@ -14,7 +14,7 @@ import { trafficPage } from "./traffic-page.ts";
 
 const NAME = "default/orders";
 
-test("the explain page shows the agent's own measurements and their age", () => {
+test("the explain page shows the agent's request statistics for each endpoint, and their age", () => {
   const { table, clock, watch } = startOrdersWatch();
   table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
   const upstream = upstreamOf(table);
@@ -92,7 +92,7 @@ test("the explain page fails with a specific error for an invalid query or unkno
   expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");
 });
 
-test("a service's sole endpoint gets no requests while it is ejected and a Route has a fallback", () => {
+test("the explain page shows that an ejected endpoint gets no requests if a Route has a fallback service", () => {
   const { table, clock, watch } = startOrdersWatch();
   table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
   const upstream = upstreamOf(table);

@@ -19,7 +19,7 @@ test.each([
   expect(mergedMetrics([of(2), of(3)])).toEqual(of(merged));
 });
 
-test("merged metrics keep an exited worker's counters, but drop its gauges and obsolete series", () => {
+test("merged metrics keep the counters of an exited worker, but not its gauges", () => {
   const counts = (values: Record<string, number>) => family("n_total", "counter", values);
   const inFlight = (a: number) => family("weir_agent_in_flight", "gauge", { a });
   const ended = [counts({ a: 7, gone: 1 }), inFlight(9)];

@@ -22,8 +22,8 @@ const LARGEST_GAUGES = new Set([
 type Metrics = readonly MetricFamily[];
 
 /**
- * Combines the metrics of several proxies into one set of families.
- * @param sources the primary process first
+ * Combines the metrics of several proxies into one set of metric families.
+ * @param sources the metrics of each running process, starting with the primary
  * @param ended the last metrics of workers that have exited. Their counts remain, so that no counter decreases.
  */
 export function mergedMetrics(sources: readonly Metrics[], ended: Metrics = []): MetricFamily[] {

@@ -26,7 +26,7 @@ export interface AdminPagesInput {
   readonly agentId: () => string;
   readonly version: string;
   readonly config: () => unknown;
-  /** Empty when the agent is ready. */
+  /** The reasons why the agent is not ready; empty when it is ready. */
   readonly whyNotReady: () => readonly string[];
   readonly metrics: () => readonly MetricFamily[];
   readonly services: () => Iterable<ServiceEntry>;
@@ -79,7 +79,7 @@ function readiness(input: AdminPagesInput, isVerbose: boolean): HttpAnswer {
   return text(status, missing.length === 0 ? "ready" : missing.join("\n"));
 }
 
-/** @param only `namespace/service`; default: all services */
+/** @param only the `namespace/service` to show; default: all services */
 function endpointsPage(input: AdminPagesInput, only: string | undefined) {
   const nowMs = input.nowMs();
   const services = [...input.services()].filter(({ key }) => only === undefined || key === only);

@@ -18,11 +18,11 @@ import {
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { trafficPage } from "./traffic-page.ts";
 
-/** The limit on taps across all replicas. Each replica also limits its own taps. */
+/** The maximum number of open taps in this agent, from all replicas together. Each replica has its own limit too. */
 const MAX_TAPS = 20;
 
 export interface TappedWorkers {
-  /** Makes the workers forward their records of a service's requests for a few seconds. */
+  /** Makes the workers send the service's request records to the primary process for a few seconds. */
   openTap(service: string): void;
   /** Adds the workers' counters to those of the primary process. */
   counters(own: () => TrafficCounters): Promise<TrafficCounters>;

@@ -12,9 +12,9 @@ interface Tapped {
 }
 
 /**
- * Serves `/tap?service=NAMESPACE/NAME&after=SEQUENCE`: the requests that completed after the poll that returned
- * SEQUENCE. The first poll returns no requests. `&failed` selects failed requests only.
- * @throws MeshError the errors of `knownService`, and INVALID_ARGUMENT if `after` is not a sequence number.
+ * Serves `/tap?service=NAMESPACE/NAME&after=SEQUENCE`: the requests completed since the poll that returned SEQUENCE.
+ * The first poll returns no requests. `&failed` selects failed requests only.
+ * @throws MeshError SERVICE_NOT_FOUND, or INVALID_ARGUMENT if `service` or `after` is malformed
  */
 export function tapPage(
   { tap, services, inboundServices }: Tapped,

@@ -154,7 +154,7 @@ function withJoined(
   return { ...of, value: withoutSecrets(entries), source };
 }
 
-/** Returns the names of the explicit settings that have an effect only if the agent runs a command. */
+/** Returns the names of the settings that the user has set but that matter only if the agent runs a command. */
 export function commandOnlySettings({ sources }: ApplicationConfig): string[] {
   return sources.flatMap(({ name, source }) =>
     source !== "default" && name in commandShape ? [name] : [],

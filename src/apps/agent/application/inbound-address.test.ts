@@ -35,7 +35,7 @@ test.each([
   });
 });
 
-test("inbound: auto in a settings file resolves the address of that instance only", async () => {
+test("the setting inbound: auto affects only the instance for which it is set", async () => {
   const fileText = `controlPlane: ["cp:7400"]
 instances: [{ service: a, id: a, port: 1, inbound: auto }, { service: b, id: b, port: 2 }]`;
   const config = agentConfigFrom({ flags: {}, env: {}, fileText });
@@ -45,7 +45,7 @@ instances: [{ service: a, id: a, port: 1, inbound: auto }, { service: b, id: b, 
   ]);
 });
 
-test("inbound address errors name the cause and the fix", async () => {
+test("an error about an inbound address names the cause and the fix", async () => {
   await expect(instanceOf({ controlPlane: "gone:7400" })).rejects.toThrow(
     /gone:7400: ENOTFOUND.*--address/,
   );

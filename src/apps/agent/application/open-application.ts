@@ -72,7 +72,7 @@ export async function openApplication(
   proxy.addStatus(servicePorts);
 
   const prepare = async (config: ApplicationConfig, change: ConfigChange): Promise<void> => {
-    // An earlier run may have left names in the hosts file that are no longer declared.
+    // A previous run may have left names in the hosts file that the settings no longer list.
     const needsUpstreams =
       config.upstream.length > 0 || config.capture || (!hasCommand && hasHostsFile(cache));
     if (upstreams === undefined && needsUpstreams) {

@@ -57,7 +57,7 @@ test.each([
   [", probe: { http: /up }", "updated"],
   [", probe: { none: true }", "started"],
   [", inbound: auto", "started"],
-])("adding %s to an instance's settings classifies the instance as %s", (more, kind) => {
+])("when %s is added to an instance's settings, a reload lists the instance as %s", (more, kind) => {
   const changes = instanceChanges(config(instance()).instances, config(instance(more)).instances);
   expect(Object.entries(changes).flatMap(([name, list]) => list.map(() => name))).toEqual([kind]);
 });

@@ -19,9 +19,9 @@ export interface RunningAgent {
   readonly needsToken: boolean;
   readonly log: Log;
   readonly upstreams: Upstreams | undefined;
-  /** Empty when the agent is ready. */
+  /** The reasons why the agent is not ready; empty when it is ready. */
   whyNotReady(): string[];
-  /** Returns why the local instances do not serve yet. During a control plane outage, only their health is checked. */
+  /** Returns why the local instances are not serving yet. Without a control plane, checks only their health. */
   whyNotStarted(): string[];
   /**
    * Rereads certificates and tokens, and applies new settings. Resolves when removed instances have drained.

@@ -36,8 +36,8 @@ interface PortState {
 }
 
 /**
- * Makes the local ports of TCP services refuse connections while the service has no usable instance, as the server's own port would.
- * Start scripts and database clients take an accepted connection as proof that the server is up.
+ * Closes the local ports of a TCP service while the service has no usable instance. Start scripts and database clients
+ * take an accepted connection as proof that the server is up.
  */
 export class ServicePorts {
   readonly #table: ServiceTable;
@@ -54,7 +54,7 @@ export class ServicePorts {
     this.#log = log;
   }
 
-  /** Opens and closes the port according to its service's availability. @returns a function that stops this */
+  /** Opens and closes the port as its service's availability changes. @returns a function that ends the updates */
   follow(port: ServicePort): () => void {
     const state: PortState = { isTcp: port.isTcp, isAccepting: true, isRefusalLogged: false };
     this.#ports.set(port, state);
@@ -157,7 +157,7 @@ export class ServicePorts {
       state.cancelRetry = this.#clock.after(RETRY_MS, () => void this.#apply(port, state));
   }
 
-  /** Warns if two port numbers of a service lead to the same instance port, which is almost always a mistake. */
+  /** Warns if two upstreams with different ports reach the same instance port, which is almost always a mistake. */
   #warnIfShared({ address, service, destination }: ServicePort, name: string): void {
     const isImplicit = ({ calledPort, targetPort }: Destination): boolean =>
       calledPort !== undefined && targetPort === undefined;

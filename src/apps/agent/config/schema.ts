@@ -92,7 +92,7 @@ export const proxyShape = {
     flagField.default(false),
     "share the listening ports with a running agent or gateway, in order to replace the old process",
   ),
-  // The default is 1, which is enough for a sidecar; each worker uses as much memory as the first process.
+  // The default of 1 is enough for a sidecar. Each worker uses as much memory as the first process.
   workers: setting(
     z
       .preprocess(

@@ -37,7 +37,7 @@ const directory = z.string().refine(
 
 export const gatewaySchema = z.strictObject({
   ...proxyShape,
-  // Browser applications hold long polls for 25 to 60 s.
+  // The default request timeout is long, because browser applications keep long polls open for 25 to 60 s.
   timeouts: timeoutsSetting(120_000),
   admin: setting(
     addressField.default("127.0.0.1:15002"),

@@ -15,8 +15,8 @@ const CERTIFICATES = ["httpsCert", "httpsKey", "certificates"];
 const DEPENDENTS: DependentSettings = { namespace: PORTS, route: PORTS, proxyProtocol: PORTS };
 
 /**
- * Decides which new settings a running gateway can apply. Port changes, and then certificate changes, are deferred to a
- * restart if they conflict with the settings that cannot be reloaded.
+ * Decides which new settings a running gateway can apply. If they conflict with settings that cannot be reloaded, port
+ * changes are postponed to a restart. If a conflict remains, so are certificate changes.
  */
 export function planGatewayReload(
   running: GatewayConfig,

@@ -11,7 +11,7 @@ function programsOf(fileText: string) {
 
 const WEB = "service: web, listen: '127.0.0.1:15011'";
 
-test("a programs entry inherits the machine's settings, and has its own namespace, state folder and id", () => {
+test("a `programs` entry inherits the machine's settings, except the namespace, state folder and id", () => {
   const programs = programsOf(
     `id: m1\nstateDir: /s\ntimeouts: { request: 3s }\nprograms:\n` +
       `  - { ${WEB}, port: 8080, upstream: [orders:8080] }\n` +

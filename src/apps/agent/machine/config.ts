@@ -231,7 +231,7 @@ function entryViolations(entry: ProgramEntry, machine: AgentSettings): SettingVi
   ];
 }
 
-/** Excludes addresses with port 0. */
+/** Returns the program's listen addresses, except those with port 0. */
 function fixedAddresses(of: ProgramConfig): string[] {
   const local = of.upstream.filter(({ names }) => names.length === 0);
   return [

@@ -26,7 +26,7 @@ export interface ProgramView {
   readonly notApplied?: string;
 }
 
-/** The admin pages for all programs together. Each program serves the other pages on its own admin port. */
+/** The admin pages that cover all programs. Each program serves its own pages on its own admin port. */
 export function machinePages(input: MachinePagesInput): PlainRoutes {
   const { version, config, programs } = input;
   const check =

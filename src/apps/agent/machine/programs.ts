@@ -142,7 +142,7 @@ export class Programs {
     return { applied, needRestart };
   }
 
-  /** Drains all instances before any port closes, because the last requests of one application may go to another. */
+  /** Drains all instances before any port closes, because a draining application may still call another local one. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelRetry?.();

@@ -19,10 +19,10 @@ export class ChangeQueue {
   #isClosed = false;
 
   /**
-   * Prepares and commits a change, and resolves when the components that it removed have shut down.
+   * Prepares and commits a configuration change. Resolves when the removed components have shut down.
    * @param plan registers the steps of the change
-   * @param start omitted for a reload
-   * @throws the error of a preparation, after all preparations were undone
+   * @param start the options for the initial configuration; omitted for a reload
+   * @throws the error of a failed preparation step, after all preparation steps were undone
    */
   apply<Result>(
     plan: (change: ConfigChange) => Result | Promise<Result>,
@@ -37,7 +37,7 @@ export class ChangeQueue {
     });
   }
 
-  /** Rejects all changes that have not been committed, and resolves when none is being prepared. */
+  /** Rejects all uncommitted configuration changes, and resolves when no change is being prepared. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#decided;

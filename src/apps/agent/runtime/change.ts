@@ -10,20 +10,20 @@ export interface ConfigChange {
   readonly bind: BindOptions;
   /** Whether this is the proxy's startup, and not a reload. */
   readonly isStart: boolean;
-  /** Registers a step that may fail, such as binding a port. It runs after all parts have offered their ports. */
+  /** Registers a step that may fail, such as binding a port. Such steps run after all calls of `offer`. */
   onPrepare(step: () => unknown): void;
-  /** Registers how to undo a preparation if a later one fails. */
+  /** Registers a step that undoes a preparation step if a later preparation step fails. */
   onRollback(step: () => unknown): void;
   /** Registers a step that switches to the new configuration. All such steps run in one event loop turn, and must not fail. */
   onCommit(step: () => void): void;
   /** Registers a step to run after the commit, such as a drain. The next reload waits for the step. */
   onRetire(step: () => unknown): void;
-  /** Declares that the new configuration no longer needs a listener, so that another listener may take its port. */
+  /** Releases the port of a listener that the new configuration does not need, so that another listener may take it. */
   offer(offer: PortOffer): void;
   /**
-   * Takes an offered port.
-   * @returns whether the address belongs to an offered listener
-   * @throws MeshError INVALID_ARGUMENT if this listener must not have the port
+   * Takes over a port that another listener has released with `offer`.
+   * @returns whether the address was released
+   * @throws MeshError INVALID_ARGUMENT if the new listener is not allowed to take the port
    */
   inherit(spec: ListenerSpec): boolean;
 }
@@ -36,6 +36,6 @@ export interface PortOffer {
    * until then. Only an instance of the same service may inherit the port.
    */
   readonly inboundOf: string | undefined;
-  /** Stops the listener. Called at the commit if its port was inherited, unless it is an inbound listener. */
+  /** Stops the listener. Called at the commit if another listener takes the port; not called for inbound listeners. */
   handOver(): void;
 }

@@ -6,7 +6,7 @@ import { settleProbe } from "../../../shared/probe/settle-probe.ts";
 
 const TIMEOUT_MS = 3_000;
 
-/** A server must reject a request without a Host header, so no handler runs. Source: RFC 9112, 3.2. */
+/** Servers must reject a request without a Host header, so the application never sees it. Source: RFC 9112, 3.2. */
 const REQUEST = "OPTIONS * HTTP/1.1\r\n\r\n";
 
 /** Matches the start of an HTTP/1 response, or of an HTTP/2 SETTINGS or GOAWAY frame, in hex. */

@@ -62,7 +62,7 @@ export class ListenerSet {
     await Promise.all(this.#closing);
   }
 
-  /** A listener on a fallback port matches the spec only while `mayMove` is set. */
+  /** Returns the open listener for a spec. A listener that moved to a free port is reused only if `mayMove` is set. */
   #reusable({ key, address, mayMove }: ListenerSpec): OpenListener | undefined {
     const listener = this.#open.get(key);
     if (listener === undefined || this.#specs.get(key)?.address !== address) return undefined;

@@ -45,7 +45,7 @@ export interface InstanceDependencies extends DrainDependencies, ReviewDependenc
 
 interface ServedInstance {
   configured: InboundInstance;
-  /** The instance with its inbound address. */
+  /** The instance after its inbound address was resolved. */
   readonly placed: InboundInstance;
   readonly ports: InboundPorts;
   readonly listeners: ListenerSet;
@@ -95,7 +95,7 @@ export class LocalInstances {
     return [...this.#formerTotals, ...[...this.#served].flatMap(totalsOf)];
   }
 
-  /** The inbound traffic since the last call. */
+  /** Returns the inbound traffic statistics since the previous call of this method. */
   takeServed(): ServiceTraffic[] {
     return [...this.#served].flatMap(({ ports }) => ports.takeServed());
   }
@@ -245,7 +245,7 @@ export class LocalInstances {
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 
-  /** Waits until a replacement instance serves, because a drain without a replacement ends immediately. */
+  /** Removes an instance once its replacement serves, because a drain without a replacement ends immediately. */
   async #remove(local: InboundInstance, started: readonly InboundInstance[]): Promise<void> {
     const { clock } = this.#deps;
     const { drainDeadline } = this.#config();

@@ -31,7 +31,7 @@ export interface ProxyDependencies
     InstanceDependencies,
     TraceDependencies {
   readonly processStats: () => ProcessStats;
-  /** In a worker process, the tap to use instead of the proxy's own tap. */
+  /** In a worker process, the request tap that replaces the proxy's own. */
   readonly tap?: Tap;
   /** Set in the primary process of an agent with workers. */
   readonly workers?: TappedWorkers | undefined;

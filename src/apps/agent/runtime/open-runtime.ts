@@ -37,7 +37,7 @@ import {
 import { MeshProxy } from "./mesh-proxy.ts";
 import type { ProxyConfig, ProxyPlan, ProxyRoleOptions } from "./settings.ts";
 
-/** How long a join waits for the control plane, which may be booting at the same time. */
+/** How long joining the mesh waits for the control plane, which may be booting at the same time. */
 const JOIN_PATIENCE_MS = 60_000;
 
 export interface StartOptions {
@@ -125,11 +125,9 @@ export interface OpenedProxy {
 }
 
 /**
- * Creates a proxy, which starts when its first change is committed.
- *
- * Closing `cleanup` drains the instances, closes the request ports, waits for open connections, leaves the control plane and
- * closes the admin port, in this order.
- *
+ * Creates a proxy, which starts when its first configuration is committed.
+ * Closing `cleanup` drains the instances, closes the request ports, waits for open connections, leaves the control
+ * plane and closes the admin port, in this order.
  * @throws MeshError
  */
 export async function openProxy(

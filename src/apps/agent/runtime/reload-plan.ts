@@ -6,7 +6,7 @@ export interface ReloadPlan<Config> extends SettingsReloadResult {
   readonly settings: Config;
 }
 
-/** Fields that are derived from a setting, with the name of that setting. */
+/** Maps each derived configuration field to the name of the setting that it comes from. */
 const SETTING_OF: Readonly<Record<string, string>> = {
   subscribeAll: "subscribe",
   isControlPlaneDefault: "controlPlane",

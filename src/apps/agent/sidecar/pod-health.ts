@@ -48,10 +48,7 @@ export class PodHealth implements Prober {
     return this.#markedUntilMs !== undefined;
   }
 
-  /**
-   * Whether readiness ignores the instance's health: no Service selects the pod, a gate is pending, or the port stays
-   * closed.
-   */
+  /** Whether readiness ignores health, because no Service selects the pod, a gate is pending or the port stays closed. */
   get isHeldBack(): boolean {
     if (this.#unselected || (this.#heard?.current && this.#heard.state === "gated")) return true;
     const { probes = [], needsKubelet = false } = this.#settings;

@@ -9,7 +9,7 @@ type Reload = RunningAgent["reload"];
 type AgentConfig = Parameters<Reload>[0];
 
 /**
- * Labels the pod's instances while its Service selects other pods, so that callers reach those through Kubernetes.
+ * Labels the pod's instances while its Kubernetes Service selects other pods, so that callers use the Service instead.
  * @returns a reload function that preserves the label
  */
 export function labelWhileUnselected(

@@ -36,7 +36,7 @@ it("the sidecar's /started and /serving probes pass once the agent is ready and 
   expect(await both()).toEqual([200, 200]);
 });
 
-it("without a control plane, the kubelet's probes fail in a new pod, but pass in a pod whose agent only restarted", async () => {
+it("without a control plane, the kubelet's probes pass only if the pod had started before the outage", async () => {
   const steps = new Set<string>();
   const both = async (facts: object) => {
     const { state, status } = aSidecar(steps);

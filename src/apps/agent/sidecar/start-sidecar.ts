@@ -40,7 +40,7 @@ export async function startPodAgent(
   const identity = joined?.identity;
   await openWorkloadDir(config, identity, log, cleanup);
   const health = followPodHealth(config, identity, log, cleanup);
-  // The kubelet's port opens first and closes last, so that it still answers the hooks that wait for the drain.
+  // The port for the kubelet opens first and closes last, so that it can answer the hooks that wait for the drain.
   let proxy: MeshProxy | undefined;
   const started = Promise.withResolvers<RunningAgent>();
   const isConnected = (): boolean => proxy?.plane.connection.isConnected === true;
@@ -104,7 +104,7 @@ async function openKubeletPort(
   agent: Pick<SidecarOptions, "isReady" | "isConnected" | "isServing" | "leave">,
   cleanup: CleanupStack,
 ): Promise<void> {
-  // Removes a stale leave file, because the volume survives a container restart.
+  // Removes an old drain request file, because the volume survives a container restart.
   rmSync(leaveFile, { force: true });
   const fileOf = (step: string): string => join(dirname(leaveFile), step);
   const steps = {

@@ -9,7 +9,7 @@ export interface AuthorityFailure {
   readonly kind: OrderFailureKind;
   readonly problem: string;
   readonly retryAfterMs?: number | undefined;
-  /** Whether the request had no effect, probably due to replica lag at the CA, and may be retried soon. */
+  /** Whether the request had no effect and may be retried soon. The probable cause is database lag at the CA. */
   readonly isPremature?: boolean | undefined;
 }
 
@@ -102,7 +102,7 @@ export interface HostStore {
 }
 
 export interface CertificateKeyOperations {
-  /** This process's public key, with which other gateways encrypt certificates for it. */
+  /** This process's public key. Other gateways use the key to encrypt the certificates that they send here. */
   readonly publicKey: string;
   newKey(): string;
   /** Sorts the certificate chain as TLS requires. An unusable certificate or key is returned unchanged. */

@@ -4,22 +4,22 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { AcmeAuthority } from "./acme.ts";
 import { orderBackoffMs } from "./core/turns.ts";
 
-/** The time is resynchronized this often, because the monotonic clock stops while a machine is suspended. */
+/** How often the CA's time is fetched again, because the monotonic clock stops while a machine is suspended. */
 const ASK_EVERY_MS = 3_600_000;
 
-/** A gateway may claim an order only if the CA responded within this time. Otherwise other gateways order. */
+/** A gateway may start an order only if the CA responded within this time. Otherwise it lets other gateways order. */
 const FRESH_MS = 30_000;
 
 const NOTABLE_SKEW_MS = 300_000;
 
 /** Tracks the certificate authority's time. With a wrong local clock, a gateway would renew constantly or never. */
 export class AuthorityClock {
-  /** The error of the last request to the authority; `""` if it succeeded. */
+  /** The error of the last request to the CA; `""` if the request succeeded. */
   problem = "";
   readonly #authority: AcmeAuthority;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** The authority's wall time minus the local monotonic time. */
+  /** The CA's wall time minus the local monotonic time. */
   #offsetMs: number | undefined;
   #heardAtMs = Number.NEGATIVE_INFINITY;
   #asksAtMs = Number.NEGATIVE_INFINITY;
@@ -40,7 +40,7 @@ export class AuthorityClock {
       : this.#clock.nowMs() + this.#offsetMs;
   }
 
-  /** Whether the authority responded recently. If not, starts a new request unless a backoff is in effect. */
+  /** Whether the CA responded recently. If not, sends a new request unless a backoff is in effect. */
   isReachable(withinMs = FRESH_MS): boolean {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#heardAtMs < withinMs) return true;

@@ -188,7 +188,7 @@ test("a full disk causes no extra order, and the certificate is saved once there
   expect([disk.read(SHOP_HOST)?.certificate?.cert]).toEqual(a.certs());
 });
 
-test("a CA whose certificates are immediately due for renewal does not cause an order loop", async () => {
+test("a gateway does not order in a loop if new certificates are immediately due for renewal", async () => {
   const fixture = new AcmeFixture();
   fixture.lifeMs = 0;
   await twoGateways(fixture);
@@ -212,7 +212,7 @@ test("hosts with a certificate file get no order, and ineligible hosts report th
   ]);
 });
 
-test("the backoff after rejected orders is capped, and allows at most five orders per hour", () => {
+test("the backoff after rejected certificate orders triples from one minute up to six hours", () => {
   const minutes = [1, 2, 3, 4, 5, 5_000].map((count) => orderBackoffMs("refused", count) / 60_000);
   expect(minutes).toEqual([1, 3, 9, 27, 81, 360]);
   expect(orderBackoffMs("limited", 1, YEAR_MS)).toBe(48 * 3_600_000);

@@ -107,7 +107,7 @@ export class CertificateManager {
     ];
   }
 
-  /** Starts a coordination round. @returns the JSON note to send to the other gateways */
+  /** Starts a coordination round. @returns this gateway's report to the other gateways, as JSON */
   note(): string {
     this.#followRoute();
     const note: GatewayPeerNote = {
@@ -141,7 +141,7 @@ export class CertificateManager {
     return [...this.#sites.values()].flatMap(({ order }) => order?.challenge ?? []);
   }
 
-  /** Whether the site's order will be resumed. A rejected order does not count, as this gateway may be at fault. */
+  /** Whether the host's order will be resumed. A rejected order is not, because this gateway may be at fault. */
   #resumes({ order }: AcmeSite): boolean {
     return order !== undefined && this.#time.problem === "" && order.isRejected !== true;
   }

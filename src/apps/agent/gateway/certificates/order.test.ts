@@ -145,7 +145,7 @@ test("a gateway reuses its saved ACME account, and updates or recreates it only 
   expect(await attempt()).toMatchObject(ISSUED);
 });
 
-test("a rejected nonce is replaced by the one in the error response", async () => {
+test("the ACME client replaces a rejected nonce with the nonce from the error response", async () => {
   const { mock, attempt } = await aCustomer();
   let requestCount = 0;
   mock.before = () => void (++requestCount % 3 === 0 && mock.nonces.clear());

@@ -15,19 +15,19 @@ import type { AcmeSite } from "./site.ts";
 /** The initial polling interval, and the amount added after each poll. It is short because an order takes seconds. */
 const POLL_STEP_MS = 250;
 
-/** After this time, an unfinished order makes room for other hosts, and is resumed later. */
+/** After this time, an unfinished order is paused so that orders for other hosts can run. */
 const ATTEMPT_MS = 210_000;
 
 /**
- * How long to wait before repeating a request of an earlier attempt. Boulder counts every failed validation against a
- * rate limit, and invalidates an order that is finalized twice.
+ * How long to wait before repeating a request of an earlier attempt. Let's Encrypt counts every failed validation
+ * against a rate limit, and invalidates an order that is finalized twice.
  */
 const REPEAT_AFTER_MS = 45_000;
 
 /** The assumed lifetime of an order without an expiry time. Source: Let's Encrypt's order lifetime. */
 const DEFAULT_LIFE_MS = 7 * 86_400_000;
 
-/** The minimum time between validations. Let's Encrypt allows five failures an hour; the normal backoff is too short. */
+/** The minimum time between validations. The normal backoff could exceed Let's Encrypt's five failures an hour. */
 const VALIDATION_SPACING_MS = 20 * 60_000;
 
 const UNFINISHED: AuthorityFailure = {
@@ -57,7 +57,8 @@ export async function completeOrder(
   if (site.order !== undefined) {
     const resumed = new OrderAttempt(site, site.order, deps);
     const outcome = await resumed.run();
-    // A resumed order may have failed only because this gateway was down. Then a new order starts without backoff.
+    // If the resumed order was already invalid, this gateway's downtime may be the cause. So order again without
+    // backoff.
     if (!resumed.isDropped || resumed.hasRequested) return outcome;
   }
   const opened = await deps.authority.open(site.host);
@@ -173,7 +174,7 @@ class OrderAttempt {
     return failure.isPremature ? undefined : failure;
   }
 
-  /** Ends a timed-out attempt. Drops the order if the CA never found it, because replica lag cannot last that long. */
+  /** Ends a timed-out attempt. Drops the order if the CA never found it, since database lag cannot last that long. */
   async #postpone(retryAfterMs: number): AuthorityResult<PemCertificatePair> {
     if (!this.#wasFound) return this.#drop(this.#obstacle.problem);
     const isStuck =

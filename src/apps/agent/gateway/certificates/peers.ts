@@ -47,7 +47,7 @@ export class PeerGateways {
   receiveNotes(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, AcmeSite>): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
     else this.#unsureSinceMs ??= this.#deps.clock.nowMs();
-    // Without a control plane, keep the peers' challenges. Drop their claims and backoffs, which no update would end.
+    // Without a control plane, keep the peers' challenges, but ignore their orders and backoffs, which would never end.
     if (answer !== undefined) this.#all = answer.notes.flatMap((note) => parsePeerNote(note) ?? []);
     const alike = answer === undefined ? [] : this.#alike();
     for (const runId of this.#refused.keys())
@@ -70,7 +70,7 @@ export class PeerGateways {
         return pair && ownLife && ownLife.validFromMs > validFromMs ? { peer, host, pair } : [];
       }),
     );
-    // The starting point rotates every second, so that a peer that accepts no certificates cannot starve the others.
+    // Rotates the start of the list every second, so that a peer that accepts no certificates cannot starve the others.
     const first = Math.floor(this.#deps.clock.nowMs() / 1_000) % Math.max(1, lacking.length);
     const parcels: GatewayPeerNote["parcels"] = [];
     let size = 0;

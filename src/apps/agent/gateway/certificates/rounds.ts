@@ -18,7 +18,7 @@ const REPORT_MS = REPORT_LIFE_MS / 3;
 export interface CertificateReportDependencies {
   readonly manager: Pick<CertificateManager, "note" | "endRound" | "isAhead"> | undefined;
   readonly states: () => CertificateState[];
-  /** Sends a report. @returns the peers' notes, or `undefined` without a control plane connection. @throws MeshError */
+  /** Sends a report, and returns the other gateways' reports; `undefined` without a control plane. @throws MeshError */
   readonly report: (
     certificates: CertificateState[],
     note: string,

@@ -95,7 +95,7 @@ function handshakes(
     );
 }
 
-/** A cache of TLS servers as a tree of weak maps, so that a server is collected with any of its certificates. */
+/** A cache of TLS servers by certificates. Weak maps free a server as soon as one of its certificates is freed. */
 interface Choice {
   server?: Server;
   readonly with: WeakMap<NamedCertificate, Choice>;

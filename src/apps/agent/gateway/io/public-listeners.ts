@@ -99,7 +99,7 @@ export class PublicListeners {
     });
     const certificatesFor = (name: string) => {
       const index = this.#keys.indexOf(key);
-      // A reload may have replaced this listener while connections wait for a handshake. Then match by address.
+      // If a reload replaced this listener while connections awaited a handshake, finds the new listener by address.
       return this.certificates.selectCertificates(
         index >= 0 ? index : this.#addresses.indexOf(listen),
         name,
@@ -119,7 +119,7 @@ export class PublicListeners {
   }
 }
 
-/** Answers ACME challenges before any rule applies. Unknown tokens go to the Route, as a service may use ACME too. */
+/** Answers ACME challenges before routing. Unknown tokens are routed as usual, as a service may use ACME too. */
 function withChallenges(handler: ExchangeHandler, known: GatewayCertificates): ExchangeHandler {
   return {
     ...handler,

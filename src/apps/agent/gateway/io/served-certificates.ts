@@ -29,7 +29,7 @@ export class GatewayCertificates implements PublicCertificates {
 
   /**
    * Reads the certificate files that are new in `ports`, and serves them after the commit.
-   * @param needed the files that must be usable: `some` of them, all that are `new`, or `none`
+   * @param needed which files must be valid: `some` (at least one), `new` (all new files) or `none`
    * @throws MeshError INVALID_ARGUMENT
    */
   prepare(ports: readonly PublicPort[], needed: RequiredCertFiles, change: ConfigChange): void {

@@ -1,4 +1,4 @@
-/** Builds a key from each description, and numbers repeated ones. Two listeners on port 0 can have the same description. */
+/** Builds a unique key for each description by numbering duplicates, such as two listeners on port 0. */
 export function uniqueKeys(descriptions: readonly unknown[]): string[] {
   const counts = new Map<string, number>();
   return descriptions.map((description) => {

@@ -36,8 +36,8 @@ export function adminListener(
 }
 
 /**
- * The port that serves metrics over mutual TLS, under the key `metrics`, if the setting asks for one.
- * @param ownHost finds the address at which other machines reach this one
+ * Returns the listener that serves metrics over mutual TLS, if the setting enables it. Its key is `metrics`.
+ * @param ownHost finds the address at which other machines reach this machine
  * @throws MeshError INVALID_ARGUMENT
  */
 export function metricsListeners(

@@ -3,7 +3,7 @@ import type { Log } from "../../../../shared/log/log.ts";
 import { reserveOpenFiles } from "../../../../shared/process/open-files.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../../shared/process/release-memory.ts";
 
-/** Call it after startup has completed. */
+/** Must be called after startup has completed. */
 export function applyProcessLimits({
   log,
   admission,

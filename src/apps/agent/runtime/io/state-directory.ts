@@ -29,11 +29,9 @@ export interface ClaimedDirectory extends CacheDirectory {
 }
 
 /**
- * Chooses where an agent keeps its files, so that agents that share a state directory do not overwrite each other's.
- *
- * The first agent uses the directory itself. An agent that starts while the first is running gets a subdirectory, and keeps
- * it across restarts. A second process with the same name only reads the files, unless it takes over.
- *
+ * Chooses where an agent keeps its files, so that agents sharing a state directory do not overwrite each other's files.
+ * The first agent uses the directory itself. An agent that starts while the first is running gets a subdirectory, and
+ * keeps it across restarts. A second process with the same id or address only reads the files, unless it takes over.
  */
 export function claimStateDirectory(
   stateDir: string,

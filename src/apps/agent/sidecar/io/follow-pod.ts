@@ -8,7 +8,7 @@ import type { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { PodReadiness } from "../../../../shared/kubernetes/core/pod-readiness.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 
-/** The timeout of the readiness long poll, which a replica answers within 25 s. */
+/** The timeout of the long poll for pod readiness. A replica responds within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;
 
 /** Long-polls the replicas in turn for the kubelet's result. @returns a function that stops polling */
@@ -30,7 +30,7 @@ export function watchPodReadiness(
     hear(readiness);
     cancel = clock.after(backoff.nextMs(), start);
   };
-  /** Polls the next replica until it cannot provide the pod's readiness. @returns that replica's last response */
+  /** Connects to the next replica and polls it until it reports the readiness as unavailable. Returns that report. */
   const follow = async (): Promise<PodReadiness> => {
     connection = dial(addresses[turn++ % addresses.length] ?? "");
     for (let known: PodReadiness | undefined; ; backoff.reset()) {

@@ -23,7 +23,7 @@ test("the capture rules redirect upstream addresses, and block application ports
   ]);
 });
 
-test("changed capture rules replace the agent's nftables table, and are verified at a different address", () => {
+test("new capture rules replace the agent's previous nftables table", () => {
   const [before, after] = [captureRules(OPTIONS), captureRules({ ...OPTIONS, closedPorts: [] })];
   expect(after.script).toContain(`delete table inet ${before.table}\n`);
   expect(after.script).not.toContain("reject");

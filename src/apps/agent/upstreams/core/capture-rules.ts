@@ -16,7 +16,7 @@ export interface CaptureRules {
   readonly table: string;
   /** The script for `nft -f`, which applies it atomically. */
   readonly script: string;
-  /** A connection to this address's check port arrives at its `CAPTURE_PORT` exactly when these rules are in force. */
+  /** The address for verifying the rules. They redirect its `RULES_CHECK_PORT` to its `CAPTURE_PORT`. */
   readonly proofAddress: string;
 }
 

@@ -18,7 +18,7 @@ import { errorText } from "../../../../shared/network/error-text.ts";
 
 const HOSTS = "/etc/hosts";
 
-/** Ports below this one need a capability. */
+/** Binding a port below the number in this file requires a Linux capability. */
 const FIRST_FREE_PORT = "/proc/sys/net/ipv4/ip_unprivileged_port_start";
 const DEFAULT_FIRST_FREE_PORT = 1_024;
 
@@ -156,7 +156,7 @@ function checkLookup(
     throw new Error(stderr.trim().split("\n")[0] || "lookups ignore that file");
 }
 
-/** Re-exports variables whose names have dots or hyphens, because some shells drop them. */
+/** Returns assignments for environment variables whose names have dots or hyphens, because some shells drop those. */
 function keptVariables(env: Readonly<Record<string, string | undefined>>): string[] {
   const odd = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name));
   return odd.length === 0 ? [] : ["env", "--", ...odd.map(([name, value]) => `${name}=${value}`)];

@@ -11,7 +11,7 @@ test("hostsOf returns a Route's hosts sorted, lowercased and without duplicates"
   expect(hostsOf({ rules } as RouteSpec)).toEqual(["a.test", "b.test"]);
 });
 
-test("above the host limit, hosts that already have a certificate take precedence", () => {
+test("when a Route has too many hosts for ACME, hosts that already have a certificate are preferred", () => {
   const many = Array.from({ length: MAX_HOSTS + 1 }, (_, i) => `h${i}.test`);
   const { wanted, refused } = selectHostsToOrder(
     ["*.test", "10.0.0.1", ...many],

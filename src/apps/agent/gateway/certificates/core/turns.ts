@@ -1,6 +1,6 @@
 import { isOverdue } from "../../../../../shared/core/gateway-report.ts";
 
-/** In milliseconds since 1970. */
+/** A certificate's validity period, in milliseconds since 1970. */
 export interface CertificateValidity {
   readonly validFromMs: number;
   readonly expiresAtMs: number;
@@ -39,7 +39,7 @@ export function orderBackoffMs(kind: OrderFailureKind, count: number, askedMs = 
   return Math.min(MAX_ORDER_BACKOFF_MS, Math.max(ownMs, askedMs));
 }
 
-/** Shortens the backoff that peers see after a rejection. Peers then retry first, in case this gateway is at fault. */
+/** After a rejected order, reports a shorter backoff so that peers retry first, in case this gateway is at fault. */
 export function withPeerHeadStart(failure: OrderFailure | undefined): OrderFailure | undefined {
   if (failure?.kind !== "refused") return failure;
   return { ...failure, waitMs: Math.max(0, failure.waitMs - HEAD_START_MS) };
@@ -50,7 +50,7 @@ const HEAD_START_MS = 3_000;
 /** The rounds between claiming and ordering: one for peers to see the claim, the rest for delay between replicas. */
 const CLAIM_ROUNDS = 3;
 
-/** How long a gateway without peer contact waits before acting alone; longer than a control plane restart and settling. */
+/** The wait before a gateway without peer contact orders alone. A control plane restarts and settles sooner. */
 export const ORDER_ALONE_AFTER_MS = 60_000;
 
 /** The certificate state of one host name, which a gateway reports to the other gateways. */
@@ -80,10 +80,10 @@ export interface OrderDecisionInput {
   readonly resumes: boolean;
   /** Whether an operator requested a retry, which skips any backoff except that of a rate limit. */
   readonly isHurried: boolean;
-  /** The number of consecutive rounds in which this gateway has announced its claim. */
+  /** The number of consecutive rounds in which this gateway has announced that it wants to order. */
   readonly claimedRounds: number;
   readonly others: readonly (HostNote & { readonly runId: string })[];
-  /** How long the list `others` has been possibly incomplete; `undefined` while the list is known to be complete. */
+  /** For how long `others` may have been incomplete; `undefined` while that list is known to be complete. */
   readonly unsureForMs: number | undefined;
 }
 

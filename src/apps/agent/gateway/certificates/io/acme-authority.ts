@@ -62,7 +62,7 @@ async function open(session: AcmeSession, host: string): Promise<OpenedOrder> {
 async function stateOf(session: AcmeSession, url: string): Promise<OrderState> {
   const response = await session.post(url).catch(tolerate(400, 401, 403, 404, 410));
   if (response instanceof AcmeError) {
-    // A rejected nonce or a firewall's error page does not indicate the order's state.
+    // A rejected nonce or a firewall's error page says nothing about the order's state.
     if (response.status < 404 && ["", "badNonce"].includes(response.type)) throw response;
     return { status: "unknown", problem: response.message };
   }
@@ -141,7 +141,7 @@ function contentOf<Content>({ json }: AcmeResponse, schema: z.ZodType<Content>):
   throw new Error(`its response has an invalid ${error.issues[0]?.path.join(".") || "body"}`);
 }
 
-/** Returns errors with these statuses instead of throwing them, unless they report a rate limit. */
+/** Builds a catch handler that returns errors with these statuses. It rethrows all others, and rate limit errors. */
 function tolerate(...statuses: readonly number[]): (error: unknown) => AcmeError {
   return (error) => {
     if (

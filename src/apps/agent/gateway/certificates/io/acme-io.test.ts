@@ -19,7 +19,7 @@ function aFolder(stateDir = scratchFolder()) {
   return { store, stateDir, problems, path: (name = "") => join(stateDir, "acme", name) };
 }
 
-test("account and host files are private and survive a restart, even with two concurrent writers", async () => {
+test("the ACME store writes owner-only files that can be read after a restart, even with two writers", async () => {
   const { store, stateDir, path } = aFolder();
   await Promise.all([store.write(SAVED), aFolder(stateDir).store.write(SAVED)]);
   await store.writeAccount({ key: "first" });
@@ -43,7 +43,7 @@ test("the ACME store renames a corrupt file, but does not touch a file from a ne
   expect(problems[0]).toContain(`${HOST}.corrupt-1`);
 });
 
-test("only the recipient can decrypt a sealed certificate, which must match its key and host", () => {
+test("a certificate that is encrypted for one gateway cannot be decrypted by another", () => {
   const files = new TestCa(scratchFolder()).issue({ names: `DNS:${HOST}` });
   const pair = { cert: readFileSync(files.cert, "utf8"), key: readFileSync(files.key, "utf8") };
   const [a, b] = [siteKeys(), siteKeys()];
@@ -95,7 +95,7 @@ test.each([
   },
 );
 
-test("the CA's time is read from its directory, and an invalid or unreachable directory is reported", async () => {
+test("the ACME client reads the CA's time from the directory response, or reports why it cannot", async () => {
   const port = await aRefusingServer(400);
   expect(await authorityAt(port).wallMs()).toEqual({ value: Date.parse(DATE) });
   expect(await authorityAt(port, "/").wallMs()).toMatchObject({

@@ -74,7 +74,7 @@ export class AcmeSession {
     try {
       return await this.#signed(url, payload, accountUrl);
     } catch (error) {
-      // CAs report a lost account with various errors. After any of them, the next request looks the account up by key.
+      // CAs report an unknown account with various statuses. After any of them, look the account up again by its key.
       if (error instanceof AcmeError && [400, 401, 403].includes(error.status))
         [this.#accountUrl, this.#trustsSavedUrl] = [undefined, false];
       throw error;
@@ -108,7 +108,7 @@ export class AcmeSession {
     return url;
   }
 
-  /** @returns whether the authority accepted the new contact. A failure does not affect orders. */
+  /** @returns whether the CA accepted the new contact. A failure does not affect orders. */
   async #setContact(accountUrl: string, contact: readonly string[]): Promise<boolean> {
     try {
       await this.#signed(accountUrl, { contact }, accountUrl);
