@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 
-test("weir alarms test fails if a test message cannot be sent", async () => {
+test("`weir alarms test` fails if a notification cannot be sent", async () => {
   const cli = new FakeCli();
   cli.alarmResults = new Map([
     ["email", { isSent: true }],

@@ -22,7 +22,7 @@ describe("access to the control plane", () => {
     });
   });
 
-  test("environment variables replace missing connection flags, and empty variables count as unset", async () => {
+  test("the CLI reads connection settings from non-empty environment variables when flags are missing", async () => {
     Object.assign(cli.env, {
       WEIR_CA: "system",
       WEIR_CERT: "env.crt",

@@ -39,7 +39,7 @@ export interface CliContext {
     access: ControlPlaneAccessSettings,
     service: { readonly namespace: string; readonly service: string },
   ): Promise<MethodCaller>;
-  /** For `weir check`: examines ports and certificates from outside. */
+  /** Returns the probe with which `weir check` examines ports and certificates. */
   checkProbe(): Promise<CheckProbe>;
   /** For `weir check --kubernetes`. @throws MeshError INVALID_ARGUMENT if no cluster is configured */
   kubernetes(choice: {
@@ -83,7 +83,7 @@ export interface Terminal {
   say(line: string, level?: "warn" | "error"): void;
 }
 
-/** Process signals. They terminate the process as usual until a command calls `stop`. */
+/** Access to process signals. Until a command calls `stop`, a signal terminates the process as usual. */
 export interface Signals {
   /** Resolves at the first of these signals, by default `STOP_SIGNALS`; a second one ends the process at once. */
   stop(signals?: readonly StopSignal[]): Promise<StopSignal>;

@@ -150,7 +150,7 @@ test.each([
 );
 
 test.each(["explain", "explain orders --client", "explain orders --agent here"])(
-  "`%s` is a usage error",
+  "the invalid command `%s` exits with the code for usage errors",
   async (line) => {
     expect(await cli.run(line)).toBe(2);
   },

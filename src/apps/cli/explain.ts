@@ -108,7 +108,7 @@ function print(
   route: ExplainRouteResponse | undefined,
 ): void {
   if (route !== undefined) terminal.out(routeText(route, terminal.hasColours));
-  // Routing rules decide this request, so the service-wide traffic shares would mislead.
+  // A route rule handles the described request, so the table of service-wide traffic shares would be misleading.
   if (route?.steps.length && hasRequestFlags(options)) return;
   if (route?.steps.length)
     terminal.out("\nwithout rules, the instances would share requests so:\n");

@@ -2,7 +2,7 @@ import { InvalidArgumentError } from "commander";
 import { expect, test } from "vitest";
 import { collectPair, formatPairs, hasAllLabels } from "./filters.ts";
 
-test("collectPair accumulates repeated pairs, and allows equals signs in a value", () => {
+test("collectPair keeps earlier pairs, and splits a new pair at its first equals sign", () => {
   const pairs = collectPair("query=a=b", collectPair("version=v2"));
   expect([...pairs]).toEqual([
     ["version", "v2"],
@@ -27,7 +27,7 @@ test.each([
   { pairs: ["version=v2", "zone=b"], matches: false, because: "every pair must match" },
   { pairs: ["version=v1"], matches: false, because: "the value differs" },
   { pairs: ["tier="], matches: false, because: "an empty value is not an absent one" },
-])("hasAllLabels evaluates the filter $pairs: $because", ({ pairs, matches }) => {
+])("a label filter matches only metadata that has all of its pairs (filter $pairs: $because)", ({ pairs, matches }) => {
   const metadata = new Map(Object.entries({ version: "v2", zone: "a" }));
   const wanted = pairs.reduce(
     (found, pair) => collectPair(pair, found),

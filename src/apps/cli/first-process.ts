@@ -5,7 +5,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const SHELL = "/bin/sh";
 
-/** The variable that passes variables with names such as `discovery.type` through a shell, which may drop them. */
+/** Shells may drop variables with names such as `discovery.type`, so such variables are packed into this one. */
 const CARRIED = "WEIR_INIT_VARIABLES";
 
 const SIGNALS = ["SIGHUP", ...STOP_SIGNALS, ...FORWARDED_SIGNALS, ...JOB_CONTROL_SIGNALS];

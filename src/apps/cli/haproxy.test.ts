@@ -3,7 +3,7 @@ import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 
 const settingsOf = (cli: FakeCli) => JSON.parse(String(cli.started[0]?.flags["settings"]));
 
-test("`weir haproxy` maps each service to the backend of the same name, unless a backend is given", async () => {
+test("`weir haproxy` uses a service's name as the default HAProxy backend name", async () => {
   const cli = new FakeCli();
   const sockets = "--socket /run/haproxy/admin.sock --socket 127.0.0.1:9999";
   const server = "--server a:7400,b:7400";

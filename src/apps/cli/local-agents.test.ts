@@ -28,14 +28,14 @@ test("a read-only command uses the control plane of a connected local agent, and
   expect(cli.said).toContain("using cp:7400, the control plane of the agent at 127.0.0.1:40000\n");
 });
 
-test("a mutating command suggests the local agent's control plane, but does not use it", async () => {
+test("a command that changes state only suggests the control plane that a local agent uses", async () => {
   agentAt("127.0.0.1:15000", "cp:7400");
   expect(await cli.run("evict orders o-1")).toBe(4);
   expect(cli.connected).toEqual(["127.0.0.1:7400"]);
   expect(cli.said).toContain("to use it, add --server cp:7400\n");
 });
 
-test("a drain goes to the control plane of the agent that registers the instance", async () => {
+test("`weir drain` connects to the control plane of the local agent that registered the instance", async () => {
   const register = (admin: string, key: string) =>
     cli.probe.pages.set(`${admin}/instances`, {
       status: 200,
@@ -70,7 +70,7 @@ test.each<[string, string, () => unknown]>([
   expect(cli.connected).toEqual(["127.0.0.1:7400"]);
 });
 
-test("`weir check` examines the local agent's control plane, and lists the other local agents", async () => {
+test("with several local agents, `weir check` examines one and lists the others as not checked", async () => {
   agentAt("127.0.0.1:40000", "cp:7400");
   agentAt("127.0.0.1:40002", "cp:7400");
   await cli.run("check");

@@ -65,10 +65,9 @@ export async function useServerOfAgents(
 }
 
 /**
- * Finds and prints the control plane of the local agent that registers an instance. Any local user can pose as an
- * agent, so two agents that name different control planes are an error.
+ * Finds the local agent that registers an instance, and prints and returns that agent's control plane address.
  * @param key `NAMESPACE/SERVICE/ID`
- * @throws UsageError
+ * @throws UsageError if two such agents name different control planes, because any local user can pose as an agent
  */
 export async function serverOfInstance(
   context: CliContext,
@@ -102,7 +101,7 @@ async function probeIfUnnamed(
   options: AccessOptions,
 ): Promise<CheckProbe | undefined> {
   if (configuredServers(context, options) !== undefined) return undefined;
-  // With system CAs, a local user could pose as an agent and name any host with a publicly trusted certificate.
+  // If system CAs are trusted, a fake local agent could redirect the command to any host with a public certificate.
   if (accessSettingsOf(context, options).ca === "system") return undefined;
   const probe = await context.checkProbe();
   return (await probe.port(DEFAULT_SERVER)).kind === "closed" ? probe : undefined;

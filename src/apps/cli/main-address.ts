@@ -12,7 +12,7 @@ export function mainAddress(interfaces = networkInterfaces(), routes = routeTabl
       .filter(({ internal, family }) => !internal && family === "IPv4")
       .map(({ address }) => ({ name, address })),
   );
-  // Source: proc_net(5); the columns begin with the interface and the destination.
+  // Find the interfaces with a default route. A line starts with the interface and the destination; see proc_net(5).
   const outward = routes.split("\n").flatMap((line) => /^(\S+)\t0{8}\t/.exec(line)?.[1] ?? []);
   const [only, second] = all.length === 1 ? all : all.filter(({ name }) => outward.includes(name));
   if (only !== undefined && second === undefined) return only.address;

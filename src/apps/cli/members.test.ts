@@ -28,7 +28,7 @@ test("`weir members` reports that a server without a cluster runs alone", async 
   expect(cli.out).toBe("");
 });
 
-test("`weir members` prints one line per replica, the queried replica first, then the NATS status", async () => {
+test("`weir members` prints one line per replica, starting with the queried replica", async () => {
   const silent = aClusterMember({
     id: "three",
     state: "suspect",
@@ -137,7 +137,7 @@ test("`weir agents --all-replicas` merges the replicas' agents, and reports each
   expect(two.isClosed).toBe(true);
 });
 
-test("`weir members` lists pending features and incompatible replicas", async () => {
+test("`weir members` lists incompatible replicas, and features that some replicas do not support yet", async () => {
   const waiting = [{ capability: "x", replicaIds: ["two"], message: "x waits for two" }];
   cli.api.cluster = aClusterSummary({
     waiting,

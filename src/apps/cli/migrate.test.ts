@@ -44,7 +44,7 @@ test.each([
   ["migrate consul --from a:8500", "Write a URL"],
   ["migrate eureka --from http://me:secret@a", "EUREKA_PASSWORD"],
   ["migrate consul --run --remove", "either --run or --remove"],
-])("`weir %s` is rejected: %s", async (line, why) => {
+])("`weir %s` fails with a message that contains %s", async (line, why) => {
   expect(await cli.run(line)).not.toBe(EXIT.ok);
   expect(cli.said).toContain(why);
   expect(cli.said).not.toContain("me:secret");

@@ -41,7 +41,7 @@ test.each([
   ["mirror zookeeper orders=services", "begins with /"],
   ["mirror etcd --to-user root orders=shop", "--to-password-file"],
   ["mirror etcd --to nowhere orders=shop", "HOST:PORT"],
-])("`weir %s` is rejected: %s", async (line, why) => {
+])("`weir %s` fails with a message that contains %s", async (line, why) => {
   expect(await cli.run(line)).not.toBe(EXIT.ok);
   expect(cli.said).toContain(why);
   expect(cli.mirrored).toBeUndefined();

@@ -14,7 +14,7 @@ async function settled(): Promise<void> {
 }
 
 describe("register", () => {
-  test("`weir register` resolves `auto` to the address that reaches the control plane, and uses it in the id", async () => {
+  test("`weir register` replaces the host `auto` with the local address that reaches the control plane", async () => {
     expect(await cli.run("register orders auto:8081 --once --server cp:7400")).toBe(0);
     expect(cli.api.registrations[0]?.instance).toMatchObject({
       id: "10.0.0.7:8081",
@@ -27,7 +27,7 @@ describe("register", () => {
     ["10.0.0.7:7400", false],
     ["127.0.0.1:7400", false],
   ])(
-    "registering a loopback address warns only if the control plane is remote (server %s, warning: %s)",
+    "`weir register` warns about a loopback address only for a remote control plane (server %s, warning: %s)",
     async (server, isWarned) => {
       expect(await cli.run(`register orders 127.0.0.1:8081 --once --server ${server}`)).toBe(0);
       expect(cli.said.includes("register auto:8081")).toBe(isWarned);
@@ -79,7 +79,7 @@ describe("register", () => {
     );
   });
 
-  test("after an outage, `weir register` re-registers with the same registration id and lease token", async () => {
+  test("`weir register` keeps its registration id and lease token when it registers again after an outage", async () => {
     await registered();
     const session = reconnected();
     session.accept();
@@ -95,7 +95,7 @@ describe("register", () => {
   test.each([
     ["superseded", /--id \(SUPERSEDED\)/],
     ["evicted", /by an operator \(EVICTED\)/],
-  ] as const)("`weir register` exits when the instance is %s", async (kind, says) => {
+  ] as const)("`weir register` exits when the control plane reports the instance as %s", async (kind, says) => {
     const { ended, session } = await registered();
     const lease = { namespace: "default", service: "orders", instanceId: "orders-1" };
     session.listener.notice({

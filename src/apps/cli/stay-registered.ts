@@ -23,7 +23,7 @@ export async function stayRegistered(
   const failure = Promise.withResolvers<never>();
   const report = createOutageReporter(terminal, failure.reject);
   let wasRegistered = false;
-  /** The error code of the last failure since the last successful registration. */
+  /** The error code of the latest failure; `""` after a successful registration. */
   let trouble = "";
   const registered = (): void => {
     const at = formatAddress(address, ports[0]?.port ?? 0);

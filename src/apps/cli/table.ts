@@ -42,7 +42,7 @@ export function printable(text: string): string {
   return text.replace(CONTROL_CHARACTERS, "?");
 }
 
-/** Callers check first whether the terminal has colours. */
+/** The caller must first check that the terminal supports colours. */
 export function styled(format: "bold" | "red" | "green" | "yellow", text: string): string {
   return styleText(format, text, { validateStream: false });
 }

@@ -24,7 +24,7 @@ test.each([
   "db.local:5432",
   "unix:/run/x.sock",
   `unix:/${"x".repeat(200)}`,
-])("the id derived from %s is a valid instance id", (text) => {
+])("the instance id derived from the address %s is valid", (text) => {
   expect(isInstanceId(idFromTarget(text))).toBe(true);
 });
 

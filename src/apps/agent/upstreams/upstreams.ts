@@ -55,7 +55,7 @@ export class Upstreams {
   /** The host names that the agent's command can use directly, because they resolve to the agent's listeners. */
   direct: readonly string[] = [];
   readonly #options: UpstreamOptions;
-  /** The address salt. It is fixed at startup, because running applications keep the addresses they have resolved. */
+  /** Varies upstream addresses per agent. Never changes, because applications cache the addresses they resolved. */
   readonly #salt: string;
   readonly #capture: CaptureRuleManager;
 
@@ -69,7 +69,7 @@ export class Upstreams {
   async place(config: ApplicationConfig, change: ConfigChange): Promise<PlacedUpstream[]> {
     const placing = placingOf(config, this.#salt);
     const own = new Set(this.placed.map(({ listen }) => listen));
-    // This process's own ports need no test bind: the reload may release them. If it does not, the real bind fails.
+    // Skip the test bind for ports that this process holds. Unless the reload frees them, the real bind fails later.
     const isOwn = (listen = ""): boolean =>
       own.has(listen) || (!change.isStart && isHeldByThisProcess(listen));
     const untried = placeUpstreams(config.upstream, placing).filter(({ listen }) => !isOwn(listen));
@@ -89,8 +89,8 @@ export class Upstreams {
   }
 
   /**
-   * Prepares the hosts file and the rules. Call it after the listeners, so that a port in use leaves both untouched.
-   * @param drained resolves when the instances that this change removes have drained
+   * Prepares the hosts file and the capture rules. Bind the listeners first, so that a busy port changes neither.
+   * @param drained resolves when the instances that the new configuration removes have drained
    */
   prepare(
     config: ApplicationConfig,
@@ -116,7 +116,7 @@ export class Upstreams {
     });
   }
 
-  /** Stops restoring the capture rules. Called when the proxy is removed, because a new proxy may set its own rules. */
+  /** Stops reinstalling the capture rules when the proxy is removed, because a new proxy may install its own. */
   retire(): void {
     this.#capture.stopChecking();
   }
@@ -147,7 +147,7 @@ export class Upstreams {
       log.warn({}, OWN_NAME);
   }
 
-  /** Writes the hosts file for a supervised application. @returns advice for the warning about unresolved names */
+  /** Writes a hosts file for an application that the agent does not start. @returns advice for unresolved names */
   #saveHosts(placed: readonly PlacedUpstream[], change: ConfigChange): string {
     const { cache, log } = this.#options;
     const path = hostsPathIn(cache);
@@ -155,13 +155,13 @@ export class Upstreams {
     if (!cache.mayWrite()) return "another agent uses its state directory";
     if (wanted.size === 0 && !hasHostsFile(cache)) return "";
     try {
-      // A takeover that fails must leave the file of the running agent as it was.
+      // If this agent fails to take over from a running agent, restore that agent's hosts file.
       change.onRollback(restorerOf(path));
       makeFolder(cache.path);
       writeHosts(path, wanted);
     } catch (error) {
       const failure = storageFailed("write", path, error);
-      // An agent that needs no hosts file must still start with a read-only state directory.
+      // If there are no upstream names, a read-only state directory must not prevent the agent from starting.
       if (wanted.size > 0 || !change.isStart) throw failure;
       log.warn({}, `the hosts file may contain names of removed upstreams: ${failure.message}`);
     }
@@ -210,9 +210,10 @@ function saltOf(config: ApplicationConfig, hasCommand: boolean, isInPod: boolean
   const { id, listen, capture: isCaptured, upstream } = config;
   if (isInPod) return "";
   if (id !== "") return id;
-  // Commands without an id may run in parallel. The pid is safe to use, because each command has its own hosts file.
+  // Agents without an id may wrap commands in parallel. Each command has its own hosts file, so the salt can be the
+  // pid.
   if (!isCaptured) return hasCommand ? String(process.pid) : listen;
-  // Capture rules outlast a crash, so the salt must be stable. Add ports, as agents may all use the default `listen`.
+  // Capture rules survive a crash, so the salt must be stable. Ports distinguish agents that have the same `listen`.
   const ownPorts = ownPortsOf(config);
   return [
     listen,
@@ -249,8 +250,8 @@ async function refusalsOf(
 }
 
 /**
- * Warns about upstream names that do not resolve to the agent. @throws MeshError if a name resolves to the program
- * itself
+ * Warns about upstream names that do not resolve to the agent.
+ * @throws MeshError if an upstream name resolves to the application itself
  */
 function reportUnresolved(
   unresolved: readonly PlacedUpstream[],

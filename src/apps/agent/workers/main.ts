@@ -87,7 +87,7 @@ async function roleOf(
   ]);
   const listeners = publicListenersOf(config, proxy, deps);
   return {
-    // The primary has already rejected or reported certificates that cannot be used.
+    // Skip the certificate checks, because the primary has already rejected or reported unusable certificates.
     listeners: (plan, change) =>
       listeners.prepare(gatewaySettings(plan.config as GatewayConfig), "none", change),
     useIssued: (issued) => listeners.certificates.useIssued(issued),
@@ -151,7 +151,7 @@ async function start({
       for (const { instance } of plan.instances ?? []) proxy.plane.allowSocket(instance.address);
     });
   };
-  // Every port of a worker is shared with the primary.
+  // `takeOver` lets the worker bind ports that the primary has already bound.
   const apply = (settings: WorkerSettings): Promise<void> =>
     changes.apply((change) => prepare(settings, change), { takeOver: true });
   const exit = (code: number): Promise<void> => cleanup.close().finally(() => process.exit(code));
@@ -183,11 +183,11 @@ async function start({
       try {
         security.reload();
       } catch {
-        // The primary has reported the file that cannot be used.
+        // Ignore an unusable file, because the primary has already reported it.
       }
       applied = apply(settings).catch((err: unknown) => {
         if (err instanceof MeshError && err.code === "DRAINING") return;
-        // The primary starts a replacement with the new settings.
+        // After this worker exits, the primary starts a new worker with the new settings.
         log.error({ err }, "a worker cannot apply the new settings, and exits");
         void exit(1);
       });

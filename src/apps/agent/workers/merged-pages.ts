@@ -42,7 +42,7 @@ export class MergedPages<Settings> {
     };
   }
 
-  /** Adds the workers' counters to the primary's, which cover every service and endpoint that a worker knows. */
+  /** Adds the workers' counters to the primary's counters. The primary knows all of their services and endpoints. */
   async counters(own: () => TrafficCounters): Promise<TrafficCounters> {
     const theirs = (await this.#pool()?.ask("traffic"))?.values() ?? [];
     const primary = own();

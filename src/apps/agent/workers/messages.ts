@@ -34,7 +34,7 @@ export interface WorkerCredentials {
 export interface WorkerResponses {
   readonly metrics: readonly MetricFamily[];
   readonly traffic: TrafficCounters;
-  /** The worker answers this query once it has applied all reloads that were sent before it. */
+  /** The worker answers this query after applying all earlier `reload` messages. */
   readonly reloaded: true;
 }
 
@@ -61,7 +61,7 @@ export type ToWorker<Settings> =
 export interface WorkerInFlightCounts {
   readonly type: "busy";
   readonly key: ServiceKey;
-  /** The sequence number of the last applied service change; 0 if only the counts changed. */
+  /** The sequence number of the last service update that the worker applied; 0 if only the counts changed. */
   readonly sequence: number;
   readonly counts: readonly (readonly [Endpoint, number])[];
 }

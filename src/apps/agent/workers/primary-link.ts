@@ -7,7 +7,7 @@ import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/co
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { ServiceChange, ToPrimary } from "./messages.ts";
 
-/** A worker's source of endpoints. Applies each update as a settled snapshot, because the primary has verified it. */
+/** Gives a worker its endpoints. Updates count as settled snapshots, because the primary has verified them. */
 export class PrimaryLink implements Uplink {
   readonly state: ConnectionState = { isConnected: true, address: "", replicaId: "", problem: "" };
   readonly lastHeardAtMs = undefined;

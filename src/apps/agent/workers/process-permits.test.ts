@@ -3,7 +3,7 @@ import { seededRandom } from "../../../../test/support/determinism/seeded-random
 import { PermitLedger, type PermitProcess } from "./core/permit-ledger.ts";
 import { ProcessPermits } from "./process-permits.ts";
 
-/** Simulates a process with a pool that keeps idle connections. Its messages are delayed but stay in order. */
+/** Simulates a process with a connection pool. Messages to and from the ledger are delayed but stay in order. */
 function aProcess(ledger: PermitLedger, limit: number) {
   const [up, down]: [(() => void)[], (() => void)[]] = [[], []];
   const notify: PermitProcess = (notice) => down.push(() => permits.received(notice));
@@ -46,7 +46,7 @@ function deliverAll(processes: readonly ReturnType<typeof aProcess>[]): void {
     for (const { up, down } of processes) for (const queue of [up, down]) queue.shift()?.();
 }
 
-test("one process may use all connection permits, and its exit releases them", () => {
+test("when a process that holds all connection permits exits, a waiting process gets permits", () => {
   const ledger = new PermitLedger();
   const [first, second] = [aProcess(ledger, 8), aProcess(ledger, 8)];
   first.request(10);

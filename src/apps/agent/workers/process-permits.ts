@@ -6,7 +6,7 @@ interface PoolPermits {
   readonly used: Set<{ readonly holder: PermitHolder }>;
   readonly waiting: Set<PermitHolder>;
   isAsking: boolean;
-  /** Whether a granted permit is currently being offered to the waiting holders. */
+  /** Whether a newly granted permit is being offered to this process's waiting connection pools. */
   hasSpare: boolean;
   share: number | undefined;
 }

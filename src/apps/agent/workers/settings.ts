@@ -12,7 +12,7 @@ export interface WorkerSettings extends CommittedPlan {
   readonly traits: ProxyRoleOptions;
 }
 
-/** A worker's part of the plan. Instances, their inbound ports and the watch of all services stay with the primary. */
+/** Returns a worker's proxy configuration. Only the primary handles instances, inbound ports and `subscribeAll`. */
 export function workerPlanOf({ plan, id }: CommittedPlan): ProxyPlan {
   return { ...plan, instances: [], config: { ...plan.config, id, subscribeAll: false } };
 }

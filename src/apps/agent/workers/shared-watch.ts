@@ -75,7 +75,7 @@ export class SharedWatch {
     if (message.type === "subscribe") {
       const { namespace, service } = splitServiceKey(message.key);
       const entry = table.subscribe(namespace, service);
-      // Following the service with an empty callback keeps it from being removed from the table.
+      // The empty callback marks the service as in use, so that the table keeps the service.
       if (entry !== undefined)
         view.follow(
           entry,

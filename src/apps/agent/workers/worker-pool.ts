@@ -112,7 +112,7 @@ export class WorkerPool<Settings> {
       watching.received(message);
       received(worker, message);
     });
-    // Counts ticks instead of elapsed time, so that a pause of the whole machine kills no worker.
+    // Count timer ticks instead of elapsed time, so that no worker is killed after the whole machine was paused.
     const stopWatchdog = repeat(clock, 1_000, () => {
       if (++silentSeconds > SILENT_SECONDS[this.listening.has(worker) ? "running" : "starting"])
         worker.kill();

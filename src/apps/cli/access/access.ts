@@ -83,7 +83,7 @@ function suggestion(one: ServiceCallers, say: (line: string) => void) {
   const allowed = one.callers.filter(({ sinceAllowedMs }) => sinceAllowedMs !== undefined);
   const ids = allowed.filter(({ id }) => id !== "");
   if (hasRules) {
-    // Suggests nothing: a new Access resource would replace the existing method and path rules, and allow more calls.
+    // Suggest no Access resource here: it would replace the existing method and path rules, and allow more calls.
     const missing = ids
       .filter(({ audited }) => audited > 0)
       .map(({ id }) => callerPattern(id, key));

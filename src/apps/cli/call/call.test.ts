@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 
-test("weir call passes its arguments unchanged, and -o json prints one response per line", async () => {
+test("`weir call` sends the given message, headers and timeout, and prints each response as a JSON line", async () => {
   const cli = new FakeCli();
   cli.answers = [{ id: "1" }, { id: "2" }];
   const options =
@@ -23,7 +23,7 @@ test("weir call passes its arguments unchanged, and -o json prints one response 
   expect(cli.out).toBe('{"id":"1"}\n{"id":"2"}\n');
 });
 
-test("weir call sends an empty request by default, and reads the request from standard input for -", async () => {
+test("`weir call` sends an empty request by default, and reads standard input if the request is `-`", async () => {
   const cli = new FakeCli();
   cli.files.set("/dev/stdin", '{"id":"2"}');
   await cli.run("call orders Get");

@@ -15,7 +15,7 @@ import { printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import type { CallStatus, MethodCall } from "./method-caller.ts";
 
-/** The size limit for a JSON request. gRPC servers accept 4 MiB by default. */
+/** The size limit for the JSON form of a request. It is far above the 4 MiB that gRPC servers accept by default. */
 const MAX_MESSAGE_MIB = 64;
 
 type Header = readonly [name: string, value: string];

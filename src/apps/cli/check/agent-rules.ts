@@ -8,7 +8,7 @@ import type { AgentAdminFacts, CheckRule, LocalAgentFacts } from "./facts.ts";
 /** The minimum number of refused retries for their ratio to be meaningful. */
 const MIN_REFUSED = 10;
 
-/** Above this share of refused retries, the retry budget counts as constantly exhausted, not just by a spike. */
+/** If more than this fraction of retries is refused, the retry budget counts as constantly exhausted. */
 const REFUSED_SHARE = 0.1;
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
@@ -29,7 +29,7 @@ function ofAgent(
   return ({ agent }) => agent?.pages && find(agent.pages, agent);
 }
 
-/** The remedy for each state from which an instance never re-registers by itself. */
+/** Advice for the user, for each instance state that the agent cannot recover from by itself. */
 const FINAL: Readonly<Record<string, string>> = {
   refused: "correct the rejected field in the agent's settings, and restart the agent",
   superseded:

@@ -34,7 +34,7 @@ beforeEach(() => {
   cli.probe.pages.set("127.0.0.1:7401/version", { status: 200, body: '{"version":"1.2.3"}' });
 });
 
-test("weir check fails for a service with failing requests, unless -n selects another namespace", async () => {
+test("weir check reports a service's alarm only if -n includes the service's namespace", async () => {
   cli.api.alarms = { ...cli.api.alarms, alarms: [anAlarm({ subject: "shop/cart" })] };
   expect([
     await cli.run("check"),
@@ -93,7 +93,7 @@ describe("in a cluster", () => {
     );
   });
 
-  test("the NATS sync interval is read from the connected server, and skipped if it does not respond", async () => {
+  test("weir check tests the NATS sync interval only if the NATS monitoring page responds", async () => {
     await cli.run("check -o json");
     expect(json().summary.notChecked).toContain("nats-sync-interval");
     cli.out = "";
@@ -128,7 +128,7 @@ test("weir check exits with 0 for a healthy mesh, and reports what it checked", 
   expect(cli.out).toMatch(/Checked for \d+ kinds of problem; skipped \d+/);
 });
 
-test("the check report names the skipped rules when there are few", async () => {
+test("`weir check` lists the ids of skipped rules if only a few rules were skipped", async () => {
   setAgent();
   await cli.run("check");
   const { state } = cli.api;
@@ -151,7 +151,7 @@ test("a finding is printed as three lines: the problem, why it matters, and the 
   expect(cli.out).toContain("Found 1 error, 0 warnings, 0 notes.");
 });
 
-test("the JSON check report has the findings, the counts, the checked rules and the exit code", async () => {
+test("`weir check -o json` prints the findings and a summary of the checks", async () => {
   cli.api.state = { ...cli.api.state, isSettled: false };
   expect(await cli.run("check -o json")).toBe(0);
   expect(json()).toMatchObject({
@@ -174,7 +174,7 @@ test("the JSON check report has the findings, the counts, the checked rules and 
   expect(json().summary.notChecked).toContain("agent-not-ready");
 });
 
-test("warnings fail weir check only with --fail-on warning, and notes never do", async () => {
+test("weir check fails on a warning only with --fail-on warning", async () => {
   cli.api.agents = [];
   expect(await cli.run("check --fail-on warning -o json")).toBe(0);
   expect(ids()).toEqual(["no-agents"]);
@@ -242,13 +242,13 @@ describe("the agent on this machine", () => {
   });
 });
 
-test("the port in --admin is checked even without a control plane", async () => {
+test("weir check probes the --admin address even if the control plane is unreachable", async () => {
   cli.api.failure = REFUSED;
   await cli.run("check --server 10.0.0.1:7400 --admin 10.0.0.1:7401 -o json");
   expect(ids()).toEqual(["control-plane-unreachable", "admin-unreachable"]);
 });
 
-test("weir check reports a clock offset that exceeds the round-trip time", async () => {
+test("weir check reports that the server's clock is 45 s ahead", async () => {
   cli.api.state = { ...cli.api.state, wallMs: cli.clock.wallMs() + 45_000 };
   expect(await cli.run("check -o json")).toBe(1);
   expect(ids()).toEqual(["clock-offset"]);

@@ -37,7 +37,7 @@ import { ALL_RULES, RULES_WITHOUT_KUBERNETES } from "./rules.ts";
 /** Twice the time that a control plane needs to settle. */
 const DEFAULT_WAIT_MS = 60_000;
 
-/** The interval between --wait rounds. A round is about a dozen calls, which is a light load for the control plane. */
+/** How often --wait repeats the checks. Each run makes about a dozen calls, a light load for the control plane. */
 const RETRY_MS = 1_000;
 
 const IN_KUBERNETES = { kubernetes: true };
@@ -166,7 +166,7 @@ async function questionOf(context: CliContext, options: CheckOptions): Promise<C
   const address = await replicaToCheck(context, options);
   const given = accessSettingsOf(context, options);
   let isIdentityUnusable = false;
-  // The error is ignored here, because connecting raises it again and the rules then report it.
+  // Ignore an identity error here. Connecting throws the same error again, and a check rule then reports it.
   const access = await context.withIdentity([address], given).catch((error: unknown) => {
     if (!(error instanceof MeshError)) throw error;
     isIdentityUnusable = true;

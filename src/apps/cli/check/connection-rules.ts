@@ -264,7 +264,7 @@ function isExplained(target: TargetFacts, wallMs: number): boolean {
   const byCode = EXPLAINED_CODES.includes(failure.code);
   const byPort = port !== undefined && !["tls", "http2"].includes(port.kind);
   const isTlsMismatch = target.usesTls ? portIs(target, "http2") : portIs(target, "tls");
-  // The certificate rules report an untrusted certificate.
+  // An untrusted certificate has its own check rules.
   const byCertificate =
     target.certificate !== undefined && isDistrusted(target.certificate, wallMs);
   const isKnown = byCode || byPort || isTlsMismatch || byCertificate;

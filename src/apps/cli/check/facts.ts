@@ -24,7 +24,7 @@ export interface KubernetesFacts {
   /** The first Kubernetes API error, which left `accounts` or `podsWithoutAgent` undefined. */
   readonly failure: string | undefined;
   readonly accounts: readonly KubernetesAccountFacts[] | undefined;
-  /** `key` is `NAMESPACE/NAME`. A pod without the agent label is included if it has a service annotation. */
+  /** Pods that lack an agent despite an agent label or a service annotation. `key` is `NAMESPACE/NAME`. */
   readonly podsWithoutAgent:
     | readonly { readonly key: string; readonly isLabelled: boolean }[]
     | undefined;

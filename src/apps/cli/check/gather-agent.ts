@@ -55,7 +55,7 @@ export async function gatherAgent(
   return { ...none, ...(await firstProgram(probe, address)) };
 }
 
-/** Reads the admin pages of a machine agent's first program. They are reachable only from the same machine. */
+/** Reads the admin pages of the first program that a machine-wide agent serves. Works only on the agent's machine. */
 async function firstProgram(probe: CheckProbe, machine: string) {
   const listed = isLoopback(machine)
     ? await read(probe, machine, "/programs", PROGRAMS)

@@ -25,7 +25,7 @@ export async function gatherNats(
   return known.length === 0 ? undefined : known;
 }
 
-/** Returns the default NATS monitoring address, unless NATS is embedded or on another machine's loopback. */
+/** Guesses the NATS monitoring address. Empty if the replica runs NATS itself, or NATS is on a remote loopback. */
 function besideTheBus(cluster: ClusterSummary | undefined, controlPlane: string): string[] {
   const host = URL.parse(cluster?.bus?.server ?? "")?.hostname ?? "";
   const isElsewhere = isThisMachine(host) && !isThisMachine(withoutPort(controlPlane));

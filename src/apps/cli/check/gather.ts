@@ -146,7 +146,7 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
   return facts;
 }
 
-/** Fetches the replica ids and identities that were copied. Ignores errors, as a replica without a CA rejects the call. */
+/** Fetches replica ids and identities that are used twice. Ignores errors, as a replica without a CA rejects the call. */
 async function gatherClones(api: ControlPlaneApi) {
   const authority = await api.identity.getAuthority({}).catch((error: unknown) => {
     if (error instanceof MeshError) return undefined;
@@ -254,7 +254,7 @@ async function gatherTarget(
     },
     port: port && shown ? { ...port, kind: "tls" } : port,
     httpVersionPage: page?.status === 200 ? page.body : "",
-    // An unknown CA is reported only if the user passed TLS flags, because otherwise no CA was named.
+    // Report an unknown CA only if the user passed TLS flags. Without them, there is no expected CA to compare with.
     certificate: shown && (usesTls ? shown : { ...shown, trustProblem: "" }),
   };
 }

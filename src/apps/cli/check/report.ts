@@ -55,7 +55,7 @@ function inWords(
   ];
 }
 
-/** Lists the components that were and were not reached, so that an empty report is not mistaken for success. */
+/** Lists which components the check reached, so that a report without findings is not mistaken for success. */
 function lookedAt(facts: CheckFacts): string[] {
   const { target, server, cluster, agents, services, agent, clock } = facts;
   const plane =

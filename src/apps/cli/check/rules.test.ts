@@ -50,7 +50,7 @@ test("`weir check` applies every rule to a healthy mesh and finds nothing", () =
 });
 
 test.each(FAULTS)(
-  "the rule $id detects its fault fixture: $says",
+  "the check rule $id reports its example fault with the message $says",
   ({ id, change, says, mends, severity }) => {
     const rule = ALL_RULES.find((one) => one.id === id);
     const found = findings(change).filter((finding) => finding.id === id);
@@ -61,13 +61,13 @@ test.each(FAULTS)(
   },
 );
 
-test("every check rule has a fault fixture", () => {
+test("every check rule is tested with an example fault", () => {
   const tested = new Set(FAULTS.map(({ id }) => id));
   expect(ALL_RULES.map(({ id }) => id).filter((id) => !tested.has(id))).toEqual([]);
 });
 
 describe("a fault triggers no other rule", () => {
-  /** The additional rules that a fault is expected to trigger, by rule id. */
+  /** Maps a rule id to the other rules that the same fault may also trigger. */
   const SEVERAL: Readonly<Record<string, readonly string[]>> = {
     "nats-sync-interval": ["nats-version"],
     "xds-no-session-filter": ["xds-policy-unsupported"],
@@ -78,7 +78,7 @@ describe("a fault triggers no other rule", () => {
     "last-endpoint-draining": ["instance-unhealthy"],
   };
   test.each(FAULTS)(
-    "the fault fixture for the rule $id triggers no unrelated rule: $says",
+    "the example fault for the check rule $id triggers no unrelated rule (message: $says)",
     ({ id, change }) => {
       const others = findings(change)
         .map((finding) => finding.id)
@@ -108,13 +108,13 @@ test("a diagnosis rule that lacks its input data is reported as not checked", ()
   );
 });
 
-test("a slow observer is not reported as a stale agent", () => {
+test("`weir check` does not report a read-only observer that lags behind", () => {
   expect(
     findings(withAgents({}, { id: "watch-1", isDataPlane: false, state: "stale", lagMs: 9_000 })),
   ).toEqual([]);
 });
 
-test("while NATS is unreachable, `weir check` does not also report peers as silent", () => {
+test("`weir check` does not report silent replicas while NATS itself is unreachable", () => {
   const silent = aClusterMember({ id: "x", address: "x:1", state: "suspect", silentMs: 7_000 });
   const lost = aBusSummary({ isConnected: false, lastProblemKind: "unreachable" });
   const found = findings(
@@ -128,7 +128,7 @@ test.each([
   { isFiring: false, isPresent: true, count: 0 },
   { isFiring: true, isPresent: false, count: 0 },
 ])(
-  "`weir check` reports another replica's alarm only while it persists (firing $isFiring, present $isPresent: $count findings)",
+  "`weir check` reports another replica's alarm only if it is firing and its cause remains (firing: $isFiring, cause remains: $isPresent, findings: $count)",
   ({ count, ...state }) => {
     const alarm = anAlarm({ rule: "server-degraded", subject: "server two", ...state });
     const found = findings(withAlarms({ alarms: [alarm] })).map(
@@ -138,7 +138,7 @@ test.each([
   },
 );
 
-test("a problem reported by both an alarm and a rule is listed once", () => {
+test("`weir check` lists a problem once if both an alarm and a rule report it", () => {
   const dead = aClusterMember({ id: "x", address: "x:1", state: "dead" });
   const fired = withAlarms({
     alarms: [anAlarm({ rule: "member-dead", subject: "server x", isFiring: true })],
@@ -149,7 +149,7 @@ test("a problem reported by both an alarm and a rule is listed once", () => {
   expect(found.filter(({ id }) => id === "member-dead")).toMatchObject([{ severity: "error" }]);
 });
 
-test("`weir check` lists a specific finding instead of the general alarm with the same cause", () => {
+test("`weir check` omits a general alarm if a more specific finding has the same cause", () => {
   const fired = withAlarms({
     alarms: [anAlarm({ rule: "nats-unreachable", subject: "server one", isFiring: true })],
   });
@@ -159,7 +159,7 @@ test("`weir check` lists a specific finding instead of the general alarm with th
   expect(findings((well) => fired(refused(well))).map(({ id }) => id)).toEqual(["nats-auth"]);
 });
 
-test("a rule that raises another rule's alarm names an existing alarm, and defines none itself", () => {
+test("a check rule that refers to another rule's alarm refers to an alarm that exists", () => {
   const alarmIds = ALL_RULES.filter(({ alarm }) => alarm !== undefined).map(({ id }) => id);
   const wrong = ALL_RULES.filter(
     ({ raises, alarm }) =>
@@ -168,14 +168,14 @@ test("a rule that raises another rule's alarm names an existing alarm, and defin
   expect(wrong).toEqual([]);
 });
 
-test("findings are sorted with errors first", () => {
+test("`weir check` lists errors before warnings", () => {
   const found = findings((well) =>
     withAgents({ state: "nacked" })(withServer({ isSettled: false })(well)),
   );
   expect(found.map(({ severity }) => severity)).toEqual(["error", "warning"]);
 });
 
-test("suggested fix commands include --server for a non-default control plane", () => {
+test("`weir check` adds --server to suggested commands if the control plane address is not the default", () => {
   const found = findings((well) =>
     withOrders({ id: "a" })({
       ...well,

@@ -158,7 +158,7 @@ async function certificate(
   };
 }
 
-/** `undefined` for a missing file; the system's CAs are used then. */
+/** Returns `undefined` if the CA file cannot be read. The probe then uses the system's CAs. */
 function readCa(file: string): Buffer | undefined {
   try {
     return Buffer.from(readTextFile(file));

@@ -13,7 +13,7 @@ import type { CliContext } from "../context.ts";
 /** The timeout for a Tab completion; long enough for a response from another continent. */
 const ANSWER_WITHIN_MS = 1_000;
 
-/** The timeout runs as this many consecutive timers, so that the blocking load of gRPC uses up only one of them. */
+/** The timeout is split into this many timers, so that the blocking import of gRPC uses up only one part. */
 const WAIT_PARTS = 20;
 
 const MAX_CANDIDATES = 1_000;
@@ -87,7 +87,7 @@ async function instances(
   return listed.map(({ instance }) => instance.id);
 }
 
-/** Parses an unfinished line; unknown words are skipped. */
+/** Parses a partly typed command line. Skips unknown words. */
 function read(program: Command, words: readonly string[]): Typed {
   let command = program;
   const operands: string[] = [];

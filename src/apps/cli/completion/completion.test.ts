@@ -30,14 +30,14 @@ describe("completion of names from the control plane", () => {
     { line: "agents", names: [] },
     { line: "nonsense", names: [] },
     { line: "", names: [] },
-  ])('completion after "$line" offers $names', async ({ line, names }) => {
+  ])("shell completion offers the names $names after \"$line\"", async ({ line, names }) => {
     const words = line === "" ? "" : ` ${line}`;
     expect(await cli.run(`__complete --${words}`)).toBe(0);
     expect(cli.out.split("\n").filter((name) => name !== "")).toEqual(names);
     expect(cli.said).toBe("");
   });
 
-  test("completion queries the control plane that the command line names", async () => {
+  test("shell completion connects to the --server address in the unfinished command line", async () => {
     await cli.run("__complete -- drain --server cp:7400 --token-file t orders");
     expect(cli.connected).toEqual(["cp:7400"]);
     expect(cli.access.tokenFile).toBe("t");
@@ -66,7 +66,7 @@ describe("completion of names from the control plane", () => {
     expect([cli.out, cli.said, cli.api.isClosed]).toEqual(["", "", true]);
   });
 
-  test("completion omits names that a shell would execute or split", async () => {
+  test("shell completion omits names that a shell would execute or split", async () => {
     cli.api.instances = [anInstanceListing({ id: "$(reboot)" }), anInstanceListing({ id: "good" })];
     await cli.run("__complete -- drain orders");
     expect(cli.out).toBe("good\n");
@@ -83,7 +83,7 @@ describe.each(["bash", "zsh", "fish"])("the script for %s", (shell) => {
     script = cli.out;
   });
 
-  test("the completion script contains the subcommands, options, choices and the __complete call", () => {
+  test("the shell completion script lists all subcommands, with their options and allowed values", () => {
     for (const verb of VERBS) expect(script).toMatch(new RegExp(`\\b${verb}\\b`));
     expect(script).toContain("deadline");
     expect(script).toContain("table json");
@@ -123,7 +123,7 @@ test("fish completion distinguishes weir server from weir config server", async 
   ]);
 });
 
-test("an unknown shell is a usage error", async () => {
+test("`weir completion` reports an unknown shell as a usage error", async () => {
   expect(await cli.run("completion tcsh")).toBe(2);
   expect(cli.said).toContain("bash, zsh, fish");
 });

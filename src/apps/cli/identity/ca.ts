@@ -81,7 +81,7 @@ async function rotate(context: CliContext, options: RotateOptions): Promise<void
     notes = await local.rotate(options.stateDir, { step, own, leafLifeMs });
   }
   if (options.output === "json") return printJson(context, { step, notes });
-  // Notes on the "finish" step mean that the rotation is incomplete, so omit the success message.
+  // The "finish" step returns notes only if the rotation is incomplete. Omit the success message in that case.
   const lines = step === "finish" && notes.length > 0 ? notes : [DONE[step] ?? "", ...notes];
   context.terminal.out(lines.map((line) => `${printable(line)}\n`).join(""));
 }

@@ -96,7 +96,7 @@ export function defineInit(command: Command, context: CliContext): void {
     checkInit(options, isInitialised);
     await checkNats(context, local, options);
     const folder = folderOf(context, options);
-    // Keep the operator identity of a server that has already run with a CA.
+    // When a server that already has a CA becomes a cluster, keep the existing operator identity.
     const keepsOperator =
       cluster !== undefined && isInitialised && !options.replace && local.hasIdentity(folder);
     const operator = keepsOperator

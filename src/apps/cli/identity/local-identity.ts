@@ -36,7 +36,7 @@ export interface NewClusterOptions {
 export interface CreatedCluster {
   readonly name: string;
   readonly address: string;
-  /** A join token for two more replicas. */
+  /** A join token with which two more replicas can join the cluster. */
   readonly token: string;
 }
 
@@ -63,10 +63,10 @@ export interface LocalIdentity {
   ): Promise<InitResult>;
   /** Stores the replica's address in the identity in `folder`. @returns false for an identity of another CA */
   followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
-  /** @returns notes for the operator */
+  /** Runs one step of a root CA rotation. @returns notes for the operator */
   rotate(stateDir: string, rotation: CaSettings & { readonly step: string }): Promise<string[]>;
   /** Lists the credentials that the CA in a state directory accepts, one per line. Needs no private key. */
   accepted(stateDir: string): Promise<string[]>;
-  /** @returns the SPIFFE IDs */
+  /** Joins the mesh, and stores the new identity in `folder`. @returns the identity's SPIFFE IDs */
   join(credential: JoinOptions, folder: string, addresses: readonly string[]): Promise<string[]>;
 }

@@ -32,7 +32,7 @@ export function defineRevoke(command: Command, context: CliContext): void {
 async function revoke(context: CliContext, name: string, options: RevokeOptions): Promise<void> {
   const { all = false, dryRun = false } = options;
   const response = await withApi(context, options, async ({ identity }) => {
-    // Older replicas would ignore --all and --dry-run and revoke anyway. They reject `listHolders`, so call it first.
+    // Older replicas ignore --all and --dry-run, and would revoke anyway. `listHolders` fails on such replicas first.
     if (all || dryRun) await identity.listHolders({});
     return identity.revoke({ name, all, validateOnly: dryRun });
   });

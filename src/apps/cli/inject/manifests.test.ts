@@ -31,7 +31,7 @@ const SERVICE = "kind: Service # stays\nmetadata: { name: orders }\n";
 
 const POD = "{ spec: { containers: [{ name: app }] } }";
 
-it("injection preserves comments, scalar spellings and other objects, and is idempotent", () => {
+it("`weir inject` leaves unrelated YAML, such as comments and other objects, unchanged", () => {
   const once = written(`---\n${DEPLOYMENT}---\n${SERVICE}---\n`);
   for (const kept of [
     "# The shop's orders.",
@@ -45,7 +45,7 @@ it("injection preserves comments, scalar spellings and other objects, and is ide
   expect(written(once)).toBe(once);
 });
 
-it("injection writes settings that the agent accepts", () => {
+it("`weir inject` writes settings that the agent accepts", () => {
   const [{ args }] = parse(written(DEPLOYMENT)).spec.template.spec.initContainers;
   const fileText = args[2].replaceAll("$(POD_IP)", "10.0.0.7").replaceAll(/\$\(\w+\)/g, "a");
   expect(agentConfigFrom({ flags: {}, env: {}, fileText })).toMatchObject({
@@ -63,19 +63,19 @@ it.each([
   `{ kind: CronJob, spec: { jobTemplate: { spec: { template: ${POD} } } } }`,
   `{ kind: PodTemplate, template: ${POD} }`,
   `{ kind: List, items: [{ kind: Job, spec: { template: ${POD} } }] }`,
-])("injection finds the pod spec in %s", (text) => {
+])("`weir inject` finds the pod spec in %s", (text) => {
   expect(written(text)).toContain("name: weir-agent");
   expect(run(text).notes).toEqual([expect.stringContaining("only calls others")]);
 });
 
-it("injection does not change a selector that shares a YAML anchor with the pod's labels", () => {
+it("`weir inject` does not change a selector that shares a YAML anchor with the pod's labels", () => {
   const template = "{ metadata: { labels: *labels }, spec: { containers: [{ name: app }] } }";
   const { spec } = parse(written(`spec: { selector: &labels { app: a }, template: ${template} }`));
   expect(spec.selector).toEqual({ app: "a" });
   expect(spec.template.metadata.labels).toEqual({ app: "a", "weir.mesh/agent": "true" });
 });
 
-it("injection skips a pod that opts out with a label", () => {
+it("`weir inject` skips a pod that opts out with a label", () => {
   const text =
     'kind: Pod\nmetadata: { labels: { weir.mesh/agent: "false" } }\nspec: { containers: [] }\n';
   expect(written(text)).toBe(text);
@@ -89,6 +89,6 @@ it.each([
   ],
   [DEPLOYMENT.replace("subscribe:", "subscribes:"), "did you mean subscribe?"],
   ["{ kind: Pod, spec: { containers: [null] } }", "spec.containers.0: Invalid input"],
-])("an injection error names the file and the cause", (text, message) => {
+])("an error of `weir inject` names the file and the cause", (text, message) => {
   expect(() => run(text)).toThrow(message);
 });

@@ -87,7 +87,7 @@ function injectObject(
     return [`${name}: no agent, as its label ${AGENT_LABEL} says`];
   try {
     checkShape(pod);
-    // Like the admission webhook, pass the Services only if the pod requests an agent and has none yet.
+    // Like the admission webhook, consider Kubernetes Services only for a pod that requests an agent and lacks one.
     const services = lacksAgent(pod) ? target.services : [];
     const { edits, warnings, service } = inject(pod, {
       ...target,

@@ -36,7 +36,7 @@ export function printPolicies(
   else terminal.say("no policies are set: each service is balanced as its instances ask for");
 }
 
-/** Prints a document that `weir policy apply` accepts, with its etag, so that a conflicting change is detected. */
+/** Prints a policy in the format of `weir policy apply`. The included etag lets `apply` detect concurrent edits. */
 export function printPolicy(
   context: CliContext,
   { output }: ConnectionOptions,

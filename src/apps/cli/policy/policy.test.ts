@@ -43,7 +43,7 @@ describe("weir policy apply", () => {
       /^note: [^\n]*gRPC for Java, an instance that fails its calls is not ejected\s*$/,
     ],
   ])(
-    "`weir policy apply` names the parts of %s that xDS clients do not support",
+    "`weir policy apply` notes which features of the policy %s xDS clients lack",
     async (balancing, notes) => {
       cli.files.set("p.json", JSON.stringify({ service: "orders", balancing }));
       expect(await cli.run("policy apply -f p.json")).toBe(0);
@@ -87,7 +87,7 @@ describe("weir policy apply", () => {
   });
 });
 
-test("`weir policy list` and `history` print a table or JSON", async () => {
+test("`weir policy list` and `weir policy history` print a table, or JSON with -o json", async () => {
   expect(await cli.run("policy list")).toBe(0);
   expect(cli.said).toContain("no policies");
   cli.api.policies.present = [
@@ -103,7 +103,7 @@ test("`weir policy list` and `history` print a table or JSON", async () => {
   expect(JSON.parse(cli.out)).toMatchObject({ revisions: [{ revision: 7 }, { deleted: true }] });
 });
 
-test("`weir policy delete` and `rollback` print the result", async () => {
+test("`weir policy delete` and `weir policy rollback` print what they changed", async () => {
   await cli.run("policy delete shop/carts --etag e-1");
   await cli.run("policy rollback orders 3");
   expect(cli.api.policies.calls).toEqual([

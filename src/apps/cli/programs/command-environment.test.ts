@@ -6,7 +6,7 @@ import { commandEnvironment } from "./command-environment.ts";
 const agent = { listenAddress: "127.0.0.1:15001", adminAddress: "127.0.0.1:15000", isTls: false };
 const url = "http://127.0.0.1:15001";
 
-test("a wrapped command gets the agent as http_proxy, except for localhost and cloud metadata hosts", () => {
+test("a wrapped command uses the agent as its HTTP proxy, except for localhost and cloud metadata hosts", () => {
   const env = commandEnvironment({ PATH: "/bin", no_proxy: "db.internal" }, agent);
   expect(env).toMatchObject({ PATH: "/bin", WEIR_AGENT: url, http_proxy: url });
   expect(env["no_proxy"]).toBe(
@@ -31,12 +31,12 @@ test.each([
   },
 );
 
-test("an agent that listens on all addresses is reached on loopback", () => {
+test("a wrapped command's proxy address is loopback if the agent listens on all addresses", () => {
   const everywhere = { ...agent, listenAddress: "0.0.0.0:15001" };
   expect(commandEnvironment({}, everywhere)).toMatchObject({ http_proxy: url });
 });
 
-test("a wrapped command gets proxy settings for gRPC-Go and Java, which keep existing Java options and no_proxy entries", () => {
+test("the proxy settings for a wrapped command keep its existing Java options and no_proxy entries", () => {
   const env = commandEnvironment(
     { JAVA_TOOL_OPTIONS: "-Xmx1g", no_proxy: ".corp,10.0.0.0/8" },
     agent,
@@ -59,12 +59,12 @@ test.each([
   },
 );
 
-test("a proxy set on the Java command line is not overridden", () => {
+test("a wrapped Java program keeps the proxy that its command line sets", () => {
   const env = commandEnvironment({}, agent, ["java", "-Dhttps.proxyHost=proxy", "Main"]);
   expect(env["JAVA_TOOL_OPTIONS"]).toBeUndefined();
 });
 
-test("upstreams bypass a corporate proxy, and an upstream without a listener is rejected", () => {
+test("a wrapped command with its own HTTP proxy bypasses that proxy for upstreams", () => {
   const company = { http_proxy: "http://proxy:3128", no_proxy: "corp" };
   const withOwn = (ownPorts: number[]) => {
     const placing = { salt: "", ownPorts, isCaptured: false };
@@ -75,7 +75,7 @@ test("upstreams bypass a corporate proxy, and an upstream without a listener is 
   expect(() => withOwn([5432])).toThrow(/cannot call db:5432.*--capture/);
 });
 
-test("upstream names with a listener bypass the proxy, even if Java has its own proxy settings", () => {
+test("a wrapped Java program bypasses its own proxy for upstreams that the agent listens for", () => {
   const upstreams = { placed: [], direct: ["db"] };
   const warnings: string[] = [];
   const made = (...command: string[]) =>
@@ -99,7 +99,7 @@ test("the agent warns when its http_proxy overrides all_proxy", () => {
   expect(warnings).toEqual([expect.stringContaining("set http_proxy to keep it")]);
 });
 
-test("no_proxy=* is unchanged when a corporate proxy is set", () => {
+test("a wrapped command keeps no_proxy=* when it already has an HTTP proxy", () => {
   const env = { http_proxy: "http://proxy:3128", no_proxy: "*" };
   expect(
     commandEnvironment(env, { ...agent, upstreams: { placed: [], direct: ["db"] } }),
@@ -112,13 +112,13 @@ test.each([
   [{ http_proxy: "http://proxy:3128" }, "http_proxy is set already"],
   [{ http_proxy: "" }, undefined],
   [{ no_proxy: "myweir" }, undefined],
-])("the environment %j produces this warning about SERVICE.weir calls: %s", (env, cause) => {
+])("the agent warns if proxy variables block calls to SERVICE.weir (variables: %j, warning: %s)", (env, cause) => {
   const warnings: string[] = [];
   commandEnvironment(env, agent, [], (text) => warnings.push(text));
   expect(warnings.map((text) => text.split(", so calls")[0])).toEqual(cause ? [cause] : []);
 });
 
-test("an upstream that needs the proxy is rejected when no_proxy excludes the upstream", () => {
+test("a wrapped command is not started if no_proxy excludes an upstream that only the agent's proxy can reach", () => {
   const placing = { salt: "", ownPorts: [8080], isCaptured: false };
   const placed = placeUpstreams(readUpstreams(["orders:8080"], "default").upstreams, placing);
   const warnings: string[] = [];

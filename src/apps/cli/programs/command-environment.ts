@@ -12,7 +12,7 @@ import { type AgentAddresses, urlScheme } from "./program-lines.ts";
 type Environment = CliContext["env"];
 
 export interface CommandAgent extends AgentAddresses {
-  /** Whether the agent requires a token. If so, no proxy variable is set, because it would contain the token. */
+  /** Whether the agent requires a token. Proxy variables are then not set, because they would expose the token. */
   readonly needsToken?: boolean;
   readonly upstreams?:
     | { readonly placed: readonly PlacedUpstream[]; readonly direct: readonly string[] }
@@ -40,12 +40,12 @@ export function commandEnvironment(
   const inherited = env["WATCHDOG_USEC"] ? { ...others, NOTIFY_SOCKET } : others;
   const { placed = [], direct = [] } = agent.upstreams ?? {};
   const stranded = placed.filter(({ problem }) => problem !== undefined);
-  // Some clients match no_proxy entries by suffix.
+  // Some clients match no_proxy entries by suffix, so omit names that would also match a proxy-only upstream.
   const names = direct.filter((name) => !stranded.some(({ host }) => host.endsWith(name)));
   // Bypass other proxies, which would route by the Host header instead of connecting to the agent's listener.
   const past = names.length === 0 ? undefined : bypassOtherProxies(env, names, command);
   const given = { ...inherited, ...past?.variables };
-  // The agent forwards to hosts outside the mesh only for clients on loopback. Few clients can use a proxy over TLS.
+  // The agent forwards HTTPS only for loopback clients. An agent with TLS is no proxy, as few clients support that.
   const options = { takesTls: isLoopback(address), command };
   const proxies = agent.isTls || agent.needsToken ? {} : proxyVariables(given, url, options);
   const [first] = stranded;

@@ -21,7 +21,7 @@ export function stopSignalsOf(more: readonly StopSignal[], terminal: TerminalUse
   return terminal === "shared" ? all.filter((name) => !FROM_TERMINAL.includes(name)) : all;
 }
 
-/** Forwards non-stop signals to the wrapped command. Signals that arrive before the command starts are dropped. */
+/** Forwards all signals except stop signals to the wrapped command. Drops those that arrive before it starts. */
 export class CommandSignals {
   readonly #terminal: TerminalUse;
   #command: StartedCommand | undefined;

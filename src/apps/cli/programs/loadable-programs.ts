@@ -44,7 +44,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     const path = config ?? env[variable];
     if (typeof path !== "string" || path === "") return { flags, env };
     const text = readSettings(readText, path);
-    // Reject a file that has become empty, as a pipe does. Reloading with defaults would deregister all instances.
+    // Reject a file that is empty when reread, such as a pipe. Reloading with defaults would deregister all instances.
     if (hadSettings && text.trim() === "")
       throw new MeshError(
         "INVALID_ARGUMENT",
@@ -291,7 +291,7 @@ function settingOf({ name, value, source, ...rest }: SettingSource): Setting {
   return { name, value: text, source, ...rest };
 }
 
-/** @throws MeshError INVALID_ARGUMENT that names the file. */
+/** @throws MeshError INVALID_ARGUMENT with the file's name, if the file cannot be read */
 function readSettings(readText: ProgramOptions["readText"], path: string): string {
   try {
     return readText(path);

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 
 /**
- * The name of a variable that all descendants of a command inherit. Its unique value identifies processes that left the
- * session.
+ * All descendants of a command inherit this environment variable. Its unique value identifies those descendants that
+ * have left the command's session.
  */
 export const COMMAND_MARK = "WEIR_COMMAND";
 

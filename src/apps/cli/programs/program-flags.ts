@@ -57,7 +57,7 @@ function optionsOf(setting: DeclaredSetting): Option[] {
   else if (kind === "list")
     option.argParser((one, former?: string) => (former ? `${former},${one}` : one));
   if (value !== "" || shown === "") return [option];
-  // The help text of a boolean flag starts with a verb, so "do not" negates its first clause.
+  // Build the help of the `--no-` flag by prefixing "do not" to the first clause, which starts with a verb.
   const [action] = help.split(/[.,;] /);
   return [option, new Option(`--no-${flag.slice(2)}`, `do not ${action}`)];
 }

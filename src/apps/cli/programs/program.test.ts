@@ -94,7 +94,7 @@ describe("the address of the control plane", () => {
       address: "b:2",
       because: "the flag is stronger",
     },
-  ])("the CLI connects to $address, because $because", async ({ line, env, address }) => {
+  ])("the CLI chooses the control plane address $address, because $because", async ({ line, env, address }) => {
     Object.assign(cli.env, env);
     expect(await cli.run(line)).toBe(0);
     expect(cli.connected).toEqual([address]);
@@ -117,7 +117,7 @@ describe("listing commands", () => {
     expect(cli.api.calls).toEqual(["listServices ", "listServices shop", "listServices stage"]);
   });
 
-  test("without services, `weir services` prints a hint, or an empty JSON list", async () => {
+  test("`weir services` suggests `weir register` if the mesh has no services", async () => {
     await cli.run("services");
     expect(cli.out).toBe("");
     expect(cli.said).toContain("weir register");
@@ -190,7 +190,7 @@ describe("listing commands", () => {
     });
   });
 
-  test("listings show an operator's policy instead of the policy that instances registered", async () => {
+  test("the CLI lists the balancing policy set by an operator instead of the one that instances registered", async () => {
     const decided = { namespace: "default", service: "orders", balancing: "peak_ewma" };
     cli.api.policies.present = [aPolicy(decided)];
     const service = { namespace: "default", protocol: "http1", policy: "random" };
@@ -213,7 +213,7 @@ describe("listing commands", () => {
     expect(await cli.run("services")).toBe(0);
   });
 
-  test("`weir endpoints` marks a lease as overdue while expiry is frozen", async () => {
+  test("`weir endpoints` shows a lease as overdue if the instance is still listed after the lease's end", async () => {
     cli.api.instances = [{ ...LISTING, leaseRemainingMs: -5 }];
     await cli.run("endpoints orders");
     expect(cli.out).toContain("overdue");
@@ -227,7 +227,7 @@ describe("drain", () => {
     expect(cli.out).toMatch(/^SAFE after 12ms/);
   });
 
-  test("at the deadline, `weir drain` exits with 7 and lists the pending agents", async () => {
+  test("`weir drain` exits with 7 at its deadline, and lists the agents that still block the drain", async () => {
     const pending = [{ agentId: "web-1", reason: "in-flight", detail: "2 requests" }] as const;
     cli.api.report = { outcome: "deadline", pending, waitedMs: 5_000, agentCount: 3 };
     expect(await cli.run("drain orders orders-1 --deadline 5s")).toBe(7);
@@ -265,7 +265,7 @@ test.each([
 );
 
 describe("health", () => {
-  test("a lost NATS connection is reported, but does not fail the health check", async () => {
+  test("`weir health` reports a lost NATS connection, but still succeeds", async () => {
     const problem = "policies cannot be changed now";
     const policyStore = aNatsStoreState({
       problem,

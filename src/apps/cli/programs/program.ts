@@ -46,8 +46,8 @@ export async function runCli(
 }
 
 /**
- * Returns the exit code for a failure. Under systemd, permanent errors get a dedicated code: RestartPreventExitStatus
- * cannot list the usual codes, because a wrapped command may use them too.
+ * Returns the exit code for a failure. Under systemd, a permanent error gets a dedicated code that prevents a restart.
+ * The usual codes cannot serve this purpose, because a wrapped command may exit with them too.
  */
 function failureCode(
   { systemd }: CliContext,
@@ -58,7 +58,7 @@ function failureCode(
   return isService && isPermanentStartupError(error) ? EXIT.permanent : exitCodeOf(error);
 }
 
-/** Whether the arguments request help or lack a subcommand. Other invocations skip loading the help examples. */
+/** Whether the arguments request help or lack a subcommand. Only then are the help examples loaded. */
 function mayPrintHelp(command: Command, args: readonly string[]): boolean {
   if (command.commands.length === 0) return args.some((arg) => /^(--help|-\w*h)$/.test(arg));
   const child = command.commands.find((one) => one.name() === args[0]);
@@ -120,7 +120,7 @@ function newProgram({ version, terminal }: CliContext): Command {
   return program;
 }
 
-/** Flag aliases. Commands and programs name these flags differently, and each accepts both names. */
+/** Pairs of equivalent flags. A command that defines one flag of a pair also accepts the other. */
 const SYNONYMS = [
   ["--server", "--control-plane"],
   ["--ca", "--control-plane-tls-ca"],

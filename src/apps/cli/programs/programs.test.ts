@@ -70,7 +70,7 @@ describe("programs", () => {
     expect(await cli.run("agent --insecure -- false")).toBe(3);
   });
 
-  test("invalid settings exit with 64 and print one line per problem", async () => {
+  test("a program with invalid settings exits with 64 and prints one line per problem", async () => {
     cli.configured = new MeshError(
       "INVALID_ARGUMENT",
       "settings cannot be used:\n  lisen: what?",
@@ -89,7 +89,7 @@ describe("programs", () => {
     expect(cli.said).toContain("port 7400 is in use");
   });
 
-  test("a program sends its not-ready reasons to systemd, and READY=1 only once it is ready", async () => {
+  test("a program tells systemd that it is ready only when no readiness problem remains", async () => {
     const sent: string[] = [];
     let reasons = ["no peers\nREADY=1"];
     cli.systemd = { ...cli.systemd, notify: async (lines) => void sent.push(...lines) };
@@ -116,7 +116,7 @@ describe("programs", () => {
     [new MeshError("INVALID_ARGUMENT", "no route yet"), 2, 2],
     [new MeshError("UNREACHABLE", "no replica yet"), 4, 4],
   ])(
-    "the startup error %s exits with %i, or with %i under systemd",
+    "after the startup error %s, the agent exits with %i in a shell and with %i under systemd",
     async (error, usual, inUnit) => {
       cli.configured = { settings, start: () => Promise.reject(error) };
       expect(await cli.run("agent")).toBe(usual);
@@ -156,7 +156,7 @@ describe("programs", () => {
     expect(cli.said).toContain("not reloaded, the previous files stay in use: the file is gone");
   });
 
-  test("`weir config` shows every setting with its source, and starts nothing", async () => {
+  test("`weir config` shows every setting with its source, without starting the program", async () => {
     expect(await cli.run("config server --listen 127.0.0.1:1")).toBe(0);
     expect(cli.out).toMatch(/listen +127\.0\.0\.1:1 +flag/);
     cli.out = "";

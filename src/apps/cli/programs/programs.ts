@@ -30,9 +30,9 @@ export interface ConfiguredProgram {
   readonly settings: readonly Setting[];
   /** Warnings about settings that have no effect. */
   readonly warnings?: readonly string[];
-  /** Whether standard output belongs to a wrapped command, whose output may be data such as a backup. */
+  /** Whether the program wraps a command. Standard output is then reserved for the command's data, such as a backup. */
   readonly hasCommand?: boolean;
-  /** Default: `STOP_SIGNALS`. */
+  /** The signals that stop the program. Default: `STOP_SIGNALS`. */
   readonly stopSignals?: readonly StopSignal[];
   /** @param signal aborts on a stop signal. An aborted start cleans up and rejects with the signal's reason. */
   start(signal: AbortSignal): Promise<RunningProgram>;
@@ -51,7 +51,7 @@ export interface RunningProgram {
   readonly ended?: Promise<number>;
 }
 
-/** Each method rejects when the settings are wrong. */
+/** Loads each program of `weir` with its settings. The methods reject if the settings are invalid. */
 export interface Programs {
   /** The same programs with their settings taken from other environment variables. */
   withEnvironment(env: CliContext["env"]): Programs;
@@ -178,7 +178,7 @@ export async function runProgram(
   verdict.exitCode = (await running.stop(signal)) ?? exitCode;
 }
 
-/** @returns `undefined` when the settings are wrong, after printing why and setting the exit code */
+/** Loads a program's settings. If they are invalid, prints why, sets the exit code and returns `undefined`. */
 export async function readSettings(
   { terminal }: CliContext,
   verdict: CommandExitStatus,
@@ -217,7 +217,7 @@ async function reload({ terminal }: CliContext, running: RunningProgram): Promis
   }
 }
 
-/** One line for each problem, so that the user can correct all of them at once. */
+/** Formats an error with one line per problem, so that the user can correct all problems at once. */
 function problemsOf(error: unknown): string {
   const text = errorMessage(error);
   return text.split("\n").map(printable).join("\n");

@@ -32,9 +32,9 @@ export interface RunCommandOptions {
 }
 
 /**
- * Starts the command of `weir agent -- CMD` once the agent is ready. On shutdown, the agent removes the program from
- * the mesh, stops the program, and then exits with the program's exit code. The program can use the agent until the
- * program exits.
+ * Starts the command of `weir agent -- CMD` once the agent is ready. On shutdown, the agent first removes the command's
+ * instances from the mesh, and then stops the command. The agent proxies the command's requests until the command
+ * exits, and then exits with the same code.
  */
 export function agentWithCommand(options: RunCommandOptions): Omit<ConfiguredProgram, "settings"> {
   const { context, own, config, command } = options;
@@ -91,7 +91,7 @@ const NO_REAPER =
   "the agent is process 1 and finds no /bin/sh, so orphans of the program stay zombies: " +
   "start it below an init, for example with docker run --init or tini";
 
-/** An agent without instances has nothing to drain, so by default its program gets Ctrl-C directly. */
+/** By default, Ctrl-C reaches the wrapped command directly if the agent has no instances to drain. */
 function terminalUse({ shareTerminal, instances }: AgentConfig, own: OwnProcess): TerminalUse {
   if (!own.hasTerminal()) return "none";
   return (shareTerminal ?? (instances.length === 0 && own.isInteractive())) ? "shared" : "agent";

@@ -17,7 +17,7 @@ import {
 /** The interval between process scans: short compared with a shutdown, long compared with one scan. */
 const POLL_MS = 50;
 
-/** A shell that still runs after this time, or after half the stop timeout, has probably not forwarded the signal. */
+/** If a shell still runs after this time, or after half the stop timeout, its children are signalled directly. */
 const PASS_SHELLS_AFTER_MS = 10_000;
 
 /** The wait after SIGKILL. A process that survives longer belongs to another user and cannot be killed. */
@@ -58,7 +58,7 @@ export class StartedCommand {
       env: { ...env, [COMMAND_MARK]: this.#mark },
       detached: !sharesTerminal,
     });
-    // A second signal ends this process at once; the command must not keep running without its agent.
+    // A second stop signal ends the agent at once. Kill the command then, so that it does not run without an agent.
     process.once("exit", this.#kill);
     const { pid } = this.#child;
     if (pid !== undefined) killOnCrash(sharesTerminal ? pid : -pid);
@@ -95,7 +95,7 @@ export class StartedCommand {
     // On SIGINT, a shell only waits for its child, assuming that Ctrl-C reached both processes.
     const passShellsMs = signal === "SIGINT" ? 0 : Math.min(PASS_SHELLS_AFTER_MS, timeoutMs / 2);
     const asked = new Set<number>();
-    // Only these processes are signalled early. A shell may start others as part of its own shutdown.
+    // Only processes that exist now get a signal while their shell runs. Later ones may be the shell's own cleanup.
     const earlier = new Set(this.#processes().map(({ pid }) => pid));
     const left = await this.#whileRunning(timeoutMs, (running, waitedMs) => {
       const behindShells = waitedMs < passShellsMs ? [] : childrenOfShells(running);

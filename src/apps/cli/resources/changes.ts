@@ -32,7 +32,7 @@ export interface ChangeOptions extends ConnectionOptions {
   readonly deadline: number;
 }
 
-/** An agent or replica that has not received a change yet. */
+/** An agent or replica that has not yet received a resource update. */
 interface Pending extends Pick<PendingAgent, "agentId" | "detail"> {
   readonly resource: string;
 }
@@ -129,7 +129,7 @@ export async function reportResourceChanges(
     terminal.out(`every agent has it (${formatCountOf(waited.agentCount, "agent")})\n`);
 }
 
-/** Waits for agents to receive the changes. @returns the pending agents, and the most agents any resource has */
+/** Waits for agents to receive the changes. @returns the pending agents, and the highest agent count per resource */
 async function waitFor(
   { clock }: CliContext,
   { resources }: ControlPlaneApi,

@@ -40,7 +40,7 @@ export async function ineffectiveProtectionWarnings(
   return warnings;
 }
 
-/** Returns warnings for a service without instances. Callers still apply rate limits if the service has a Route. */
+/** Returns warnings for a service without instances. If it has a Route, its callers still apply its rate limits. */
 async function withoutInstances(
   api: ControlPlaneApi,
   name: NonNullable<Resource["name"]>,

@@ -6,7 +6,7 @@ export interface Difference {
   readonly to?: unknown;
 }
 
-/** @param from JSON; `""` for no spec */
+/** Lists the fields in which two specs differ. Each spec is JSON, or `""` if there is no spec. */
 export function specDifferences(from: string, to: string): Difference[] {
   const [before, after] = [valuesIn(from), valuesIn(to)];
   return [...new Set([...before.keys(), ...after.keys()])]

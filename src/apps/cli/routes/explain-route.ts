@@ -34,7 +34,7 @@ export function hasRequestFlags({ method, path, header, from }: RequestOptions):
   return (method ?? path ?? header ?? from) !== undefined;
 }
 
-/** @returns `undefined` if routes are unavailable and no request flags were given */
+/** @returns `undefined` if the server cannot explain routes and the user described no request, as with `--path` */
 export function fetchRouteExplanation(
   api: ControlPlaneApi,
   name: { readonly namespace: string; readonly service: string },

@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<ConnectionStats & Named>[] = [
   },
 ];
 
-/** Returns one table of the rows that have TCP or WebSocket connections, or an empty list if no row has any. */
+/** Formats the rows that have TCP or WebSocket connections. @returns a list with one table, or an empty list */
 export function connectionTables(all: readonly Named[], hasColours: boolean): string[] {
   const rows = all.flatMap(({ name, connections }) =>
     connections ? { name, ...connections } : [],

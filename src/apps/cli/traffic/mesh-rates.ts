@@ -53,8 +53,8 @@ export function serviceMeshDetail(detail: TrafficDetail) {
 export type RequestOutcomes = ReturnType<typeof outcomes>;
 
 /**
- * Request outcomes as seen by callers. @returns `null` without requests in the last hour, or if the server counts only
- * attempts
+ * Returns request outcomes as callers saw them; `null` if there was no request in the last hour, or if the server
+ * counts only attempts.
  */
 function outcomes(stats: MeasuredService["requests"]) {
   if (stats === undefined) return null;

@@ -84,7 +84,8 @@ export function servicesText(services: readonly ServiceMeshRates[], hasColours: 
 
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    // Show the lower of two success rates: per attempt (counts retried failures) and per request (abandoned calls).
+    // Show the lower success rate. The per-attempt rate misses abandoned calls, and the per-request rate misses
+    // retries.
     const seen = withRequestRates(one);
     const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
     const { requestsPerSecond } = one;
@@ -112,7 +113,7 @@ function serviceRow(service: ServiceMeshRates): Row {
   return { ...withRequestRates(service), name: service.service, instances };
 }
 
-/** Formats a share as at least 0.1 %, so that rare failures stay visible. */
+/** Formats a fraction as a percentage of at least 0.1 %, so that rare failures stay visible. */
 function shareText(share: number): string {
   return `${rateText(Math.max(0.1, share * 100))} %`;
 }

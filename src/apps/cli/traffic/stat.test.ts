@@ -85,7 +85,7 @@ test("`weir stat SERVICE` breaks traffic down by instance and by caller", async 
   ]);
 });
 
-test("`weir stat` prefers request statistics to attempts, and lists errors per operation", async () => {
+test("`weir stat` shows statistics per request instead of per attempt when the server reports both", async () => {
   const none = { clientErrorShare: 0, serverErrorShare: 0, abandonedShare: 0, noResponseShare: 0 };
   const causes = [{ outcome: "refused", cause: "limit:all", share: 0.75 }] as const;
   const seen = { perSecond: 8, successShare: 0.25, refusedShare: 0.75, causes };
@@ -147,7 +147,7 @@ test.each(["stat --watch", "stat --watch -o json"])(
   },
 );
 
-test("`weir stat` prints a hint for an empty mesh, and exits with 3 for an unknown service", async () => {
+test("`weir stat` succeeds with a hint on an empty mesh, but fails for an unknown service", async () => {
   expect(await cli.run("stat")).toBe(0);
   expect(cli.said).toContain("weir register");
   expect(await cli.run("stat orders")).toBe(3);

@@ -97,7 +97,7 @@ function answerPolls(
 const SEEN = { requests: [{ ...WELL, agent: "a" }] };
 const LINE = "2023-11-14T22:13:20.123Z out GET /a o-1 200 1.2ms via";
 
-test("`weir tap` through the control plane names the agent on each line, and reports each agent change once", async () => {
+test("`weir tap` names the agent of each request when it polls the control plane", async () => {
   const gaps = [{ agentId: "b", replicaId: "r", message: "agent b\u001b[2J does not answer" }];
   const all = { agentIds: ["b", "a"] };
   const asked = answerPolls(cli.api, all, { ...SEEN, gaps }, { gaps }, all, {});
@@ -113,7 +113,7 @@ test("`weir tap` through the control plane names the agent on each line, and rep
   ]);
 });
 
-test("`weir tap` survives a control plane restart, but exits when its permission is revoked", async () => {
+test("`weir tap` keeps polling through a control plane outage, but exits on a permission error", async () => {
   const away = new MeshError("UNREACHABLE", "it is away");
   const denied = new MeshError("PERMISSION_DENIED", "you lack the right tap");
   answerPolls(cli.api, {}, away, away, SEEN, denied, {});
@@ -122,7 +122,7 @@ test("`weir tap` survives a control plane restart, but exits when its permission
   expect(cli.said.match(/nothing can be seen, trying again: it is away/g)).toHaveLength(1);
 });
 
-test("`weir tap` warns of missed requests after it was suspended", async () => {
+test("`weir tap` warns that requests may be missing after a long pause between polls", async () => {
   answerPolls(cli.api, {}, {});
   await cli.runToEnd("tap orders", () => cli.clock.advance(60_000));
   expect(cli.said).toMatch(/requests of the last \S+.* may be missing/);
@@ -167,7 +167,7 @@ test.each([
   [{ outcome: "success" }, "1.2ms\n"],
   [{ outcome: "server_error", grpcCode: "INTERNAL" }, "1.2ms (INTERNAL, server error)\n"],
   [{ outcome: "refused", refusedBy: "limit:carts" }, "1.2ms (refused by limit:carts)\n"],
-])("a `weir tap` line shows the outcome %o", async (details, end) => {
+])("`weir tap` ends a request's line with the latency and any failure, for the outcome %o", async (details, end) => {
   answer(NOTHING, { ...NOTHING, requests: [{ ...WELL, ...details }] });
   await cli.runToEnd("tap orders --agent 127.0.0.1:15000");
   expect(cli.out.slice(-end.length)).toBe(end);

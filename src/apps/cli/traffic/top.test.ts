@@ -66,7 +66,7 @@ test.each(["top --once", "top -o json"])(
   },
 );
 
-test("in a terminal, `weir top` redraws a truncated table every second, and leaves it on screen after Ctrl-C", async () => {
+test("in a terminal, `weir top` redraws its table in place until Ctrl-C", async () => {
   cli.terminalSize = { rows: 4, columns: 40 };
   answerEachSecond();
   let seconds = 0;
@@ -79,7 +79,7 @@ test("in a terminal, `weir top` redraws a truncated table every second, and leav
   expect(first.split("\n")).toEqual([...TABLE.slice(0, 3).map((line) => line.slice(0, 40)), ""]);
 });
 
-test("`weir top` reports that an agent knows no services", async () => {
+test("`weir top` prints a note if the agent knows no services yet", async () => {
   const services: [] = [];
   let atMs = 0;
   cli.agentAnswer = () => {
@@ -95,7 +95,7 @@ test("`weir top` exits with 3 if the agent does not know the service", async () 
   expect(await cli.run("top x --agent 127.0.0.1:15000")).toBe(3);
 });
 
-test("`weir top` through the control plane shows totals, and names the agents that did not respond", async () => {
+test("`weir top` shows the total traffic of all agents when it polls the control plane", async () => {
   const gaps = [{ agentId: "c", replicaId: "r", message: "agent c does not answer" }];
   const services = [aTappedService({ "o-1": 10, "o-2": 5 })];
   const asked: object[] = [];

@@ -44,14 +44,14 @@ test("traffic rates, success rates and latencies cover only the interval between
   });
 });
 
-test("trafficRates lists the busiest endpoint first, and gives an idle endpoint no latency", () => {
+test("traffic statistics list the busiest endpoint first", () => {
   const endpoints = [endpoint("a"), endpoint("b", { begun: 7 })];
   const [service] = trafficBetween(poll(0), poll(1_000, ...endpoints));
   expect(service?.endpoints.map(({ id }) => id)).toEqual(["b", "a"]);
   expect(service?.endpoints[1]).toMatchObject({ successRate: null, p99Ms: null });
 });
 
-test("the counters of a restarted endpoint start from 0", () => {
+test("an endpoint's request rate is correct after a restart resets its counters", () => {
   const before = endpoint("a", { begun: 500 });
   const after = endpoint("a", { begun: 3, registrationId: "2" });
   const [service] = trafficBetween(poll(0, before), poll(1_000, after));

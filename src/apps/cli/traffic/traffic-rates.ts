@@ -32,7 +32,7 @@ export interface ServiceRates extends TrafficRates {
   readonly endpoints: readonly EndpointRates[];
 }
 
-/** Busiest first. @param counted the result of `countersBetween` */
+/** Computes the rates of each service, busiest first. @param counted the result of `countersBetween` */
 export function trafficRates(
   counted: readonly ServiceCounters[],
   bounds: readonly number[] = LATENCY_BOUNDS_MS,
@@ -63,7 +63,7 @@ function ratesOf(counted: AttemptCounters, bounds: readonly number[]): TrafficRa
   const ended = succeeded + counted.failed;
   const latencyMs = (q: number): number | null => {
     const ms = quantileOf(counts, lower, q, bounds);
-    // Latencies above the last bucket bound are capped at that bound.
+    // Cap the latency at the upper bound of the histogram's last bucket.
     return ms === undefined ? null : Math.min(ms, bounds.at(-1) ?? ms);
   };
   return {

@@ -1,4 +1,4 @@
-/** A process asks for one more connection to an endpoint, or has closed one. */
+/** A process's request for permission to open one more connection, or its report that it has closed one. */
 export type PermitRequest =
   | { readonly type: "want-permit"; readonly key: string; readonly limit: number }
   | { readonly type: "return-permit"; readonly key: string };
@@ -8,7 +8,7 @@ export type PermitNotice =
   | { readonly type: "permit"; readonly key: string }
   | { readonly type: "permit-share"; readonly key: string; readonly share: number | undefined };
 
-/** Identifies a process by the function that sends it a message. The function must not call the ledger synchronously. */
+/** Sends a notice to one process, and also identifies that process. Must not call the ledger synchronously. */
 export type PermitProcess = (notice: PermitNotice) => void;
 
 interface Account {
@@ -67,7 +67,7 @@ export class PermitLedger {
   }
 }
 
-/** Notifies each process of its share. With fewer connections than processes, the share is 0 and they take turns. */
+/** Tells each process how many connections it may keep. If that number is 0, the processes take turns. */
 function tellShares(key: string, { limit, accounts, waiting }: PoolAccounts): void {
   for (const [process, account] of accounts) {
     const othersWait = waiting.size > (waiting.has(process) ? 1 : 0);

@@ -5,7 +5,7 @@ import type {
   LimitShare,
 } from "../../../../routing/core/limits/limit-spec.ts";
 
-/** One process's demand for a rate limit, whether or not agents share the limit. */
+/** The request rate that one process wants under a rate limit. The limit may be local or shared between agents. */
 export interface ProcessDemand extends LimitDemand {
   readonly rate: number;
   readonly isShared: boolean;

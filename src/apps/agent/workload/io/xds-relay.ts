@@ -130,7 +130,7 @@ export class XdsRelay {
     });
   }
 
-  /** Resets the connection. After a clean close, the replica would assume the client exited, and drains would not wait. */
+  /** Ends the connection with a TCP reset. A clean close means that the client exited, so drains would not wait. */
   #cut(client: Socket): void {
     const socket = this.#links.get(client);
     if (socket?.readyState === "open") socket.resetAndDestroy();

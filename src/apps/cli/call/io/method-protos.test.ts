@@ -74,7 +74,7 @@ test.each([
   { name: "Drop", says: "shop.orders.v1.Other/Drop" },
   { name: "Orders.Find", says: "shop.orders.v1.Orders/Find" },
   { name: "shop.orders.v1.Other/Find", says: "shop.orders.v1.Other/Find" },
-])("the method name $name resolves to $says", async ({ name, says }) => {
+])("the method name $name resolves to the gRPC method $says", async ({ name, says }) => {
   const { parent, name: found } = (await registryOfFiles()).method(name);
   expect(`${parent.typeName}/${found}`).toBe(says);
 });
@@ -83,7 +83,7 @@ test.each([
   { name: "Find", says: /several methods are called Find; .*Orders\/Find, .*Other\/Find$/ },
   { name: "Lose", says: /no method Lose; .*Orders\/Find, .*Other\/Find, .*Other\/Drop$/ },
 ])(
-  "the ambiguous or unknown method name $name is rejected with a list of candidates",
+  "the error for the ambiguous or unknown method name $name lists the candidate methods",
   async ({ name, says }) => {
     const registry = await registryOfFiles();
     expect(() => registry.method(name)).toThrow(says);
@@ -97,7 +97,7 @@ test.each([
   },
   { json: '{"limit": -1}', says: /Query.limit .*-1 out of range/ },
   { json: "{", says: /Query from JSON/ },
-])("the request $json is rejected with an error that names the problem", async ({ json, says }) => {
+])("`weir call` rejects the request $json with an error that names the problem", async ({ json, says }) => {
   const registry = await registryOfFiles();
   expect(() => registry.request(registry.method("Drop"), "{}")).not.toThrow();
   expect(() => registry.request(registry.method("Orders/Find"), json)).toThrow(says);

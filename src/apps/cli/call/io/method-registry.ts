@@ -72,7 +72,7 @@ export function methodPath({ parent, name }: DescMethod): string {
   return `${parent.typeName}/${name}`;
 }
 
-/** Adds the JSON names that Python's reflection and proto-loader leave out. */
+/** Fills in each field's JSON name, which proto-loader and Python's gRPC reflection omit. */
 function nameInJson(messages: readonly DescriptorProto[]): void {
   for (const { field: fields, nestedType } of messages) {
     for (const field of fields) field.jsonName ||= protoCamelCase(field.name);

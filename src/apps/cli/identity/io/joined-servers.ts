@@ -19,8 +19,8 @@ export function identityFolderOf(settings: ControlPlaneAccessSettings): string |
 }
 
 /**
- * Returns the control plane addresses that `weir join` stored with the identity: first those used to join, then the
- * known replicas. Every command loads this module, so validation of the file is left to `withIdentity`.
+ * Returns the control plane addresses that `weir join` stored with the identity, starting with those used to join. Does
+ * not validate the file, because every command loads this module; `withIdentity` validates the file later.
  */
 export function joinedServers(settings: ControlPlaneAccessSettings): readonly string[] {
   const folder = identityFolderOf(settings);

@@ -65,7 +65,7 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       if (operator !== undefined) prepareFolder(operator.folder);
       const local = await authorityIn(stateDir);
       const isNew = local.read() === undefined;
-      // Strict mode would ignore the unsigned resources and messages of the running replicas.
+      // This cluster has run without a CA. Strict mode would ignore its unsigned resources and messages.
       if (isNew && params.mode === "strict" && existsSync(join(stateDir, "policies-last-good"))) {
         const message = `${stateDir} is that of a cluster that has run; add --permissive, and turn strict when all have joined (docs/tasks/security.md)`;
         throw new MeshError("INVALID_ARGUMENT", message);

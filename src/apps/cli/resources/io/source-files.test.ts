@@ -17,7 +17,7 @@ function aFolder(files: Record<string, string | Buffer>, links: Record<string, s
   return join(root, "mesh");
 }
 
-test("readSourceFiles reads each file of a folder once, ignores extension case and follows links", () => {
+test("readSourceFiles reads each YAML file of a folder once, even if links lead to it again", () => {
   const names = [
     "mesh/a.YAML",
     "mesh/.b.yaml",
@@ -60,7 +60,7 @@ test.each([
   ["v1", "Service", /Kubernetes \("Service"\).*kubectl$/],
   ["weir/v1", "Route", /name: is missing/],
 ])(
-  "parseResources explains why it rejects a Kubernetes-style document with apiVersion %s",
+  "the error for a Kubernetes-style document with apiVersion %s explains the difference",
   (apiVersion, kind, why) => {
     const text = JSON.stringify({ apiVersion, kind, metadata: { name: "shop" }, spec: {} });
     expect(() => parseResources([{ path: "k.yaml", text }], [], "default")).toThrow(why);

@@ -8,10 +8,10 @@ test.each([
   ["A='x\\y\nB=1'", "x\\y\nB=1"],
   ['A="a \\"b\\" \\n"', 'a "b" \\n'],
   ["A=\n", ""],
-])("the environment file %j sets A to %j", (text, value) => {
+])("a systemd environment file with the content %j sets the variable A to %j", (text, value) => {
   expect(parseEnvironmentFile(text)).toEqual({ A: value });
 });
 
-test("parseEnvironmentProperty handles systemctl's quotes around a whole assignment", () => {
+test("parseEnvironmentProperty reads a quoted assignment whose value contains a space", () => {
   expect(parseEnvironmentProperty('A=1 "B=two words"')).toEqual({ A: "1", B: "two words" });
 });
