@@ -4,7 +4,7 @@ import type { Bus } from "../../shared/nats/bus.ts";
 import { ClusterSubjects } from "../../shared/nats/core/subjects.ts";
 import { Topic } from "./topic.ts";
 
-test("a message that cannot be read is reported, and an empty permission test is not", () => {
+test("a malformed message from a peer is reported, but an empty message is ignored", () => {
   const [subscribe, unreadable, listener] = [vi.fn(), vi.fn(), vi.fn()];
   const peers = {
     bus: { subscribe } as unknown as Bus,

@@ -50,7 +50,7 @@ export class Topic<Message> {
     const subscription = peers?.bus.subscribe(peers.subjects.all(this.#kind), ({ payload }) => {
       const message = fromJsonBytes(this.#schema, payload);
       if (message !== undefined) listener(message);
-      // An empty message only tests the permission to publish.
+      // A peer sends an empty message only to test its permission to publish.
       else if (payload.length > 0) peers.unreadable?.(this.#kind);
     });
     return () => subscription?.close();

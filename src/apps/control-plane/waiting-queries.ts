@@ -1,6 +1,6 @@
 import { MeshError } from "../../shared/core/mesh-error.ts";
 
-/** Limits the long-polling queries on one port, because each holds a connection that heartbeats and probes also need. */
+/** Limits the long-polling queries on one port, so that connections remain for heartbeats and probes. */
 export class WaitingQueries {
   readonly #max: number;
   #count = 0;

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PlainClient } from "./plain-client.ts";
 
-/** Concurrent clients, and the pause after each request: a few hundred requests a second on any machine. */
+/** The number of concurrent clients. With the pause below, they send a few hundred requests per second. */
 const CUSTOMERS = 8;
 const PAUSE_MS = 20;
 

@@ -88,7 +88,7 @@ test("a removed server's requests count as in flight until HAProxy deletes the s
   expect([haproxy.list.has(B.name), reconciler.requestsTo(B.name)]).toEqual([false, 0]);
 });
 
-test("after an HAProxy reload, removed servers count as busy for the lost-agent timeout", async () => {
+test("after an HAProxy reload, a removed server counts as busy until a timeout, because the old process may use it", async () => {
   const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.list.clear();
   await pass(SOON_MS);
@@ -100,7 +100,7 @@ test("after an HAProxy reload, removed servers count as busy for the lost-agent 
   expect(reconciler.requestsTo(B.name)).toBe(0);
 });
 
-test("an unreachable HAProxy delays acknowledgements for the lost-agent timeout", async () => {
+test("while HAProxy is unreachable, an endpoint update is acknowledged only after a timeout", async () => {
   const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.isAway = true;
   want(A);

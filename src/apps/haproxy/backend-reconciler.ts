@@ -115,7 +115,7 @@ export class BackendReconciler {
       if (refusals.has(server.name)) continue;
       if (action === "ready") this.#present?.set(server.name, asAdded(server));
       const refusal = await haproxy.change(backend, change);
-      // A server that still has requests or connections is deleted later.
+      // A rejected deletion is no error: a server that still has requests or connections is deleted later.
       if (refusal !== undefined && action !== "delete") refusals.set(server.name, refusal);
     }
     return refusals.values().next().value;

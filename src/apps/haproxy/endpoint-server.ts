@@ -14,7 +14,7 @@ const LOOKUP_MS = 200;
 export interface ServerDependencies {
   readonly clock: Clock;
   readonly nameResolver: NameResolver;
-  /** The `LocalNetwork.machine` of the HAProxies. Default: unknown. */
+  /** The id of the machine that runs the HAProxy processes. Default: unknown. */
   readonly machine?: string;
 }
 
@@ -44,7 +44,7 @@ export async function serverOf(
   };
 }
 
-/** HAProxy does not resolve the names of added servers. A lookup also converts IPv6 addresses to HAProxy's notation. */
+/** Resolves a host name, which HAProxy cannot do for added servers. Also normalizes IPv6 addresses for HAProxy. */
 async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerDependencies) {
   if (kind === "ip" && !value.includes(":")) return value;
   // Sort, so that the chosen address does not depend on the order of the DNS response.

@@ -12,7 +12,7 @@ export interface ControllerDependencies extends ClientDependencies {
 }
 
 export interface ControllerPart {
-  /** Empty when the part is ready. */
+  /** Returns the reasons why this part of the controller is not ready; empty if it is ready. */
   whyNotReady(): readonly string[];
   writeMetrics(text: MetricsText): void;
   /** Stops the part, and leaves its objects in place for the next controller. */

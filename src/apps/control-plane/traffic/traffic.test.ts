@@ -45,7 +45,7 @@ test("replicas share their agents' traffic reports, and count each report once",
   }
 });
 
-test("calls to unknown services reach every replica's alarms, which list a limited number of names", async () => {
+test("calls to unknown services are reported in the alarms of every replica", async () => {
   const pair = new ReplicaPair();
   const [one, two] = [pair.start("one"), pair.start("two")];
   await pair.pass(3_000);

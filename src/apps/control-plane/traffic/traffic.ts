@@ -25,7 +25,7 @@ export interface TrafficPeers extends TopicPeers {
   readonly codec: TrafficCodec;
 }
 
-/** The mesh's traffic of the last hour, as reported by agents and instances. Replicas exchange sums for a full view. */
+/** The mesh's traffic of the last hour, as reported by agents and instances. Replicas share their totals. */
 export class Traffic {
   readonly store = new TrafficStore();
   readonly clock: Clock;
@@ -119,7 +119,7 @@ export class Traffic {
     for (const message of codec.encode(sums)) bus.publish(subject, message);
   }
 
-  /** Keeps a service listed while callers still fail to find instances of it. */
+  /** Keeps a service without instances in the registry while callers still send requests to the service. */
   #noteMissed(sum: OutboundTraffic): void {
     const { namespace, service, hadInstances } = sum;
     const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));

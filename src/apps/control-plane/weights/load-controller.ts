@@ -38,8 +38,8 @@ interface StoredLoadFactor extends LoadFactor {
 }
 
 /**
- * Computes the load factors for `weights: auto`. Every replica measures load, but only one computes and broadcasts its
- * full state each round. So all replicas serve the same weights, and any can take over.
+ * Computes the load factors for `weights: auto`. Every replica measures load, but only one replica computes the
+ * factors. That replica broadcasts its full state each round, so all replicas serve the same weights and can take over.
  */
 export class LoadController {
   readonly #options: LoadControllerOptions;
@@ -145,7 +145,7 @@ export class LoadController {
   }
 
   #received({ replica, count, entries }: FactorMessage): void {
-    // Two replicas may both compute factors after a failure or partition. The one with more entries continues.
+    // After a failure or partition, two replicas may both compute factors. The replica with more factors continues.
     const isOursBetter =
       this.#sentCount > count || (this.#sentCount === count && this.#options.replicaId < replica);
     if (isOursBetter) return;

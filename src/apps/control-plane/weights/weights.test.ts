@@ -54,7 +54,7 @@ function report({ traffic }: ControlPlane, latencyMs: Record<string, number>): v
 const V2 = { metadata: new Map([["version", "v2"]]) };
 const LOAD = { a: 299, b: 99, c: 99 };
 
-test("a weight set by id overrides label rules, the last matching rule wins, and rules cover new instances", () => {
+test("a weight set for an instance id takes precedence over weights set by label", () => {
   const plane = aControlPlane(new FakeClock());
   register(plane, "a", V2);
   register(plane, "constructor");
@@ -65,7 +65,7 @@ test("a weight set by id overrides label rules, the last matching rule wins, and
   expect(whyAt(plane)).toEqual(["0 set by an operator", "5 set for version=v2", "100 registered"]);
 });
 
-test("a weight override reaches agents as a delta, and a reset restores the original digest", () => {
+test("a weight override reaches agents as a delta with only the changed instance", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   for (const id of ["a", "b"]) register(plane, id);
@@ -94,7 +94,7 @@ test("a weight override survives a drain and a restart of the instance", () => {
   expect(weightsAt(plane)).toEqual({ a: 7 });
 });
 
-test("slow start ramps a new instance in ten steps, and again after it was unhealthy", () => {
+test("slow start raises the weight of a new or recovered instance in ten steps", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   register(plane, "old");
@@ -117,7 +117,7 @@ test("slow start ramps a new instance in ten steps, and again after it was unhea
   expect(ramp()).toEqual(steps);
 });
 
-test("slow start ramps an instance with the weight 1, and then restores the weights", () => {
+test("slow start also works in steps for an instance whose weight is 1", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   register(plane, "old", { weight: 1 });
@@ -134,7 +134,7 @@ test("slow start ramps an instance with the weight 1, and then restores the weig
   expect(weightsAt(plane)).toEqual({ old: 1, new: 1 });
 });
 
-test("auto weights follow load with at most one update a second, and revert when reports stop", () => {
+test("load-based weights fall for a slow instance, and revert when load reports stop", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   for (const id of Object.keys(LOAD)) register(plane, id);
@@ -155,7 +155,7 @@ test("auto weights follow load with at most one update a second, and revert when
   expect(whyAt(plane)[0]).toBe("100 registered, no recent load figures");
 });
 
-test("replicas serve the same auto weights, also after the computing replica fails or a replica joins", async () => {
+test("all replicas serve the same load-based weights after the replica that computes them fails", async () => {
   const pair = new ReplicaPair();
   const start = (id: string): ControlPlane => {
     const plane = pair.start(id);
@@ -185,7 +185,7 @@ test("replicas serve the same auto weights, also after the computing replica fai
   expect(four.replica.resolve(ORDERS).digest).toEqual(two.replica.resolve(ORDERS).digest);
 });
 
-test("concurrent weight changes to a service all apply, and the last reset deletes the resource", async () => {
+test("concurrent weight changes to one service are all applied", async () => {
   const plane = aControlPlane(new FakeClock());
   for (const id of ["a", "b", "c"]) register(plane, id, V2);
   const operator = { name: "operator", peer: "" };

@@ -149,7 +149,7 @@ export class Weights implements RegistryObserver {
     const record = registry.services.get(key)?.records.get(id);
     const recoveredAtMs = record && this.#recoveredAtMs.get(record);
     const ageMs = clock.wallMs() - (recoveredAtMs ?? hlcWallMs(firstRegistered));
-    // A start time far in the future comes from a wrong clock. Skip the ramp, which would stall until then.
+    // A start time far in the future comes from a wrong clock. Skip slow start, which would stall until that time.
     return ageMs < -MAX_SKEW_MS ? Number.POSITIVE_INFINITY : ageMs;
   }
 

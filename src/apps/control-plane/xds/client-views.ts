@@ -50,7 +50,7 @@ function viewOf(first: XdsStream, streams: readonly XdsStream[], nowMs: number):
   };
 }
 
-/** Whether the service is unknown or has policy parameters. `weir check` inspects these, so they list first. */
+/** Whether the service is unknown or has policy parameters. Such services are listed first for `weir check`. */
 function isNotable({ topic: { view } }: XdsSubscription): boolean {
   return view?.exists !== true || view.defaults?.policy.includes("?") === true;
 }

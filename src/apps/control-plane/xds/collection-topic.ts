@@ -22,7 +22,7 @@ export interface CollectionTopicOptions {
   readonly answering: TopicUpdateEncoder;
 }
 
-/** An xDS endpoint collection. Only changed members are sent, so update size is independent of its size. */
+/** An xDS endpoint collection. Only changed members are sent, so a large collection does not need large updates. */
 export class CollectionTopic<Subscription> implements Topic<Subscription> {
   readonly type = "member";
   readonly name: string;

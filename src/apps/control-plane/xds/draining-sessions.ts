@@ -22,13 +22,13 @@ export class DrainingSessions {
   readonly #drains = new Map<ServiceKey, Map<RegistrationId, Drain>>();
   readonly #replacements = new Map<ServiceKey, Replacement>();
 
-  /** @param ended called when the sessions of an endpoint have to move */
+  /** @param ended called when an endpoint's sticky sessions must move to other endpoints */
   constructor(clock: Clock, ended: (service: ServiceKey) => void) {
     this.#clock = clock;
     this.#ended = ended;
   }
 
-  /** @returns a predicate for whether sessions may stay at an endpoint of the service */
+  /** @returns a test for whether an endpoint of the service keeps its sticky sessions */
   follow(view: ServiceView, sessionDrainMs: number): (endpoint: Endpoint) => boolean {
     const before = this.#drains.get(view.key);
     const now = new Map<RegistrationId, Drain>();
@@ -43,7 +43,7 @@ export class DrainingSessions {
       state !== "draining" || now.get(registrationId)?.isOver === false;
   }
 
-  /** @returns a predicate for whether sessions may stay at an endpoint whose version the rollout has replaced */
+  /** @returns a test for whether an endpoint keeps its sticky sessions after the rollout has replaced its version */
   followRollout(
     view: ServiceView,
     rollout: RolloutTraffic | undefined,

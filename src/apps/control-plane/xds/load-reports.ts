@@ -17,7 +17,7 @@ class Reporter {
   #atMs = NEVER;
   /** The arrival time of the previous report. The latest report describes some moment after this time. */
   #previousAtMs = NEVER;
-  /** Maps each cluster with requests in flight to a time after which the cluster was last known to be idle. */
+  /** For each cluster with requests in flight, a lower bound of the time at which the cluster was last idle. */
   #busy = new Map<string, number>();
 
   reported(loads: readonly XdsLoad[], nowMs: number): void {
@@ -35,7 +35,7 @@ class Reporter {
   }
 }
 
-/** The latest load reports of xDS clients. Python opens one report stream per service on one connection. */
+/** The latest load reports of xDS clients. A connection may have several report streams, as with Python's gRPC. */
 export class LoadReports {
   readonly #reporters = new Map<string, Set<Reporter>>();
   readonly totals = new Map<ServiceKey, ReportedRequests>();

@@ -46,7 +46,6 @@ export class ListResponseCache {
     return { nonce, frame, names };
   }
 
-  /** Call this method when a listed resource changes. */
   clear(): void {
     this.#answers.clear();
   }

@@ -25,13 +25,13 @@ const RETURNING = -2;
 
 /** The draining processes in one client's endpoint list. Most subscriptions never have any. */
 interface Drains {
-  /** Whether the last list sent uses draining endpoints because no others exist. */
+  /** Whether the last endpoint list that was sent has draining endpoints, because no others exist. */
   readonly isSent: boolean;
   /** Whether the client's acknowledged list contains draining endpoints, because no others exist. */
   isHolding: boolean;
-  /** The draining processes that the last list included for their existing sessions. */
+  /** The draining registrations that the last endpoint list kept for their sticky sessions. */
   readonly listed: readonly RegistrationId[];
-  /** When the client stopped sending session requests to each process; `undefined` while it may still do so. */
+  /** When the client stopped sending sticky requests to each process; `undefined` while it may still send them. */
   readonly leftAtMs: Map<RegistrationId, number | undefined>;
 }
 

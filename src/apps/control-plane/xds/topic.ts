@@ -4,7 +4,7 @@ import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { XdsVariant } from "./xds-service.ts";
 
-/** A client kind and protocol variant. Streams with the same form receive identical bytes. */
+/** A client kind and protocol variant. Streams that agree in both receive identical bytes. */
 export interface XdsForm {
   readonly kind: XdsClientKind;
   readonly variant: XdsVariant;
@@ -27,7 +27,7 @@ export interface TopicUpdate {
   readonly removed: readonly string[];
   /** Whether draining endpoints are listed because no others exist. */
   readonly keepsDraining: boolean;
-  /** The draining processes that are still listed for their existing sessions. */
+  /** The draining registrations that stay listed to serve their sticky sessions. */
   readonly sessionsAt?: readonly RegistrationId[] | undefined;
   /** Whether the endpoint list is empty while a host name lookup is pending. */
   readonly isProvisional: boolean;

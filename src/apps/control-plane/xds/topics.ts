@@ -51,9 +51,9 @@ export interface TopicsOptions {
 export type WatchRefusalCheck = (key: ServiceKey) => string | undefined;
 
 /**
- * Builds the xDS resources of services. Every name gets a resource, because a client without a response waits for its
- * whole deadline. A name that cannot be served routes to an empty cluster whose name gives the reason, because clients
- * quote the cluster name in their errors.
+ * Builds the xDS resources of services. Every name gets a resource, because a client without a response waits until its
+ * deadline. A name that cannot be served is routed to an empty cluster. That cluster's name gives the reason, because
+ * clients quote it in their errors.
  */
 export class Topics {
   readonly #options: TopicsOptions;

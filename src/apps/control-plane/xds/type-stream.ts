@@ -58,7 +58,7 @@ export interface XdsClient {
   readonly refusal: WatchRefusalCheck;
 }
 
-/** One topic's part of a response. */
+/** The part of a response that updates one xDS resource or collection. */
 interface Part {
   readonly topic: Topic<XdsSubscription>;
   /** The client's content version before this update. */
@@ -81,15 +81,15 @@ export class TypeStream implements SubscriptionOwner {
   readonly #context: XdsContext;
   /** Whether each response must list all resources, as for state-of-the-world listeners and clusters. */
   readonly #listsAll: boolean;
-  /** Whether the client holds the resources of its first request from an earlier stream. */
+  /** Whether the client still has the resources that its first request names, because an earlier stream sent them. */
   #isReturning: boolean;
-  /** Delta xDS only: the versions that the client has from an earlier stream, by name, until it resubscribes. */
+  /** Delta xDS only: the resource versions from the client's earlier stream, by name. Kept until it resubscribes. */
   readonly #held: Map<string, string>;
   /** The resource versions that the client has from an earlier stream, by collection and member name. */
   readonly #heldIn: Map<string, Map<string, string>> | undefined;
   /** Whether the client subscribes to every resource of the type, including future ones. */
   #isWildcard = false;
-  /** The explicitly subscribed cluster names, which stay subscribed when their service is removed. */
+  /** The clusters that the client subscribed to by name. They stay subscribed when their service is removed. */
   #named: Set<string> | undefined;
   /** Whether a wildcard subscription needs a response, even if the list is empty. */
   #owesList = false;
@@ -144,7 +144,7 @@ export class TypeStream implements SubscriptionOwner {
     if (names !== undefined) this.#want(names);
     for (const name of subscribe) this.#subscribe(name);
     for (const name of unsubscribe) this.#unsubscribe(name);
-    // The client holds no earlier copy of resources that it subscribes to after its first request.
+    // A reconnected client has cached copies only of the resources that it named in its first request.
     if (!this.#isWildcard) this.#isReturning = false;
     this.pump();
   }
@@ -198,7 +198,7 @@ export class TypeStream implements SubscriptionOwner {
     const update = topic.update(this.#stream.form.kind, from, held);
     if (update === undefined) {
       this.#due.delete(subscription);
-      // End the stream. The client reports the versions that it holds when it reconnects.
+      // The client is too far behind. End the stream, so that the client reconnects and reports its versions.
       this.#stream.end();
       return undefined;
     }
@@ -227,7 +227,7 @@ export class TypeStream implements SubscriptionOwner {
     if (clusters.size > 0) this.#stream.sent(this.type, clusters);
   }
 
-  /** Returns the shared response for the common case of a single topic, or else `undefined`. */
+  /** Returns a response that streams can share if only one resource or collection changed, or else `undefined`. */
   #topicAnswer([only, ...others]: readonly Part[]): XdsAnswer | undefined {
     if (only === undefined || others.length > 0 || this.#listsAll || this.#owesList) {
       return undefined;
@@ -261,7 +261,7 @@ export class TypeStream implements SubscriptionOwner {
     return gone;
   }
 
-  /** Whether to delay a wildcard response until the replica is complete. Clients drop unlisted resources. */
+  /** Whether a wildcard response must wait until the replica is complete. A partial list would remove resources. */
   get #mustWait(): boolean {
     return this.#isWildcard && this.#isReturning && !this.#context.discovery.isComplete;
   }

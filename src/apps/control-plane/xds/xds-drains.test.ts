@@ -53,7 +53,7 @@ test("a drain waits until a proxy has acknowledged the endpoint's removal", asyn
   expect((await drain.result).outcome).toBe("safe");
 });
 
-test("a drain waits 10 s after gRPC clients acknowledge it, and then reports the clients as assumed idle", async () => {
+test("a drain assumes that gRPC clients are idle 10 s after they acknowledge the removal", async () => {
   register(1, 2);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const drain = plane.replica.drain(aLeaseKey("i1"), 60_000, new AbortController().signal);
@@ -74,7 +74,7 @@ test("a drain waits 10 s after gRPC clients acknowledge it, and then reports the
   ]);
 });
 
-test("a drain's 10 s wait for calls starts when a replacement instance is available", async () => {
+test("a drain of the only instance starts its 10 s wait for calls when a replacement registers", async () => {
   register(1);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const drain = startDrain();
@@ -109,7 +109,7 @@ test("a drain still waits for calls after the instance deregisters or a client u
   expect((await drain.result).outcome).toBe("safe");
 });
 
-test("an idle load report for another service of the same client does not end a drain", async () => {
+test("a drain keeps waiting when a client reports no calls only for a different service", async () => {
   register(1, 2);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
   const caller = { name: "anonymous", peer: "10.0.0.9:1" };
@@ -200,7 +200,7 @@ test.each([
   ["gRPC C-core linux Python", "0 10.0.0.2:8080*100, 0 10.0.0.1:8080*100", []],
   ["gRPC Go", "0 10.0.0.2:8080*100", ["safe"]],
 ])(
-  "a drain waits for sessionDrain only if the client supports sticky sessions: %s",
+  "a drain waits for sticky sessions only if the client supports them: %s",
   async (userAgent, listed, ends) => {
     register(1, 2);
     await withPolicy("adaptive?session=cookie:home&sessionDrain=30s");
@@ -225,7 +225,7 @@ test.each([
   ["promote", ["10.0.0.2", "10.0.0.1"], ["10.0.0.2"]],
   ["abort", ["10.0.0.1"], ["10.0.0.1"]],
 ] as const)(
-  "an instance stays listed for sessionDrain only if a rollout replaced its version: %s",
+  "after the rollout action %s, an instance stays listed for sticky sessions only if its version was replaced",
   async (action, during, after) => {
     for (const id of [1, 2]) registerAs(id, { metadata: new Map([["version", `v${id}`]]) });
     await withPolicy("adaptive?session=cookie:home&sessionDrain=30s");

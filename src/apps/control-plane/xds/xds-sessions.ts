@@ -56,7 +56,7 @@ export class XdsSessions implements Follower {
   /** The open streams, each with the function that removes it from its connection. */
   readonly #streams = new Map<XdsStream, () => void>();
   readonly #connections: MovableConnections;
-  /** While a change is being broadcast: the services whose clients made progress. Otherwise `undefined`. */
+  /** During a broadcast, the services whose clients have applied an update. Otherwise `undefined`. */
   #progressed: Set<ServiceKey> | undefined;
   #opened = 0;
   #isDraining = false;
@@ -151,7 +151,7 @@ export class XdsSessions implements Follower {
     const { key, exists } = view;
     if (!exists) this.#loads.totals.delete(key);
     if (this.#wildcards.size === 0 && this.#topicsOf(key).length === 0) return false;
-    // Keep a deleted rule's cluster until the service is removed, because a proxy may still route to it.
+    // Keep the cluster of a deleted rule until the service is removed, because a proxy may still use that cluster.
     const names = exists ? clusterNamesOf(view) : this.#topicsOf(key).map(({ name }) => name);
     for (const clusters of this.#wildcards) {
       for (const name of names) {
@@ -222,13 +222,13 @@ export class XdsSessions implements Follower {
     for (const key of progressed) this.#discovery.progressed(key);
   }
 
-  /** During a broadcast, reports each service's progress only once, because a report makes drains scan all agents. */
+  /** Tells drains that clients applied an update. Batched during a broadcast, because drains then scan all agents. */
   #progress(key: ServiceKey): void {
     if (this.#progressed === undefined) this.#discovery.progressed(key);
     else this.#progressed.add(key);
   }
 
-  /** Adds a report to the totals. Returns false if the service is unknown or forbidden, as clients can send any name. */
+  /** Adds a load report to the totals. Returns false for an unknown or forbidden service; clients can send any name. */
   #count(load: XdsLoad, mayWatch: (key: ServiceKey) => boolean): boolean {
     const parsed = parseResourceName(load.cluster);
     if (typeof parsed === "string" || !mayWatch(parsed.key)) return false;

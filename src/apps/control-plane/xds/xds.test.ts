@@ -44,7 +44,7 @@ test("a gRPC client resolves its target through listener, route and cluster to t
   expect(client.endpoints).toBe("0 10.0.0.1:8080*100");
 });
 
-test("every xDS name gets a response, and a service without instances has an empty endpoint list", () => {
+test("a service without instances gets an xDS response with an empty endpoint list", () => {
   const client = new XdsTestClient(plane)
     .ask("listener", "orders")
     .ask("cluster", "default/orders");
@@ -58,7 +58,7 @@ test("every xDS name gets a response, and a service without instances has an emp
   expect(client.endpoints).toBe("0 10.0.0.1:8080*100");
 });
 
-test("a cluster stays when its last instance leaves", async () => {
+test("an xDS cluster still exists after the service's last instance deregisters", async () => {
   register(1);
   const client = new XdsTestClient(plane).ask("cluster", "default/orders").ack("cluster");
   client.ask("endpoints", "default/orders").ack("endpoints");
@@ -94,7 +94,7 @@ test("a stream under back-pressure gets one combined response when it becomes wr
   expect(client.answers).toHaveLength(2);
 });
 
-test("endpoints are sent again after each change of their cluster", async () => {
+test("endpoints are sent again after their xDS cluster's settings change", async () => {
   register(1);
   const client = aProxy(plane);
   const policy = { namespace: "default", service: "orders", balancing: "random" };
@@ -107,7 +107,7 @@ test("endpoints are sent again after each change of their cluster", async () => 
   ]);
 });
 
-test("a proxy receives endpoint changes individually, and a new list only when the endpoint groups change", async () => {
+test("when one instance changes, a proxy receives only that endpoint instead of the whole list", async () => {
   register(1, 2);
   const proxy = aProxy(plane);
   expect(proxy.resourcesOf("member")).toEqual(["10.0.0.1:8080*100, 10.0.0.2:8080*100"]);
@@ -140,7 +140,7 @@ test("a reconnecting proxy receives only the changed and the removed endpoints",
   expect(back.answers[0]?.removed).toEqual([collection.replace("*", "gone")]);
 });
 
-test("a client that rejects a response is listed as nacked, and gets no response until the next change", () => {
+test("a rejected xDS response is not sent again until the service changes", () => {
   register(1);
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   client.ack("endpoints", "default/orders: bad locality");
@@ -172,7 +172,7 @@ test("a proxy's wildcard subscription covers existing and future services", () =
   }
 });
 
-test("an empty name list is a wildcard in the first request, and unsubscribes in later requests", () => {
+test("an empty list of resource names subscribes to everything only in the first xDS request", () => {
   register(1);
   const client = new XdsTestClient(plane).ask("cluster", "default/orders").ack("cluster");
   client.request("cluster", { names: [] });
@@ -199,7 +199,7 @@ test("a reconnecting proxy receives only the changed and the removed resources",
   expect(back.resourcesOf("endpoints")).toEqual(["default/orders"]);
 });
 
-test("the first endpoint response waits for a pending DNS lookup, and unresolved hosts are omitted", async () => {
+test("the first endpoint list is delayed until a pending DNS lookup completes", async () => {
   registerAs(1, { address: { kind: "hostname", value: "db.local" } });
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   expect(client.answers).toEqual([]);
@@ -226,7 +226,7 @@ test("a just-started replica sends nothing to reconnecting clients until it has 
   expect(proxy.resourcesOf("cluster")).toEqual(["default/orders"]);
 });
 
-test("a just-started replica responds immediately to a reconnecting client's new subscriptions", () => {
+test("a just-started replica responds at once when a reconnected client subscribes to another service", () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   register(1);
   const back = new XdsTestClient(plane);
@@ -235,7 +235,7 @@ test("a just-started replica responds immediately to a reconnecting client's new
   expect(back.resourcesOf("endpoints")).toEqual(["default/orders"]);
 });
 
-test("a just-started replica makes a new client wait for the first instance, for at most 5 s", () => {
+test("a just-started replica delays its response to a new client by up to 5 s, until the service has an instance", () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   const client = new XdsTestClient(plane).ask("endpoints", "default/orders");
   const other = new XdsTestClient(plane).ask("endpoints", "default/other");

@@ -43,7 +43,7 @@ test.each([
   ["a", "old", "add a, ready a", "none leaves before another one takes requests"],
   ["a", "a=down old", "", "nor while HAProxy's checks of it fail"],
   ["", "old", "drain old", "unless none is wanted"],
-])("with desired servers %j and present servers %j, the plan is %j: %s", (wants, has, changes) => {
+])("changing HAProxy to the servers %j from the servers %j takes the steps %j (%s)", (wants, has, changes) => {
   const plan = planChanges(listOf(wants).map(wanted), listOf(has).map(present));
   expect(plan.map(({ action, server }) => `${action} ${server.name}`).join(", ")).toBe(changes);
 });

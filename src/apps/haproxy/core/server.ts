@@ -6,7 +6,7 @@ export interface HaproxyServer {
   /** An IP address without brackets; `undefined` while its host name cannot be resolved. */
   readonly address: string | undefined;
   readonly port: number;
-  /** 0..256 */
+  /** The server's HAProxy weight, from 0 to 256. */
   readonly weight: number;
 }
 

@@ -34,7 +34,7 @@ test.each([
   ["b=draining c*0", "c*1", "weight 0 comes before a drain"],
   ["a=unhealthy", "", "all unhealthy: none"],
   ["", "", "none at all"],
-])("the endpoints %j become the HAProxy servers %j: %s", (endpoints, servers) => {
+])("for the endpoints %j, HAProxy gets the servers %j (%s)", (endpoints, servers) => {
   const words = endpoints.split(" ").filter((word) => word !== "");
   const serving = servingEndpoints(words.map(endpoint));
   expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
@@ -46,7 +46,7 @@ test.each([
   ["a n1", { retired: [{ new: "yes" }] }, "a*256"],
   ["a=unhealthy n1", { retired: [{ new: "yes" }] }, "n1*100"],
 ])(
-  "the endpoints %j in the rollout %j become the HAProxy servers %j",
+  "for the endpoints %j and the rollout %j, HAProxy gets the servers %j",
   (endpoints, state, servers) => {
     const labelled = endpoints.split(" ").map((word) => {
       const metadata = new Map([["new", word.startsWith("n") ? "yes" : "no"]]);

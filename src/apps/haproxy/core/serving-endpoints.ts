@@ -17,8 +17,8 @@ export interface ServingEndpoint {
 }
 
 /**
- * Selects the endpoints for HAProxy, which are the same that an agent chooses from. Draining and zero-weight endpoints
- * are included only if there are no others, and unhealthy endpoints never.
+ * Selects the endpoints that HAProxy should use, by the same rules as an agent. Draining and zero-weight endpoints are
+ * included only if there are no others. Unhealthy endpoints are never included.
  */
 export function servingEndpoints(
   endpoints: readonly Endpoint[],

@@ -12,7 +12,7 @@ test.each([
   ["kubernetes --gateway-controller=a/b", "secrets", ""],
   ["server", "tokenreviews", ""],
   ["server --kubernetes-accounts", "tokenreviews", "create"],
-])("`weir %s` needs, on the Kubernetes resource %s, the verbs: %s", (args, on, expected) => {
+])("the permissions that `weir %s` needs for the Kubernetes resource %s are: %s", (args, on, expected) => {
   const rights = neededRights(args.split(" ")).filter(({ resource }) => resource === on);
   expect(rights.map(({ verb }) => verb).join(" ")).toBe(expected);
 });

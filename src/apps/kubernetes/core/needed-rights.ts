@@ -3,7 +3,7 @@ export interface KubernetesRight {
   readonly verb: string;
   /** Empty for the core group. */
   readonly group: string;
-  /** Such as `services` or `gateways/status`. */
+  /** The resource's plural name, such as `services` or `gateways/status`. */
   readonly resource: string;
 }
 

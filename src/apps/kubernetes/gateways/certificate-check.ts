@@ -5,8 +5,8 @@ import type { CertificateCheck } from "./core/listeners.ts";
 import { keyOf, type Secret } from "./core/objects.ts";
 
 /**
- * Validates Secrets as a gateway does at startup, so that a bad Secret cannot block a gateway. Caches valid results
- * until expiry.
+ * Creates a check that validates a TLS Secret as a gateway does at startup, so that a bad Secret cannot stop a gateway
+ * from starting. A valid result is cached until the certificate expires.
  */
 export function certificateCheck(clock: Clock): CertificateCheck {
   const goodUntilMs = new WeakMap<Secret, number>();

@@ -19,14 +19,11 @@ import {
 import { WORKLOAD_LABEL, type WorkloadKind } from "./core/workload.ts";
 
 export interface Snapshot extends Cluster {
-  /** The objects that were created for Gateways, possibly among others, by kind and `NAMESPACE/NAME`. */
+  /** Objects by kind and `NAMESPACE/NAME`. Includes all objects that were created for Gateways, and maybe others. */
   readonly workloads: Readonly<Record<WorkloadKind, ReadonlyMap<string, KubernetesObject>>>;
 }
 
-/**
- * Watches the objects needed to translate Gateway API resources. Until the CRDs exist, only retries listing
- * GatewayClasses.
- */
+/** Watches the objects that the Gateway API translation needs. Until the CRDs exist, polls only GatewayClasses. */
 export class ClusterView {
   readonly #api: KubernetesApi;
   readonly #changed: () => void;

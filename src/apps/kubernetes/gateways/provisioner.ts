@@ -35,7 +35,7 @@ export interface ProvisionerSettings {
 export class Provisioner {
   readonly #settings: ProvisionerSettings;
   readonly #deps: ControllerDependencies;
-  /** The last write of each object, by UID. `content` holds the metadata, which includes a digest of the other fields. */
+  /** The last write of each object, by UID. `content` is the metadata, which has a hash of the other fields. */
   readonly #written = new Map<string, { content: string; atMs: number }>();
 
   constructor(settings: ProvisionerSettings, deps: ControllerDependencies) {

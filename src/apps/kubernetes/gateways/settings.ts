@@ -24,7 +24,7 @@ export const gatewayApiFields = {
   ),
 };
 
-/** Finds settings that would have no effect. */
+/** Finds Gateway API settings that would have no effect. */
 export function gatewayApiViolations(
   { gatewayApi }: { readonly gatewayApi: boolean },
   placeOf: (path: readonly string[]) => string,

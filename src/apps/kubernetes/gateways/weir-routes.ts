@@ -6,7 +6,7 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Log } from "../../../shared/log/log.ts";
 
-/** Keyed by `NAMESPACE/NAME`. */
+/** The Weir Routes of this controller and of other authors, by `NAMESPACE/NAME`. */
 export interface StoredRoutes {
   readonly own: ReadonlyMap<string, { readonly spec: RouteSpec; readonly etag: string }>;
   readonly foreign: ReadonlySet<string>;

@@ -21,7 +21,7 @@ const resources = z
   })
   .pipe(z.strictObject({ requests: quantities.optional(), limits: quantities.optional() }));
 
-/** Shared by the webhook and `weir inject`. */
+/** The agent settings that the webhook and `weir inject` share. */
 export const agentFields = {
   agentResources: setting(
     resources.optional(),

@@ -104,7 +104,7 @@ test.each([
   ["with one slot each", { ms: Array(5).fill(20), slots: 1, perSecond: 175 }],
   ["nearly idle", { ms: Array(3).fill(50), perSecond: 4, sigma: 1 }],
   ["with very unequal requests", { ms: Array(5).fill(20), perSecond: 200, sigma: 1.5 }],
-])("the mean load factors of equal instances stay within 20 percent of 1: %s", (_name, fleet) => {
+])("the load factors of identical instances average between 0.8 and 1.2 when the instances are %s", (_name, fleet) => {
   for (const seed of SEEDS) {
     const history = run(fleet, 120, seed);
     for (const i of fleet.ms.keys()) {
@@ -120,7 +120,7 @@ test.each([
   [1, "failure", 0.13],
   [1, "client_error", 0.13],
 ] as const)(
-  "fast errors never raise an instance's load factor: error share %d, outcome %s",
+  "an instance's load factor never rises when a share of %d of its requests end quickly with %s",
   (share, outcome, atMost) => {
     const history = run({ ms: [100, 100, 100], perSecond: 100, error: { share, outcome } }, 40, 1);
     expect(Math.max(...history.map(([first = 0]) => first))).toBe(1);

@@ -1,15 +1,15 @@
 import type { RequestCost } from "./request-costs.ts";
 
-/** A slow instance keeps enough requests to show that it has recovered. */
+/** The lower limit of a factor, so that a slow instance still gets enough requests to show a recovery. */
 export const MIN_FACTOR = 0.1;
 /** Limits the traffic to an instance that only seems fast, for example because it returns empty pages. */
 export const MAX_FACTOR = 3;
 
-/** The largest fraction of its error that a factor corrects per round, reached when noise is negligible. */
+/** The largest fraction of the control error that one round corrects. It applies when noise is negligible. */
 const MAX_GAIN = 0.6;
 const MIN_GAIN = 0.04;
 
-/** An error of this many standard deviations gets half of the gain. */
+/** A control error of this many standard deviations is corrected with half of the maximum gain. */
 const SIGNIFICANT = 2;
 
 /** Extra variance of the log cost, for pauses and bursts that the latency distribution does not show. */

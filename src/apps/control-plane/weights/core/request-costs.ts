@@ -12,12 +12,12 @@ const LATENCY_FLOOR_MS = 1;
 /** Inflates the variance, because requests that wait in the same queue are not independent samples. */
 const CORRELATION = 4;
 
-/** Keeps the cost finite for an instance that fails every request. */
+/** The lower limit of the success rate, which keeps the cost finite for an instance that fails every request. */
 const MIN_SUCCESS_SHARE = 0.01;
 
-/** How long an instance is busy for one successful request: its mean requests in flight, divided by its rate. */
+/** The time that an instance spends per successful request: its mean in-flight requests divided by its request rate. */
 export interface RequestCost {
-  /** Natural logarithm of milliseconds. */
+  /** The natural logarithm of the cost in milliseconds. */
   readonly logMs: number;
   /** The estimated variance of `logMs`. */
   readonly variance: number;
@@ -86,7 +86,7 @@ function costOf(sum: AttemptCounter, atMs: number): RequestCost | undefined {
   const { succeeded, clientErrors, failed, ended, latencySumMs } = sum;
   const meanMs = latencySumMs / Math.max(1, succeeded + failed);
   const successShare = Math.max(MIN_SUCCESS_SHARE, Math.max(0, succeeded - clientErrors) / ended);
-  // If nearly all requests fail, the latency measures errors and may be far below that of real work.
+  // If nearly all requests fail, the latency is that of errors, which may be far faster than real work.
   const isFailing = successShare === MIN_SUCCESS_SHARE;
   const logMs = Math.log((meanMs + LATENCY_FLOOR_MS) / successShare ** (isFailing ? 4 : 2));
   // Reports come from other programs and may contain invalid numbers.

@@ -62,11 +62,11 @@ test.each([
   ["10.0.0.1*0", "0 (1) 10.0.0.1:80", "unless nothing else is there"],
   ["10.0.0.1=unhealthy", "", "an empty list"],
   ["host", "", "a name that is not known yet"],
-])("the endpoints %s are grouped as %s (%s)", (texts, expected) => {
+])("the xDS endpoint list for the instances %s is %s (%s)", (texts, expected) => {
   expect(inWords(assign(texts))).toBe(expected);
 });
 
-test("each priority and weight gets its own locality, whose name is stable when another priority is removed", () => {
+test("an xDS locality keeps its name when the endpoints of another priority are removed", () => {
   const both = assign("10.0.0.1 10.0.0.2@1 10.0.0.3*7@1").map(({ locality }) => locality.subZone);
   expect(new Set(both).size).toBe(3);
   const rest = assign("10.0.0.2@1 10.0.0.3*7@1").map(({ locality }) => locality.subZone);

@@ -27,7 +27,7 @@ export interface GroupMember {
   /** Never a host name, which would make most clients reject the whole endpoint list. */
   readonly address: Address;
   readonly port: number;
-  /** At least 1. */
+  /** The endpoint's weight, which is at least 1. */
   readonly weight: number;
   /** Whether the endpoint receives only requests of its existing sessions. */
   readonly isForSessions?: boolean;
@@ -68,7 +68,7 @@ export interface Assignment {
   readonly groups: readonly EndpointGroup[];
   /** Whether only draining endpoints are left, so that clients keep calling them. */
   readonly keepsDraining: boolean;
-  /** The draining processes that are still listed for their existing sessions. */
+  /** The draining registrations that stay listed to serve their sticky sessions. */
   readonly sessionsAt: readonly RegistrationId[];
 }
 
@@ -152,7 +152,7 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
   return speaksMeshTls(endpoint) ? { ...member, isMarked: true } : member;
 }
 
-/** Names a locality after the registered priority, so that the name stays when another priority has no endpoints. */
+/** Names a locality after its registered priority, so the name is stable when another priority becomes empty. */
 function localityOf(
   { locality, weight }: Endpoint,
   priority: number,
@@ -163,7 +163,7 @@ function localityOf(
     locality.subZone,
     `priority-${priority}`,
     weighsLocalities ? `weight-${Math.max(1, weight)}` : "",
-    // Hashed, because some libraries insert the name into JSON without escaping.
+    // The backend name is hashed, because some libraries insert locality names into JSON without escaping.
     weighsLocalities && backend !== "" ? `backend-${hash32(backend).toString(36)}` : "",
   ];
   return { ...locality, subZone: parts.filter((part) => part !== "").join(" ") };

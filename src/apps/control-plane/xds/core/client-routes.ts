@@ -50,7 +50,7 @@ export function splitClusters({ service: key, rules, fallback }: ServiceRules): 
     .map(({ name }) => clusterName({ key, port: undefined, split: name }));
 }
 
-/** Matches non-normalized paths. Envoy compares paths as sent, so these could bypass a deny-all rule. */
+/** Matches non-normalized paths. Envoy does not normalize paths, so such a path could bypass a deny-all rule. */
 const UNUSUAL_PATHS = {
   host: "*",
   pathKind: "regex",
@@ -78,7 +78,7 @@ export function matchesFor(client: XdsClientKind, { index }: ServiceRules): Matc
       : given;
     if (whySkipped(client, match) !== undefined) return [];
     if (isEnvoy(client)) return [match];
-    // A gRPC call is a POST without a query, so evaluate these conditions here. grpc-js ignores query conditions.
+    // Evaluate method and query conditions here: gRPC calls are POSTs without a query, and grpc-js ignores such tests.
     const isMet = ({ source, holds }: Condition): boolean =>
       source === "header" || holds(source === "method" ? "POST" : "");
     const conditions = match.conditions.filter(({ source }) => source === "header");

@@ -11,7 +11,7 @@ const member = (name: string, version: string): XdsResource => ({
   body: new Uint8Array(),
 });
 
-test("a client that applies the member log's changes has the current members, however rarely it polls", () => {
+test("a client that applies the logged changes ends up with the current endpoints, however rarely it polls", () => {
   const change = fc.record({
     name: fc.constantFrom("a", "b", "c", "d"),
     version: fc.option(fc.constantFrom("1", "2")),

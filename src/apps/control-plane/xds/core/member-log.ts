@@ -29,7 +29,7 @@ export class MemberLog {
     for (const name of before.keys()) if (!members.has(name)) this.#names.push(name);
     this.version += this.#names.length - known;
     const limit = Math.max(MIN_CHANGES, 2 * members.size);
-    // Trimmed in bulk: shifting a large array on every change would cost its length each time.
+    // Trim in bulk, because removing the first entry of a large array on every change is slow.
     if (this.#names.length > 2 * limit) this.#names = this.#names.slice(-limit);
   }
 

@@ -19,7 +19,7 @@ export type XdsType = (typeof XDS_TYPES)[number];
 /** The cookie or header in which a service's clients carry their session. */
 export interface ServiceSession {
   readonly service: ServiceKey;
-  /** `cookie:NAME` or `header:NAME`. */
+  /** Where requests carry the session: `cookie:NAME` or `header:NAME`. */
   readonly field: string;
 }
 
@@ -70,7 +70,7 @@ export interface XdsResource {
   readonly name: string;
   /** Derived from the content, so equal content has the same version at every replica. */
   readonly version: string;
-  /** `version` as a number. */
+  /** The `version` field as a number. */
   readonly hash: bigint;
   readonly body: Uint8Array;
 }

@@ -56,8 +56,9 @@ function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetec
 }
 
 /**
- * The health statuses at which an endpoint keeps its sessions. `UNHEALTHY` means ejected here, because unhealthy
- * endpoints are never listed. It is included so that one user's errors do not move other users' sessions.
+ * The health statuses in which an endpoint keeps its sticky sessions. Weir never lists unhealthy endpoints, so
+ * `UNHEALTHY` means ejected. Ejected endpoints are included so that one user's errors do not move other users'
+ * sessions.
  */
 const SESSIONS_STAY = {
   statuses: [
@@ -78,7 +79,7 @@ function commonConfig({ maxLoad, session }: Balancing): Cluster["commonLbConfig"
   };
 }
 
-/** Disables the active request bias, with which Envoy would send too little to endpoints with large weights. */
+/** Disables Envoy's active request bias, which would send too few requests to endpoints with large weights. */
 const BY_WEIGHT: Cluster["lbConfig"] = {
   $case: "leastRequestLbConfig",
   value: { activeRequestBias: { defaultValue: 0, runtimeKey: "weir.active_request_bias" } },

@@ -10,8 +10,8 @@ import { msToDuration } from "../../../../shared/wire/duration.ts";
 const NO_LIMIT = 4_294_967_295;
 
 /**
- * Replaces Envoy's default of three concurrent retries. Unlike an agent, Envoy also counts retries of requests that
- * were never sent, so the budget must cover all requests to one crashed instance out of two.
+ * Replaces Envoy's default limit of three concurrent retries. Unlike an agent, Envoy also counts retries of unsent
+ * requests. So if one of two instances crashes, the budget must cover every request to that instance.
  */
 const RETRY_BUDGET = { budgetPercent: { value: 100 }, minRetryConcurrency: 1_000 };
 
@@ -43,7 +43,7 @@ export const ENVOY_OUTLIERS: OutlierDetection = {
   consecutive5xx: FAILURES,
   // Envoy checks for expired ejections only at this interval.
   interval: msToDuration(1_000),
-  // Envoy counts the endpoint to be ejected too, so it can eject one of two or three endpoints, but not the only one.
+  // Envoy includes the next ejection in this limit. It can eject one of two or three endpoints, but not a lone one.
   maxEjectionPercent: 50,
   failurePercentageThreshold: undefined,
   enforcingFailurePercentage: undefined,

@@ -52,7 +52,7 @@ interface Translation {
   readonly action: RouteAction;
 }
 
-/** Without rules, all calls go to a single cluster. */
+/** Encodes a route configuration. If the service has no route rules, all calls go to a single cluster. */
 export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Uint8Array {
   const { name, cluster, hashOn, routing } = content;
   const action: RouteAction = {

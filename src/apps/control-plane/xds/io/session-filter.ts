@@ -22,7 +22,7 @@ export function sessionFilter(session: ServiceSession | undefined): Any {
 
 function stateOf({ service, field }: ServiceSession): TypedExtensionConfig {
   const [kind, name = ""] = field.split(":", 2);
-  // xDS clients cannot read the agents' session tokens, so they need their own cookie to avoid overwrites.
+  // xDS clients get a separate cookie. They cannot read an agent's session cookie, and would overwrite it.
   const cookie = { name: `${serviceCookie(name, service)}.xds`, path: "/" };
   const typedConfig =
     kind === "header"

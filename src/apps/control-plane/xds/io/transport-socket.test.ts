@@ -38,7 +38,7 @@ function withOrders(mode: "permissive" | "strict", ...instances: object[]) {
   return secured;
 }
 
-test("a gRPC client gets the server identity as a SAN matcher, and no TLS field that it rejects", () => {
+test("a gRPC client's TLS settings verify the server's identity with a SAN matcher", () => {
   const { plane } = withOrders("permissive", MARKED);
   const { commonTlsContext } = tlsOf(clusterOf(aClient(plane, "gRPC Go")).transportSocket) ?? {};
   expect(commonTlsContext).toMatchObject({
@@ -50,7 +50,7 @@ test("a gRPC client gets the server identity as a SAN matcher, and no TLS field 
 });
 
 test.each(["gRPC Go", "envoy"])(
-  "%s gets no TLS settings without a certificate source",
+  "the client %s gets no TLS settings if it has no client certificate",
   (userAgent) => {
     const { plane } = withOrders("strict", MARKED);
     aClient(plane, userAgent);
@@ -61,7 +61,7 @@ test.each(["gRPC Go", "envoy"])(
   },
 );
 
-test("gRPC uses plaintext if some endpoints lack mTLS, and only the mTLS endpoints in strict mode", () => {
+test("in strict mode, a gRPC client receives only the endpoints that accept mutual TLS", () => {
   const { plane, setMode } = withOrders("permissive", MARKED, {});
   const client = aClient(plane, "gRPC Go");
   expect(clusterOf(client).transportSocket).toBeUndefined();

@@ -76,8 +76,8 @@ const BARE: CommonTlsContext = {
 const UP_TO_1_3 = { tlsMaximumProtocolVersion: TlsProtocol.TLSv1_3 };
 
 /**
- * Returns the TLS settings for gRPC libraries. They use one transport per cluster, so mutual TLS needs every endpoint
- * to accept it. They reject `tls_params` and SDS, and ignore `match_typed_subject_alt_names`, so
+ * Returns the TLS settings for gRPC libraries. These libraries use one transport per cluster, so every endpoint must
+ * accept mutual TLS. They reject `tls_params` and SDS, and ignore `match_typed_subject_alt_names`. So
  * `match_subject_alt_names` must verify the service.
  */
 export function grpcTransportSockets(tls: ClusterTls | undefined): Sockets {

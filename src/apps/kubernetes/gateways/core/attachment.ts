@@ -20,7 +20,7 @@ export interface GatewayPlan {
   /** Why the whole Gateway is rejected, regardless of its listeners. */
   readonly refusal: Problem | undefined;
   readonly listeners: readonly Listener[];
-  /** The Route document of each port that has a served listener. */
+  /** The Weir Route for each port that has a served listener. */
   readonly documents: ReadonlyMap<number, RouteDocument>;
 }
 
@@ -102,7 +102,7 @@ function hostsOf({ spec }: Route): readonly string[] {
   return spec.hostnames?.length ? spec.hostnames : ["*"];
 }
 
-/** Intersects `own` with each of `hosts`, and returns the narrower hostname of each overlapping pair. */
+/** For each of `hosts` that overlaps with the hostname pattern `own`, returns the narrower of the two. */
 function sharedHosts(own: string, hosts: readonly string[]): string[] {
   return hosts.flatMap((host) => {
     if (coversHost(own, host)) return host;

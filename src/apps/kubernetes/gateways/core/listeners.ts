@@ -26,7 +26,7 @@ export const SERVICE_TYPE_ANNOTATION = "weir.mesh/service-type";
 
 export interface Listener {
   readonly spec: ListenerSpec;
-  /** A name, `*.example.com` or `*`. */
+  /** The listener's hostname: an exact name, `*.example.com` or `*`. */
   readonly host: string;
   /** The accepted route kinds. */
   readonly kinds: readonly string[];

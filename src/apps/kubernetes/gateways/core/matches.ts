@@ -21,7 +21,7 @@ function callOf({ type, service, method }: Extract<RouteMatch["method"], object>
   return { path: { regex: `/(?:${unanchored(service)})/(?:${unanchored(method)})` } };
 }
 
-/** Strips `^` and `$`, which cannot match inside the path. Each expression must match its whole segment anyway. */
+/** Strips `^` and `$`, because the expression is embedded in a longer one. It still matches a whole path segment. */
 function unanchored(source: string | undefined): string {
   return source?.replace(/^\^|\$$/g, "") || "[^/]+";
 }

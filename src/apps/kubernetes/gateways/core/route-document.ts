@@ -1,7 +1,7 @@
 import type { RouteSpec, RuleSpec } from "../../../../routing/core/route-spec.ts";
 import type { TranslatedRoute } from "./rules.ts";
 
-/** A resource holds 256 KiB. The remainder is reserved for the final 404 rule, with the hosts of up to 64 listeners. */
+/** A resource holds 256 KiB. This limit leaves room for the final 404 rule with the hosts of up to 64 listeners. */
 const MAX_BYTES = 236 * 1_024;
 
 /** Bytes reserved per rule for a comma and a numeric name suffix. */
@@ -51,7 +51,7 @@ export class RouteDocument {
       taken.add(name);
       return { ...rule, name };
     });
-    // The Gateway API forbids sending the traffic share of an empty backend to other backends.
+    // The Gateway API forbids moving the traffic share of a backend without endpoints to other backends.
     return { managedBy, whenEmpty: "fail", rules };
   }
 }

@@ -67,7 +67,7 @@ test.each([
   [{ method: "Get" }, { path: { regex: "/(?:[^/]+)/(?:Get)" } }],
   [{ type: "RegularExpression", service: "^a|b$" }, { path: { regex: "/(?:a|b)/(?:[^/]+)" } }],
 ])(
-  "the gRPC match %o translates to %o, and an invalid backend responds with 503",
+  "the GRPCRoute method match %o translates to the Weir match %o",
   (method, match) => {
     const rule = ruleOf({ matches: [{ method }], ...aRuleForServices("none") }, "GRPCRoute");
     expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });

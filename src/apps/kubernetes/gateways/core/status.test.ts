@@ -79,7 +79,7 @@ test.each([
     httpsListener("good", { allowedRoutes: { kinds: [{ group: "x", kind: "HTTPRoute" }] } }),
     `ResolvedRefs=False/InvalidRouteKinds ${OFF}`,
   ],
-])("the listener %j reports the problem conditions %j", (listener, wanted) => {
+])("the status of the listener %j has the failed conditions %j", (listener, wanted) => {
   const grants = [aGrant("Gateway", "Secret", "good")];
   expect(
     faults(statusOf(aGateway([listener, HTTP_LISTENER]), {}, { grants }).listeners[0]?.conditions),
@@ -121,13 +121,13 @@ test.each([
     "Programmed=False/NoResources",
   ],
 ])(
-  "the Gateway %j with the workload state %j reports the problem conditions %j",
+  "the status of the Gateway %j with the workload %j has the failed conditions %j",
   (gateway, provisioned, wanted) => {
     expect(faults(statusOf(gateway, provisioned).conditions)).toBe(wanted);
   },
 );
 
-test("a Gateway stays Programmed during a pod rollout that no Gateway change caused", () => {
+test("a Gateway stays Programmed while its pods are replaced without a change to the Gateway", () => {
   const gateway = { ...aGateway(), status: statusOf(aGateway()) };
   expect(statusOf(gateway, { deployment: aDeployment({ replicas: 3 }) })).toEqual(gateway.status);
 });
@@ -160,7 +160,7 @@ test("a GatewayClass with parametersRef is rejected, and so are its Gateways", (
   );
 });
 
-test("a route status update keeps other controllers' entries, and the transition times of unchanged conditions", () => {
+test("updating a route's status keeps the entries of other controllers", () => {
   const statusAt = (route: Route, now: string) =>
     routeStatus(
       route,

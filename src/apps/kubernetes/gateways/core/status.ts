@@ -189,7 +189,7 @@ function listenerConditions(
   ];
 }
 
-/** A change to the Gateway must reach all pods before it is Programmed. Other rollouts (a new image) do not count. */
+/** Returns why a Gateway is not Programmed yet. Waits only for pod rollouts that a change to the Gateway caused. */
 function whyPending(
   { gateway }: GatewayPlan,
   { deployment, problem }: ProvisionedWorkload,

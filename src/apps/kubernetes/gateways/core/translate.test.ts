@@ -72,7 +72,7 @@ describe("a request is routed by the most specific listener on its port", () => 
   );
 });
 
-test("among equal matches the oldest route wins, then the first by name, regardless of input order", () => {
+test("when several routes match a request equally well, the oldest route wins", () => {
   const routes = [
     since(2021, aRoute("a", [aRuleForServices("a")])),
     since(2020, aRoute("c", [aRuleForServices("a")])),
@@ -146,7 +146,7 @@ describe("unsupported rules", () => {
       "linear time",
     ],
   ])(
-    "an unsupported rule with %j is reported in the status, and fails its requests",
+    "requests that match an unsupported rule with %j get status 500",
     (fields, text) => {
       const rule = at("/x", { ...aRuleForServices("a"), ...fields });
       const route = aRoute("web", [aRuleForServices("b"), rule]);
@@ -184,7 +184,7 @@ test.each([
     false,
   ],
 ])(
-  "a listener with allowed namespaces %j accepts a route from another namespace: %s",
+  "a listener's allowed namespaces %j decide whether a route from another namespace is accepted (%s)",
   (namespaces, isTaken) => {
     const gateways = [aGateway([{ ...HTTP_LISTENER, allowedRoutes: { namespaces } }])];
     const { refusal } =
@@ -193,7 +193,7 @@ test.each([
   },
 );
 
-test("a parent that rejects a route reports the reason, and other controllers' parents get no status", () => {
+test("a route's status gives the reason why a Gateway rejected the route", () => {
   const reasonOf = (spec: Partial<Route["spec"]>, objects: ClusterObjects = {}) =>
     verdictOf(aRoute("web", [aRuleForServices("a")], spec), objects)?.refusal?.reason;
   const hostnames = ["a.example.com"];
@@ -270,7 +270,7 @@ describe("a route whose parent is a Service", () => {
     [{ ...OF_A, hostnames: ["a"] }, [], "leave hostnames out"],
     [OF_A, ["shop/a"], "another author"],
   ])(
-    "a route to a Service is rejected if its spec is %j and other authors own the Weir Routes %j",
+    "a route with the spec %j cannot attach to a Service while the Weir Routes %j have other authors",
     (spec, foreign, text) => {
       const route = aRoute("web", [aRuleForServices("b")], spec);
       const { verdicts, documents } = translateObjects({ routes: [route], services, foreign });

@@ -25,7 +25,7 @@ function workloadFor(gateway: Gateway) {
   });
 }
 
-test("a Gateway's pods get valid `weir gateway` settings, and the certificates of valid listeners", () => {
+test("a Gateway's Deployment runs `weir gateway` with the ports and certificates of the valid listeners", () => {
   const listeners = [
     httpsListener("other/good", { hostname: "a.example.com" }),
     httpsListener("good"),
@@ -58,7 +58,7 @@ test("a Gateway's pods get valid `weir gateway` settings, and the certificates o
   expect(workloadFor(aGateway([httpsListener("bad")]))).toEqual({});
 });
 
-test("a workload object is up to date despite added defaults, but not after a field was removed", () => {
+test("a Gateway's Service counts as up to date when the API server has only added defaults", () => {
   const [plain, labelled] = [{}, { labels: { team: "blue" } }].map(
     (infrastructure) => workloadFor(aGateway([HTTP_LISTENER], { infrastructure })).Service,
   );

@@ -143,7 +143,7 @@ function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: b
   };
 }
 
-/** Builds the pods' settings without route rules or certificate contents, whose changes must not replace pods. */
+/** Builds the gateway pods' settings. Omits route rules and certificate contents, so their changes restart no pods. */
 function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
   const { namespace } = gateway.metadata;
   const ports = [...documents.keys()].map((port) => {

@@ -57,7 +57,7 @@ describe("an injected pod", () => {
     });
   });
 
-  it("an injected pod delays the program's SIGTERM for a drain of at most half the grace period", () => {
+  it("an injected pod drains before its program gets SIGTERM, for at most half the grace period", () => {
     const { agent, app, settings } = injected(aPod({ app: { lifecycle: {} } }));
     expect(agent.lifecycle.preStop.exec.command).toContain(settings.sidecar.leaveFile);
     expect(app.lifecycle.preStop.httpGet).toEqual({
@@ -95,7 +95,7 @@ describe("an injected pod", () => {
     ]);
   });
 
-  it("an injected pod registers its port and labels, and joins with a token whose audience is Weir", () => {
+  it("an injected pod registers its port and labels", () => {
     const { pod, agent, settings } = injected(aPod());
     expect(settings.instances[0].ports).toEqual([{ name: "web", port: 8080, protocol: "http1" }]);
     expect(settings.instances[0].metadata).toEqual({
@@ -122,7 +122,7 @@ describe("an injected pod", () => {
     { ...CALLER, metadata: {} },
     aPod({ annotations: { upstream: "db:80,cart:8080", capture: "true" } }),
     aPod({ annotations: { upstream: "db:80" }, app: { envFrom: [{}] } }),
-  ])("injecting a pod again changes nothing, except for a new image", (pod) => {
+  ])("injecting a pod twice gives the same result as injecting it once", (pod) => {
     const once = injected(pod).pod;
     expect(injected(once)).toMatchObject({ warnings: [] });
     expect(injected(once).pod).toEqual(once);
@@ -158,7 +158,7 @@ describe("an injected pod", () => {
     expect(agent.resources).toEqual({});
   });
 
-  it("the agent's volume is marked safe to evict, and can be disabled", () => {
+  it("the agent's state volume is marked as safe to evict for the cluster autoscaler", () => {
     const given = aPod();
     const annotations = { ...given.metadata?.annotations, [SAFE_TO_EVICT_ANNOTATION]: "cache" };
     const { pod } = injected({ ...given, metadata: { annotations } });
@@ -185,7 +185,7 @@ describe("an injected pod", () => {
     ],
     [{ limits: { cpu: "2", memory: "1Gi" } }, { requests: same, limits: same }],
   ])(
-    "for a pod with the resources %j, the agent's resources preserve quota compliance and the QoS class",
+    "injecting the agent keeps the QoS class of a pod with the resources %j",
     (resources, expected) => {
       const pod = aPod({ app: { resources } });
       expect(injected(pod).agent.resources).toEqual(expected);
@@ -219,7 +219,7 @@ describe("an injected pod", () => {
   });
 
   it.each([{ app: { readinessProbe: {} } }, { spec: { readinessGates: [{}] } }])(
-    "a pod with %j needs the kubelet's readiness status, and gets a warning in a mesh without identities",
+    "the agent of a pod with %j takes the pod's readiness from the kubelet",
     (given) => {
       const { settings, warnings } = injected(aPod(given));
       expect([settings.sidecar.needsKubelet, warnings]).toEqual([true, []]);
@@ -264,7 +264,7 @@ describe("a pod with only the agent label", () => {
     [[aService("a", [grpc, { name: "http", port: 81 }])], "exactly one of its TCP ports"],
     [[aService("a", [{ port: 5432 }])], "nothing says what its port 5432 speaks"],
   ])(
-    "a pod stays unregistered with a warning when the Services %j are ambiguous",
+    "a pod is not registered, and gets a warning, if its Services %j are ambiguous",
     (services, why) => {
       expect(outcome(services)).toContain(why);
     },
@@ -309,7 +309,7 @@ describe("a pod with upstreams", () => {
   const variable = (app: Container, name: string) =>
     app.env?.find((one) => one.name === name)?.value;
 
-  it("upstreams become hostAliases, and a low upstream port needs no privileged container", () => {
+  it("injection adds a hostAlias for each upstream", () => {
     const given = aPod({ annotations: { upstream: "postgres:5432, web.edge:80" } });
     const { pod, settings } = injected(given, { ...TARGET, namespace: "shop" });
     expect(settings.upstream).toEqual(["postgres:5432", "web.edge:80"]);
@@ -334,7 +334,7 @@ describe("a pod with upstreams", () => {
     expect(pod.spec.initContainers).toHaveLength(1);
   });
 
-  it("an upstream on the pod's own port is reachable only through the proxy, so the pod never calls itself", () => {
+  it("a pod does not call itself when an upstream has the same port as the pod", () => {
     const annotations = { upstream: "cart:8080" };
     const { pod, warnings } = injected(aPod({ annotations }));
     expect(pod.spec.hostAliases).toEqual([
@@ -346,7 +346,7 @@ describe("a pod with upstreams", () => {
     );
   });
 
-  it("with capture, only an init container that exits before the agent starts gets NET_ADMIN", () => {
+  it("with traffic capture enabled, only the capture init container gets NET_ADMIN", () => {
     const { pod, agent, warnings } = injected(
       aPod({ annotations: { upstream: "cart:8080", capture: "true" } }),
     );

@@ -18,9 +18,9 @@ export const RESTRICTED_SECURITY_CONTEXT = {
 } as const;
 
 /**
- * The agent runs as the pod's user, because a policy may require that. It runs as the image's user in two cases.
- * Without a volume, only that user can write the state. In a shared process namespace, the pod's user could read the
- * agent's key.
+ * The agent runs as the pod's user, which a policy may require. In two cases, it runs as the image's user instead:
+ * without a volume, because only the image's user can write the state; and in a shared process namespace, because the
+ * pod's user could read the agent's key.
  */
 export function agentSecurity({ spec }: Pod, hasVolume: boolean) {
   const user = spec.securityContext?.runAsUser || spec.containers[0]?.securityContext?.runAsUser;

@@ -9,7 +9,7 @@ import {
 /** The kubelet's probe headers. Programs use them to exempt probes from authentication and logging. */
 const KUBELET_HEADERS = { "user-agent": "kube-probe/1.30", accept: "*/*" };
 
-/** The limit of the agent's `rise` and `fall`. */
+/** The maximum for the agent's `rise` and `fall` probe thresholds. */
 const MAX_THRESHOLD = 100;
 
 export interface PodProbes {

@@ -10,8 +10,8 @@ const CPU_LIMIT = { least: 100, most: 500, guaranteed: 250 };
 const GUARANTEED_MEMORY = "256Mi";
 
 /**
- * The agent's default resources for a pod. They preserve what quotas and the pod's QoS class depend on: a CPU limit on
- * every container, and requests that equal the limits.
+ * Returns the agent's default resources for a pod. Quotas and QoS classes may require a CPU limit on every container,
+ * or requests equal to limits. If the pod has these properties, the agent gets them too.
  */
 export function agentResources(pod: Pod): Resources {
   // If the pod has pod-level resources, the agent gets none: container requests must fit within the pod's.

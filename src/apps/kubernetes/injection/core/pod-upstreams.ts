@@ -12,7 +12,7 @@ export interface PodUpstreams {
   readonly edits: readonly Edit[];
   /** The upstream names that have a listener. */
   readonly names: readonly string[];
-  /** The `host:port` of each upstream without a listener, which is reachable only through the proxy. */
+  /** The `host:port` of each upstream that has no listener. Such an upstream is reachable only through the proxy. */
   readonly proxyOnly: readonly string[];
 }
 

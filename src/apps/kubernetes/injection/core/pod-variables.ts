@@ -47,7 +47,7 @@ export function podVariables(
     throw injectionError(
       `the pod listens on the port of the upstream ${proxyOnly[0]}, so ${name} can reach that only with the agent as its proxy. Set weir.mesh/proxy: "true" if it needs no other proxy, or weir.mesh/capture: "true"`,
     );
-  // Upstream names must bypass any other proxy, which cannot resolve them.
+  // Upstream names must bypass the container's own proxy, because that proxy cannot resolve them.
   const direct = isWhole ? [] : names.filter((one) => !given["no_proxy"]?.split(",").includes(one));
   const excepted = direct.length === 0 ? {} : noProxyVariablesWith(given, direct);
   const wanted = { WEIR_AGENT: AGENT_URL, ...excepted, ...proxiesOf({ ...given, ...excepted }) };

@@ -77,7 +77,7 @@ export interface ContainerPort {
   readonly protocol?: string;
 }
 
-/** One step of a JSON Patch (RFC 6902), with its path in parts. `add` at an index inserts. */
+/** One operation of a JSON Patch (RFC 6902), with its path split into segments. `add` at an array index inserts. */
 export interface Edit {
   readonly op: "add" | "replace";
   readonly path: readonly (string | number)[];

@@ -12,15 +12,14 @@ const APP_PROTOCOLS: Readonly<Record<Protocol, string>> = {
   tcp: "tcp",
 };
 
-/** @param patterns `NAMESPACE/SERVICE` or `NAMESPACE/*` */
+/** @param patterns each pattern has the form `NAMESPACE/SERVICE` or `NAMESPACE/*` */
 export function matchesExportPattern(patterns: readonly string[], key: ServiceKey): boolean {
   return patterns.includes(key) || patterns.includes(`${splitServiceKey(key).namespace}/*`);
 }
 
 /**
- * Returns the ports for a Service that the controller created. Existing ports stay, because clients rely on them, and
- * each new port name adds a port. The first port is 80 unless it is plain TCP, because instances' ports may differ and
- * change.
+ * Returns the ports for a Service that the controller created. Existing ports stay, because clients rely on them. Each
+ * new port name adds a port. Instance ports may differ and change, so the first port is 80, unless it is plain TCP.
  */
 export function createdPorts(
   present: readonly KubernetesPort[],

@@ -31,7 +31,7 @@ function exported(endpoints: Endpoint[], ports: KubernetesPort[] = [{ name: "htt
   return { slices, problems, texts: texts.sort() };
 }
 
-test("instances are grouped by address type and port numbers, and host names are resolved", () => {
+test("exported instances are grouped into EndpointSlices by address type and port numbers", () => {
   const endpoints = [at("192.0.2.1"), at("192.0.2.2", { ports: [http(9000)] }), at("vm.test")];
   expect(exported(endpoints).texts).toEqual([
     "IPv4 http:8080 192.0.2.1,192.0.2.7",
@@ -86,7 +86,7 @@ test("exported slices have at most 100 endpoints, and removing an endpoint chang
   expect(contents(all.slice(1)).filter((one) => !before.includes(one))).toHaveLength(1);
 });
 
-test("pods and instances imported from this cluster are not exported back to it", () => {
+test("instances that come from this Kubernetes cluster are not exported back to the cluster", () => {
   const marked = (key: string, value: string) =>
     at("192.0.2.1", { metadata: new Map([[key, value]]) });
   const foreign = marked("kubernetes.cluster", "west");
@@ -94,7 +94,7 @@ test("pods and instances imported from this cluster are not exported back to it"
   expect(nonKubernetesEndpoints(all, "east")).toEqual([foreign]);
 });
 
-test("a created Service uses port 80 for its first HTTP port, and keeps its existing port numbers", () => {
+test("a Service that the controller creates exposes its first HTTP port as port 80", () => {
   const db: Port = { name: "db", port: 5432, protocol: "tcp" };
   const textOf = (ports: readonly KubernetesPort[] = []) =>
     ports.map(({ name, port, appProtocol }) => `${name}:${port} ${appProtocol}`);

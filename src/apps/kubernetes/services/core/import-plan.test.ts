@@ -119,7 +119,7 @@ test.each([
   expect(ports.map(({ name, protocol }) => `${name} ${protocol}`).join()).toBe(expected);
 });
 
-test("imported ports follow the Service's order, and are merged from all slices that list the address", () => {
+test("an imported instance has the ports of all EndpointSlices that list its address", () => {
   const cluster = new Cluster()
     .service(aService("shop", undefined, { ports: [{ name: "b" }, { name: "a" }] }))
     .slice(aSlice("shop-a", "p1", [{ name: "a", port: 1 }]))
@@ -130,7 +130,7 @@ test("imported ports follow the Service's order, and are merged from all slices 
   ]);
 });
 
-test("a slice change updates only the changed endpoint, and a pod that moves between slices stays imported", () => {
+test("a pod stays imported when it moves between EndpointSlices", () => {
   const cluster = new Cluster().slice(aSlice("shop-a", "p1 p2"));
   cluster.changeCount = 0;
   cluster.slice(aSlice("shop-a", "p1 p2!"));
@@ -152,7 +152,7 @@ test("a terminating pod is imported only while it is serving", () => {
   expect(cluster.list).toEqual(["p1@east 192.0.2.1:8080 terminating"]);
 });
 
-test("a pod with two addresses is one instance, at the address of the Service's first family", () => {
+test("a dual-stack pod is imported once, with the address of the Service's first IP family", () => {
   const endpoints = [{ addresses: ["2001:db8::1"], targetRef: { kind: "Pod", name: "p1" } }];
   const cluster = new Cluster()
     .slice({ ...aSlice("shop-6", ""), addressType: "IPv6", endpoints })
@@ -181,7 +181,7 @@ test("a pod with its own agent is not imported, even if its slice arrives before
   expect([cluster.list, cluster.problems]).toEqual([[], []]);
 });
 
-test("an endpoint whose pod does not appear is imported after 2 s, and gets its labels later", () => {
+test("an endpoint is imported without labels after 2 s if its pod is still unknown", () => {
   const cluster = new Cluster().slice(aSlice("shop-a", "p3"));
   cluster.plan.endWaits(2_000);
   expect(cluster.list).toEqual(["p3@east 192.0.2.3:8080 ready"]);
@@ -207,7 +207,7 @@ test("the import plan reports a reason for each skipped Service or endpoint", ()
   );
 });
 
-test("an imported instance's hash ignores the weight, and ignores a drain unless the pod is terminating", () => {
+test("an imported instance counts as changed if its pod is terminating but the instance is not yet draining", () => {
   const { instances } = new Cluster().slice(aSlice("shop-a", "p1 p2!"));
   const alike = [...instances.values()].map((instance) =>
     (["healthy", "draining"] as const).map(

@@ -20,7 +20,7 @@ const POD_WAIT_MS = 2_000;
 /** If two slices list the same pod name, as during a pod replacement, the lower rank wins. */
 const RANKS = { ready: 0, "not-ready": 1, terminating: 2 };
 
-/** Separates address and port in the name of an additional server. Pod names never contain this character. */
+/** Separates address and port in the instance name if servers share an address. No pod name has this character. */
 const PORT_MARK = "_";
 
 interface Listing {
@@ -28,7 +28,7 @@ interface Listing {
   readonly ports: readonly KubernetesPort[];
 }
 
-/** The controller's copy of the cluster. */
+/** The controller's cached view of the Kubernetes cluster. */
 export interface ImportSource {
   readonly cluster: string;
   readonly services: ReadonlyMap<string, KnownService>;
@@ -54,7 +54,7 @@ export class ImportPlan {
   /** The endpoints of imported Services by name, including endpoints that are not registered. */
   readonly #imported = new Map<ServiceKey, Map<string, ImportedEndpoint>>();
   readonly #wanted = new Map<string, ImportedEndpoint>();
-  /** If several servers share an address: the names of all but the first, by the address's `instanceEntryKey`. */
+  /** The instance names of the additional servers at a shared address, keyed by the address's entry key. */
   readonly #further = new Map<string, readonly string[]>();
   readonly #waiting = new Map<string, { service: ServiceKey; name: string; untilMs: number }>();
 
@@ -70,7 +70,7 @@ export class ImportPlan {
     return this.#wanted.size;
   }
 
-  /** `undefined` if the entry should not exist. */
+  /** Returns the instance to register for an entry key, or `undefined` if no instance should exist. */
   instance(entry: string): Instance | undefined {
     const wanted = this.#wanted.get(entry);
     return wanted && importedInstance(wanted);
@@ -117,7 +117,7 @@ export class ImportPlan {
     this.#updateChanged(former, isAlike ? slice : undefined, nowMs);
   }
 
-  /** @param key `NAMESPACE/NAME` */
+  /** @param key the pod's `NAMESPACE/NAME` */
   podChanged(key: string, nowMs: number): void {
     const name = key.slice(key.indexOf("/") + 1);
     const prefix = key.slice(0, -name.length);
@@ -236,8 +236,8 @@ export class ImportPlan {
 }
 
 /**
- * Groups one address's slice entries by server, lowest port first. Two entries belong to different servers if they map
- * the same port name to different numbers.
+ * Groups the slice entries of one address by server, lowest port first. Two entries belong to different servers if they
+ * map the same port name to different numbers.
  */
 function byServer(listings: readonly Listing[]): Listing[][] {
   const differ = (one: Listing, other: Listing): boolean =>

@@ -98,8 +98,8 @@ export function isTerminating({ metadata }: Pick<Endpoint, "metadata">): boolean
 }
 
 /**
- * Returns a hash that is equal for an instance and its registered endpoint. For a terminating instance, the hashes
- * match only once the endpoint is draining.
+ * Returns a hash that is equal for an instance and its registered endpoint. If the instance is terminating, the hashes
+ * are equal only after the endpoint has started draining.
  */
 export function instanceContentHash(one: Instance | Endpoint): string {
   const lacksDrain = "state" in one && one.state !== "draining" && isTerminating(one);
