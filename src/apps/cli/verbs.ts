@@ -15,7 +15,7 @@ export interface Verb {
   readonly name: string;
   /** Empty for a hidden verb that only completion scripts use. */
   readonly description: string;
-  /** Marks a read-only command, which may use a local agent's control plane if none is configured. */
+  /** Marks a read-only command. If no server is configured, such a command may use a local agent's control plane. */
   readonly findsServer?: true;
   /** Imports the command on demand, so that other commands do not load its dependencies. */
   readonly load: () => Promise<DefineVerb>;

@@ -74,17 +74,17 @@ function snapshot(...upserts: Endpoint[]): EndpointsUpdate {
   return update({ kind: "snapshot", upserts });
 }
 
-test("WatchView reports endpoints in the first snapshot as \"already registered\", and later ones as \"registered\"", () => {
+test("`weir watch` marks only the endpoints of the first snapshot as \"already registered\"", () => {
   expect(notes(view.apply(snapshot(endpoint("a"))))).toEqual(["+a already registered"]);
   expect(notes(view.apply(update({ upserts: [endpoint("b")] })))).toEqual(["+b registered"]);
 });
 
-test("WatchView reports endpoints of an initially absent service as newly registered", () => {
+test("`weir watch` reports an endpoint as newly registered if its service did not exist at the start", () => {
   view.apply(update({ kind: "absent", exists: false }));
   expect(notes(view.apply(update({ upserts: [endpoint("a")] })))).toEqual(["+a registered"]);
 });
 
-test("a removal event includes the reason", () => {
+test("`weir watch` reports the reason for an endpoint's removal", () => {
   view.apply(snapshot(endpoint("a")));
   const events = view.apply(update({ removals: [removal("a", "expired")] }));
   expect(notes(events)).toEqual(["-a expired"]);
@@ -116,7 +116,7 @@ test("after a reconnection, WatchView reports only the differences in the new sn
   expect(notes(events)).toEqual(["-c no longer listed", "~b weight 100 -> 1", "+d registered"]);
 });
 
-test("WatchView reports no removals for missing endpoints while the server is unsettled", () => {
+test("`weir watch` does not report a missing endpoint as removed while the server is unsettled", () => {
   view.apply(snapshot(endpoint("a")));
   expect(view.apply(update({ kind: "snapshot", settled: false }))).toEqual([]);
   expect(view.apply(update({ kind: "absent", settled: false }))).toEqual([]);
@@ -130,7 +130,7 @@ test("WatchView reports a chunked snapshot after its last chunk", () => {
   expect(notes(view.apply(last))).toEqual(["+a already registered", "+b already registered"]);
 });
 
-test("with a label filter, an endpoint that loses the label is reported as removed", () => {
+test("`weir watch` with a label filter reports an endpoint as removed when it loses the label", () => {
   const labelled = new Map([["version", "v2"]]);
   view = viewOf(labelled);
   const events = view.apply(
@@ -142,7 +142,7 @@ test("with a label filter, an endpoint that loses the label is reported as remov
   ]);
 });
 
-test("a superseded process is reported as a removal followed by an addition", () => {
+test("`weir watch` reports a replaced process as a removal followed by an addition", () => {
   view.apply(snapshot(endpoint("a")));
   const upserts = [endpoint("a", { registrationId: "r2" as RegistrationId, hash: 2n })];
   const events = view.apply(update({ upserts, removals: [removal("a", "superseded")] }));

@@ -60,7 +60,7 @@ describe("watch", () => {
     expect(await ended).toBe(2);
   });
 
-  test("`weir watch` reports each kind of error once per outage, and reports the reconnection", async () => {
+  test("`weir watch` prints each kind of error only once per outage", async () => {
     const ended = cli.run("watch --all");
     await settled();
     cli.watches.last.welcome();

@@ -32,7 +32,7 @@ interface WatchOptions extends ConnectionOptions {
 const SIGNS = { added: "+", changed: "~", removed: "-" } as const;
 const COLOURS = { added: "green", changed: "yellow", removed: "red" } as const;
 
-/** Drains never wait for this command. */
+/** Defines `weir watch`. Drains never wait for this command to acknowledge an update. */
 export function defineWatch(
   command: Command,
   context: CliContext,

@@ -3,7 +3,7 @@ import type { InstanceListing } from "../../api/control-plane-api.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { waitForHealthyInstances } from "./when-healthy.ts";
 
-test("waitForHealthyInstances ignores an instance that other replicas have not received, and its error explains why", async () => {
+test("waitForHealthyInstances does not count an instance that has not reached the other replicas", async () => {
   let nowMs = 0;
   const clock: Clock = {
     nowMs: () => nowMs,

@@ -69,7 +69,7 @@ export interface ControlPlaneOptions {
   readonly peers?: () => readonly ReplicaAddress[];
   /** Mean age at which streams are asked to move to another replica, if there is one. */
   readonly streamAgeMs?: number;
-  /** The replication progress per origin replica, sent with every response. Default: read from the cluster. */
+  /** Returns how far this replica has applied each replica's changes. Sent to clients. Default: ask the cluster. */
   readonly positions?: () => readonly OriginPosition[];
   /** Omitted for a standalone replica. */
   readonly cluster?: ClusterOptions;
@@ -117,7 +117,7 @@ export function assembleReplica(
   const cluster: Cluster | undefined =
     options.cluster &&
     new Cluster(options.cluster, { ...deps, store, hasResources, clusterClock: sharedClock });
-  // Registered after the cluster's observer, so that the cluster's end-of-batch changes are published with the batch.
+  // Discovery must observe after the cluster, so that it publishes changes that the cluster adds at a batch's end.
   registry.observe(discovery);
   if (cluster !== undefined) registry.observe(partitionRepublisher(registry.records, discovery));
   const events = new MeshEvents(clock);
@@ -131,7 +131,7 @@ export function assembleReplica(
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
-  // Do not wait until settled: that includes the longest restored lease (up to 5 min), which adds no instance.
+  // Settling also waits for the longest restored lease (up to 5 min). That extra wait adds no instances, so skip it.
   const reconnectedAtMs = clock.nowMs() + (options.settleAfterMs ?? DEFAULT_SETTLE_AFTER_MS);
   const hasKnownAll = (): boolean =>
     discovery.isSettled || (discovery.isRestored && clock.nowMs() >= reconnectedAtMs);
@@ -256,7 +256,7 @@ function encoderOf(
   };
 }
 
-/** Seeds the jitter with the epoch, which differs for each start but is reproducible in a simulation. */
+/** The epoch seeds the random jitter, because it differs between runs but is reproducible in a simulation. */
 function newTurnover(
   { clock, streamAgeMs }: ControlPlaneOptions,
   epoch: number,

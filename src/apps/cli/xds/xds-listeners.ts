@@ -95,7 +95,7 @@ function ownRoutes(name: string, routes: readonly GatewayRoute[]): object {
     ],
     route_config: {
       name,
-      // The clusters arrive later through xDS.
+      // Skip validation, because the clusters arrive later through xDS.
       validate_clusters: false,
       virtual_hosts: hosts.map((host) => ({
         name: host,
@@ -145,7 +145,7 @@ function routesFor(host: string, routes: readonly GatewayRoute[]): GatewayRoute[
   );
 }
 
-/** Retry conditions in which the upstream has not processed the request. */
+/** Envoy's retry conditions for failures that occur before the upstream processes the request. */
 const UNPROCESSED = "connect-failure,refused-stream,reset-before-request";
 
 /** Matches idempotent HTTP methods. Source: RFC 9110, 9.2.2. */
@@ -191,7 +191,7 @@ const RETRY_ON_OTHER_INSTANCE = {
       },
     },
   ],
-  // Allow many attempts to pick another host: a dead instance has the fewest requests, so it wins most picks.
+  // Let Envoy pick a host many times, because most picks choose a dead instance: it has the fewest requests.
   host_selection_retry_max_attempts: 200,
   // The last attempt goes to a backup, if there is one.
   retry_priority: {

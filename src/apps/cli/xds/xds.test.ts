@@ -33,7 +33,7 @@ test("if the control plane is unreachable, `weir xds bootstrap` warns and lists 
   expect(cli.said).toContain("was not asked for other replicas: nothing answers there");
 });
 
-test("`weir xds bootstrap` includes certificates, and includes a token only for Envoy", async () => {
+test("`weir xds bootstrap` includes the token only in the file for Envoy", async () => {
   const files = "--ca ca.pem --cert me.pem --key me.key";
   cli.env["WEIR_TOKEN"] = "secret";
   expect(await cli.run(`xds bootstrap ${files}`)).toBe(0);

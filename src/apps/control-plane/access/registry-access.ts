@@ -258,7 +258,7 @@ export class RegistryAccess implements RegistryService {
     };
   }
 
-  /** Creates the change log on first use, so that only servers that keep an index pay for the log. */
+  /** Creates the change log on first use, because only servers that keep an endpoint index need the log. */
   #changeLog(): ChangeLog {
     if (this.#log === undefined) {
       this.#log = new ChangeLog(this.#discovery.version);

@@ -92,7 +92,7 @@ export function resourceAccess(
   };
 }
 
-/** Returns the mesh-wide kinds that the caller may not list. Rights for a namespace do not cover them. */
+/** Returns the mesh-wide resource kinds that the caller may not list. Namespace rights do not cover these kinds. */
 function hiddenKinds(guard: Guard, caller: Principal, { kinds }: Resources): string[] {
   return kinds
     .filter(

@@ -24,7 +24,7 @@ import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
 
-/** Fits a UUID. The length is limited because a drain message lists up to 1,000 agents. */
+/** Long enough for a UUID. The length is limited because a drain message lists up to 1,000 agents. */
 const MAX_RUN_ID_LENGTH = 64;
 
 export class WatchAccess implements WatchService {
@@ -86,8 +86,8 @@ class GuardedWatch implements WatchSession {
   }
 
   /**
-   * Denies services individually and keeps the stream open, because agents subscribe to any service that their clients
-   * request.
+   * Rejects only the forbidden services and keeps the stream open, because agents subscribe to any service that their
+   * clients request.
    */
   subscribe(requests: readonly SubscriptionRequest[]): readonly SubscriptionRequest[] {
     checkBatchLimit(requests.length, "subscribe.subscriptions");

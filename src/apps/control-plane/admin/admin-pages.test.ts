@@ -32,7 +32,7 @@ test("a server is not ready while it shuts down", () => {
   expect(ask("/readyz", "verbose").body).toContain("[-]serving failing: it is shutting down\n");
 });
 
-test("a replica is ready once it has caught up, and stays so when it falls behind", async () => {
+test("a replica that has caught up with its peers stays ready during a NATS outage", async () => {
   const pair = new ReplicaPair();
   const ask = pagesOf(pair.start("one"));
   expect(ask("/readyz").status).toBe(503);

@@ -105,7 +105,7 @@ export class AdminViews {
     return this.#parts.host.ca;
   }
 
-  /** Newest first. */
+  /** Returns the latest events, newest first. */
   events(count: number): readonly MeshEvent[] {
     return this.#parts.events.latest(count);
   }

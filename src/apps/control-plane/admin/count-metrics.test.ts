@@ -25,7 +25,7 @@ function samples(name: string): string[] {
     .map((line) => line.slice(name.length).trim());
 }
 
-test("expired leases are counted by reason, and all reasons are listed before any lease expires", () => {
+test("the expired-leases metric has a counter for each reason, starting at 0", () => {
   const expired = () => samples("weir_leases_expired_total");
   expect(expired()).toEqual([
     '{reason="silent"} 0',

@@ -58,7 +58,7 @@ test("an /endpoints request with the current version blocks until the next versi
   expect(next?.version).not.toBe(first.version);
 });
 
-test("an /endpoints request returns immediately on a different version, wait=0 or an abort", async () => {
+test("an /endpoints request does not block if its version is outdated or it sets wait=0", async () => {
   const { version } = await ask();
   expect((await ask({ after: "1.1" })).version).toBe(version);
   expect((await ask({ after: version, wait: "0" })).version).toBe(version);

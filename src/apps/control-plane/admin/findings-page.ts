@@ -33,7 +33,7 @@ export function findingsPage(
         service.instanceCount * INSTANCE_COST,
       );
     }
-    // Many rules examine every instance, so a large fleet needs a turn of the event loop for each rule.
+    // Many rules examine every instance, so with many instances the check yields to the event loop between rules.
     const instanceCount = facts.services.reduce((sum, service) => sum + service.instanceCount, 0);
     const results = new Map<Rule, readonly RuleViolation[] | undefined>();
     await pace.each(

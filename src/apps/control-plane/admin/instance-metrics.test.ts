@@ -7,7 +7,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { serverMetrics } from "./metrics.ts";
 
-test("instances are counted by service and state, and an emptied service reports 0 healthy instances", async () => {
+test("instance metrics count by service and state, and show 0 healthy for a service without instances", async () => {
   const plane = aControlPlane(new FakeClock());
   const samples = (name: string) =>
     serverMetrics(plane, plane.admin.status())

@@ -5,7 +5,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 
 type Counts = Map<EndpointState, number>;
 
-/** Every replica counts all instances, so aggregate with max, not sum. */
+/** Every replica counts all instances, so aggregate these metrics across replicas with max, not sum. */
 export function instanceMetrics(
   text: MetricsText,
   services: ReadonlyMap<ServiceKey, RegisteredService>,

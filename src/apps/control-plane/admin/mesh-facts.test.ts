@@ -30,7 +30,7 @@ test("alarm rules do not read the instances of a healthy service", () => {
   expect(read).toHaveBeenCalledOnce();
 });
 
-test("requests for the findings within five seconds share one check", async () => {
+test("the findings page caches its result for five seconds", async () => {
   const { clock, plane } = aPlane();
   const page = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }));
   const ids = async () => (await page()).map(({ id }) => id);
@@ -41,7 +41,7 @@ test("requests for the findings within five seconds share one check", async () =
   expect(await ids()).not.toContain("single-instance");
 });
 
-test("a service's failure count persists while it is idle, and is reset by successful requests", () => {
+test("an idle service keeps its failure count until its requests succeed again", () => {
   const { clock, plane } = aPlane();
   const collector = new AlarmCollector(plane);
   const failedAfter = (succeeded: number, failed: number): number | undefined => {
@@ -75,7 +75,7 @@ test("a service's failure count persists while it is idle, and is reset by succe
   expect([failedAfter(0, 6), failedAfter(6, 0)]).toEqual([6, 0]);
 });
 
-test("the findings check yields to the event loop between rules for a large fleet", async () => {
+test("with many instances, the findings page yields to the event loop between rules", async () => {
   const { plane } = aPlane();
   for (let i = 0; i < 5_000; i++) plane.replica.register(aRegisterInput({ id: `i-${i}` }));
   const check = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }))();

@@ -16,7 +16,7 @@ export function policyPage(
     const body = { balancing: policy?.balancing, revision, changedAtMs, changedBy };
     return { status: 200, body };
   } catch (error) {
-    // An unsynced replica also returns an empty object, because the page shows the policy in force here.
+    // NOT_SYNCED also yields an empty object, because the page shows only the policy that this replica applies.
     if (error instanceof MeshError && ["POLICY_NOT_FOUND", "NOT_SYNCED"].includes(error.code)) {
       return { status: 200, body: {} };
     }

@@ -96,7 +96,7 @@ test.each([
   { says: "/metrics", meshMode: "strict", mode: "permissive", scheme: undefined },
   { says: "/metrics", meshMode: "strict", mark: "", hasIdentity: true, scheme: undefined },
   { says: ":9100", meshMode: "strict", hasIdentity: true, scheme: undefined },
-])("an instance is listed with mutual TLS if the scraper can or must use it: %j", async (row) => {
+])("a scrape target uses mutual TLS if the scraper has a mesh certificate or the service requires one: %j", async (row) => {
   const { says, meshMode, mode, mark = "mesh", hasIdentity = false, scheme } = row;
   const listed = {
     view: { resources: [{ kind: "Access", spec: JSON.stringify({ mode }) }] },

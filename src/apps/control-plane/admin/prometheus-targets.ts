@@ -25,7 +25,7 @@ const METRICS = /^(?::(?:(\d{1,5})|([a-z][a-z0-9-]*)))?(\/[!-~]*)?$/;
 
 const HTTPS = { __scheme__: "https" } as const;
 
-/** The metadata key that marks an instance as a scrape target. Also the only term of the scrape index. */
+/** The metadata key that marks an instance as a scrape target. The index of scrape targets uses the same key. */
 export const SCRAPE_METADATA_KEY = "metrics";
 
 export function createScrapeTargetIndex(): EndpointIndex {

@@ -27,7 +27,7 @@ export interface ReadinessFacts {
   /** Whether the replica still waits for its peers before it serves lists to clients of other registries. */
   readonly awaitsPeers?: boolean;
   readonly status: ServerStatus;
-  /** `undefined` for a replica that runs alone. */
+  /** `undefined` for a standalone replica. */
   readonly cluster: ClusterStatus | undefined;
 }
 

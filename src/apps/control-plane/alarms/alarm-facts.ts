@@ -18,7 +18,7 @@ import { bypassedGuards } from "../routes/core/bypassed-guards.ts";
 import { failingBackends, unknownBackends } from "../routes/core/review.ts";
 import type { AgentConnectionState, MissingAgent } from "./core/missing-agents.ts";
 
-/** How long a drain mutes a service's alarms at most, so that a forgotten drain cannot mute them for ever. */
+/** The maximum time for which a drain mutes a service's alarms, in case an operator forgets the drain. */
 const DRAIN_MUTES_MS = 3_600_000;
 
 export interface AlarmFactsSource extends MeshFactsSource {

@@ -1,7 +1,7 @@
 import { CATALOGUE } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 
-/** The catalogue rules that define an alarm. Each includes the findings of rules that name it in `raises`. */
+/** The catalogue rules that define an alarm. A rule also adds its findings to the alarm that its `raises` names. */
 export const ALARM_RULES = CATALOGUE.flatMap(({ id, severity, title, why, alarm }) => {
   if (alarm === undefined) return [];
   const causes = CATALOGUE.filter((rule) => (rule.raises ?? rule.id) === id);

@@ -18,7 +18,7 @@ import type { AlarmChannel, SendResult } from "./alarm-channel.ts";
 import { Alarms, type AlarmsOptions } from "./alarms.ts";
 import type { AlarmNotice } from "./core/alarm.ts";
 
-/** A channel that records notifications, after first returning each result in `failures`. */
+/** A fake channel. It fails once for each entry in `failures`, and then records the notifications. */
 class TestChannel implements AlarmChannel {
   readonly name = "webhook";
   readonly severity = "warning";
@@ -92,7 +92,7 @@ test("a failing alarm channel is retried, logs the failure once, and loses no no
   ]);
 });
 
-test("a restart does not resend alarms, and earlier alarms are still resolved", async () => {
+test("a restarted replica resolves its earlier alarms without sending them again", async () => {
   const clock = new FakeClock();
   const channel = new TestChannel();
   const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
@@ -112,7 +112,7 @@ test("a restart does not resend alarms, and earlier alarms are still resolved", 
   expect(channel.told).toEqual([`+${ORDERS}`, `-${ORDERS}`]);
 });
 
-test("an expiring root certificate is listed as a problem before the first poll, without starting an alarm", () => {
+test("an expiring root certificate is listed as a problem immediately after startup", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const facts = () => ({
@@ -150,7 +150,7 @@ function aWatchedPair() {
   return { pair, channel, state, one, two };
 }
 
-test("a new leader does not resend the previous leader's alarms, and resolves them", async () => {
+test("a new leader resolves the previous leader's alarms without sending them again", async () => {
   const { pair, channel, state, one } = aWatchedPair();
   await pair.pass(5_000);
   report(one, "unhealthy", 1);
@@ -164,7 +164,7 @@ test("a new leader does not resend the previous leader's alarms, and resolves th
   expect(channel.told).toEqual([`+${ORDERS}`, `-${ORDERS}`]);
 });
 
-test("the last leader sends the alarm for a NATS outage, and the next leader resolves it", async () => {
+test("during a NATS outage, the most recent leader still sends alarms", async () => {
   const { pair, channel, state } = aWatchedPair();
   await pair.pass(5_000);
   pair.network.outage();
@@ -189,7 +189,7 @@ test("without a leader, exactly one replica sends alarms", async () => {
   expect(channel.told).toEqual([`+${ORDERS}`]);
 });
 
-test("the leader sends an alarm for a disconnected agent, unless the agent is connected to another replica", async () => {
+test("the leader sends an alarm for a disconnected agent only if no other replica is connected to that agent", async () => {
   const { pair, channel, one, two } = aWatchedPair();
   await pair.pass(5_000);
   new TestAgent(two, "web").watch().session.closed(false);
@@ -205,7 +205,7 @@ test("the leader sends an alarm for a disconnected agent, unless the agent is co
   expect(channel.told).toEqual([`+${WEB}`, `-${WEB}`]);
 });
 
-test("reconfiguring keeps active alarms, sends them only to new channels, and resolves those of disabled rules", async () => {
+test("after a reconfiguration, active alarms are sent only to the new channels", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const [first, same] = [new TestChannel(), new TestChannel()];

@@ -169,7 +169,7 @@ export class Alarms {
     const wasSending = this.isSending;
     this.isSending = this.#sender.shouldSend(plane.admin.cluster());
     if (this.isSending && !wasSending) this.#takeOver(nowMs);
-    // After losing the sender role, share the sent alarms once more, in case the new sender missed some.
+    // A replica that just stopped being the sender shares its sent alarms again, in case the new sender missed some.
     this.#share(this.isSending || wasSending);
     if (!this.isSending) return;
     const { alarms, found } = this.#tracker;

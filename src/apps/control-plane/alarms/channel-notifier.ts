@@ -18,8 +18,8 @@ export interface ChannelNotifierOptions {
 }
 
 /**
- * Tracks the alarms that one channel has sent, and sends the difference from the active alarms. An undelivered alarm is
- * included in the next attempt, unless it has resolved by then.
+ * Notifies one channel when the active alarms differ from the alarms already sent. An undelivered alarm is included in
+ * the next attempt, unless it has resolved by then.
  */
 export class ChannelNotifier {
   #options: ChannelNotifierOptions;
@@ -62,7 +62,7 @@ export class ChannelNotifier {
     this.#told = byKey([...this.alarms, ...alarms]);
   }
 
-  /** Clears the sent alarms, which are outdated after another replica took over sending. */
+  /** Forgets which alarms were sent, because that record is outdated once another replica has been the sender. */
   forget(): void {
     this.#told = new Map();
   }

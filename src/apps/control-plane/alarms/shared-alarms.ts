@@ -3,7 +3,7 @@ import { fromJsonBytes } from "../topic.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 import type { AgentReport } from "./core/missing-agents.ts";
 
-/** Keeps a message well below the NATS size limit. Omitted alarms may be sent twice after a leader change. */
+/** Keeps a message well below NATS's size limit. Alarms over this count may be resent after a leader change. */
 const MAX_ITEMS = 200;
 
 const problem = z.object({

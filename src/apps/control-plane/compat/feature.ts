@@ -1,7 +1,7 @@
 import type { CompatContext } from "./listeners.ts";
 
 export const compat = {
-  // Simulations skip this step, and should not load its adapters.
+  // The listeners are imported lazily, so that simulations, which skip this step, do not load them.
   listen: async (context: CompatContext) =>
     (await import("./listeners.ts")).openCompatListeners(context),
 };

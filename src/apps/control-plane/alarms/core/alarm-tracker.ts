@@ -1,7 +1,7 @@
 import { type Alarm, alarmKey, type Problem } from "./alarm.ts";
 import type { AlarmRule } from "./alarm-rule.ts";
 
-/** How long a pending problem may be absent before it is dropped. Low-traffic statistics fluctuate. */
+/** How long a problem without an alarm stays tracked while undetected. Statistics fluctuate at low traffic. */
 const PENDING_GAP_MS = 20_000;
 
 export interface RuleSettings {

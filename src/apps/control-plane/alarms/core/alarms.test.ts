@@ -277,7 +277,7 @@ test("a rule's problems for the same subject are merged into one alarm", () => {
   ]);
 });
 
-test("a draining service neither starts nor resolves an alarm", () => {
+test("a service's alarm neither starts nor resolves while an operator drains the service", () => {
   const bad = { usableCount: 0 };
   const drained = withService({ ...bad, isMuted: true });
   expect(changesOf(aTracker(), [[600, drained]])).toEqual([]);
@@ -350,7 +350,7 @@ test("an agent is missing only when it is connected to no replica", () => {
 test.each([
   ["is not missing if it left another replica later", 10_000, 0],
   ["is missing if it had left the other replica before", 30_000, 1],
-])("an agent that disconnected during a partition between replicas %s", (_, lostAtMs, count) => {
+])("after a partition between replicas heals, a disconnected agent %s", (_, lostAtMs, count) => {
   const [one, two] = [new MissingAgents(), new MissingAgents()];
   one.poll([{ id: "web", peer: "p", isLost: true }], lostAtMs);
   two.poll([{ id: "web", peer: "p", isLost: false }], 20_000);

@@ -19,7 +19,7 @@ export interface MissingAgent {
 
 /** The agent information that replicas exchange to find missing agents. */
 export interface AgentReport {
-  /** `missing`: agents that the reporting replica lost. `present`: queried agents that are connected to it. */
+  /** `missing`: agents that left the reporting replica. `present`: queried agents connected to that replica. */
   readonly missing: readonly string[];
   readonly present: readonly string[];
   /** The queried agents that were last connected to the reporting replica `agoMs` ago. */
@@ -34,7 +34,7 @@ export interface AgentReport {
 export class MissingAgents {
   readonly #missing = new Map<string, MissingAgent>();
   readonly #askedFor = new Set<string>();
-  /** The ids of agents that this replica lost and that another replica has seen since. */
+  /** The ids of agents that disconnected from this replica, and that another replica has seen since. */
   readonly #elsewhere = new Set<string>();
   /** When each departed agent was last seen at this replica, oldest first. */
   readonly #departedAtMs = new Map<string, number>();
@@ -62,7 +62,7 @@ export class MissingAgents {
   /** Applies a peer's report: records its queries, and removes the agents that the peer has seen more recently. */
   applyPeerReport({ missing, present, departed }: AgentReport, nowMs: number): void {
     for (const id of missing) this.#askedFor.add(id);
-    // If the agent left the peer later than it left this replica, the peer reports the agent as missing.
+    // If the agent was last connected to the peer, the peer is responsible for reporting the agent as missing.
     const later = departed.filter(
       ({ id, agoMs }) => nowMs - agoMs >= (this.#missing.get(id)?.sinceMs ?? nowMs),
     );
@@ -70,7 +70,7 @@ export class MissingAgents {
       if (this.#missing.delete(id)) this.#elsewhere.add(id);
   }
 
-  /** Builds the report for the peers, which answers the queries received since the last call. */
+  /** Builds the report for the peers. The report answers the peers' queries since the last call. */
   report(nowMs: number): AgentReport {
     const asked = [...this.#askedFor];
     this.#askedFor.clear();

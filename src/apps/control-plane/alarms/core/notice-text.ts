@@ -1,7 +1,7 @@
 import { formatCountOf } from "../../../../shared/core/counted.ts";
 import type { Alarm, AlarmNotice } from "./alarm.ts";
 
-/** Control characters, line separators and bidirectional marks, with which an agent id could forge a line. */
+/** Characters that could forge an extra line in a message: controls, line separators and bidirectional marks. */
 const NOT_TEXT = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu;
 
 /** Sanitizes user-supplied text for use within a single line. */
@@ -21,7 +21,7 @@ export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string
   return oneLine(`[${cluster}] ${counts.join(", ")}${name}`);
 }
 
-/** @param isBrief describes the first alarm of each rule, and only names the others */
+/** @param isBrief if true, only each rule's first alarm is described in full; the other alarms are only named */
 export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief = false): string {
   const groups = (alarms: readonly Alarm[]) =>
     isBrief ? byRule(alarms) : alarms.map((one): Group => [one]);

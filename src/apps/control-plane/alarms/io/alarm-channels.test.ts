@@ -136,7 +136,7 @@ test("the error for an unreachable webhook contains the host and the cause", asy
   });
 });
 
-test("DingTalk messages are signed, and errors in a 200 response are detected", async () => {
+test("the DingTalk channel signs its messages, and detects an error in a 200 response", async () => {
   const { url, got } = await aReceiver({ body: '{"errcode":0,"errmsg":"ok"}' });
   const secretFile = fileWith("SEC1");
   expect(await send({ dingtalk: { url: `${url}?access_token=a`, secretFile } })).toEqual({
@@ -167,7 +167,7 @@ test("WeCom messages are truncated to 2,048 bytes at a character boundary", asyn
   expect(content).toMatch(/错 \.\.\.$/);
 });
 
-test("an SMS gateway receives the configured template, as JSON or as a form", async () => {
+test("the SMS channel fills in the configured body template, as JSON or as a form", async () => {
   const { url, got } = await aReceiver();
   const secretFile = fileWith("key");
   const body = '{"to":"+49","key":"{secret}","text":"{text}"}';
@@ -187,7 +187,7 @@ test("an SMS gateway receives the configured template, as JSON or as a form", as
   });
 });
 
-test("credentials in a URL are sent as Basic auth, and secrets echoed by the receiver are masked", async () => {
+test("a webhook error message masks URL credentials that the receiver echoed", async () => {
   const { url, got } = await aReceiver({ body: '{"error":"p@ss and query-token are wrong"}' });
   const login = `${url.replace("//", "//weir:p%40ss@")}?key=query-token`;
   expect(await send({ webhook: { url: login } })).toMatchObject({
@@ -211,7 +211,7 @@ test.each([
   ['{"Code":"isv.AMOUNT_NOT_ENOUGH"}', '"Code":"OK"', false],
   ['{"Code":"OK","error":"ignored"}', '"Code":"OK"', true],
 ])(
-  "the SMS response %s is checked against the success text %s (counts as sent: %s)",
+  "given the gateway response %s and the expected success text %s, an SMS counts as sent: %s",
   async (body, success, isSent) => {
     const { url } = await aReceiver({ body });
     const result = await send({ sms: { url, body: "{text}", success } });
@@ -221,7 +221,7 @@ test.each([
 );
 
 test.each(["wecom", "sms"])(
-  "the %s channel splits 300 alarms into messages that fit, and names each service once",
+  "the %s channel splits 300 alarms into messages within its size limit",
   async (name) => {
     const { url, got } = await aReceiver({ body: '{"errcode":0}' });
     const settings = {
@@ -295,7 +295,7 @@ async function aMailServer(options: SMTPServerOptions = {}) {
 
 const FROM = { from: "weir@example.com", to: "a@example.com, b@example.com" };
 
-test("each email recipient is a separate channel, so that a rejected recipient is retried alone", async () => {
+test("an email is delivered to one recipient even if the mail server rejects another", async () => {
   const { server, mails } = await aMailServer({ disabledCommands: ["STARTTLS", "AUTH"] });
   const to = ["a@example.com", "missing@example.com"];
   const file = { path: "alarms.yaml", text: JSON.stringify({ email: { server, ...FROM, to } }) };
@@ -314,7 +314,7 @@ test("each email recipient is a separate channel, so that a rejected recipient i
   expect(Object.fromEntries(await testAlarms(file))).toEqual({ email: failure });
 });
 
-test("a password is sent over TLS only", async () => {
+test("the email channel sends its password only over TLS", async () => {
   const login = { user: "weir", passwordFile: fileWith("hunter2\n") };
   const open = await aMailServer({ disabledCommands: ["STARTTLS"] });
   const refused = await send({ email: { server: open.server, ...FROM, ...login } });

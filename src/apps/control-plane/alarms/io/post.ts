@@ -64,7 +64,7 @@ export async function post({ body, secret, ...more }: PostRequest): Promise<Send
   }
 }
 
-/** Shorter URL parts are ordinary words such as `json`, and masking them would garble the text. */
+/** Shorter parts of a URL are not treated as secrets: masking words such as `json` would garble error messages. */
 const MIN_TOKEN_LENGTH = 8;
 
 function secretsOf({ pathname, searchParams }: URL): string[] {

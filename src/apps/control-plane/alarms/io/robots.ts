@@ -20,7 +20,7 @@ export function chatBotRequestBody(notice: AlarmNotice): string {
   return JSON.stringify({ msgtype: "text", text: { content: shortened(text) } });
 }
 
-/** The signature is valid for an hour around `wallMs`. */
+/** Adds DingTalk's signature to the URL. The signature is valid for an hour around `wallMs`. */
 export function signedDingtalkUrl(url: string, secret: string, wallMs: number): string {
   const sign = createHmac("sha256", secret).update(`${wallMs}\n${secret}`).digest("base64");
   const signed = new URL(url);

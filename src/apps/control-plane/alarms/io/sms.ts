@@ -1,7 +1,7 @@
 import type { AlarmNotice } from "../core/alarm.ts";
 import { oneLine, shortText } from "../core/notice-text.ts";
 
-/** Longer texts are sent as several messages. */
+/** The maximum length of one SMS. Longer texts are sent as several messages. */
 const MAX_LENGTH = 140;
 
 export function fitsSms(notice: AlarmNotice): boolean {

@@ -43,7 +43,7 @@ export function agentQueries(
   answers: SharedAnswers,
 ): Record<string, ConsulRoute> {
   const { agent, serviceManager } = options;
-  /** Builds a route that lists this replica's services, overridden by those of the caller's machine with equal IDs. */
+  /** Builds a route that lists the services of this replica and of the caller's machine. The latter win on equal IDs. */
   const listed =
     <Entry extends object>(
       entriesOf: (instance: InstanceView) => Entry | Entry[],

@@ -33,9 +33,9 @@ interface QueryContext {
  * Answers a blocking query once the body differs from the caller's version, or after `wait`.
  *
  * An unsettled replica may lack instances. An empty list stops a Consul client's traffic, whereas an error or a delay
- * leaves the client's list unchanged. An unsettled replica therefore keeps a query waiting if the result is empty. It
- * also waits on an unknown version, unless it has loaded a settled peer's state. It returns an error instead of an
- * unconfirmed empty list, and instead of any list before its first contact with the peers.
+ * leaves the client's list unchanged. An unsettled replica therefore delays an empty result, and finally returns an
+ * error instead. The replica also delays a query with an unknown version, unless it has loaded a settled peer's state.
+ * Before the replica's first contact with its peers, an error replaces any list.
  */
 export async function answerBlockingQuery(
   answer: SharedAnswer,

@@ -6,7 +6,7 @@ import type { ProbeTarget } from "../../../../shared/probe/prober.ts";
 import { basicAuthFromUrl } from "../../url-login.ts";
 import { durationSchema, objectSchema, readJson, textSchema } from "./consul-json.ts";
 
-/** The limit per service, because each check needs a timer and appears in every response. */
+/** The maximum number of checks per service. Each check needs a timer and appears in every response. */
 export const MAX_CHECKS = 16;
 
 /** Consul's own limits and defaults. Source: developer.hashicorp.com/consul/docs/reference/service/health-check. */
@@ -26,7 +26,7 @@ export interface CheckDefinition {
   readonly notes: string;
   /** The initial status, used until the first result. */
   readonly status: CheckStatus;
-  /** The static output of a catalog check, which is never run. */
+  /** The fixed output of a check that was registered through the catalog API. Such a check is never run. */
   readonly output?: string;
   /** The time within which the application must report. Omitted for checks that the server probes. */
   readonly ttlMs?: number;

@@ -218,7 +218,7 @@ export class ConsulAgent {
       this.#serviceManager.takeOver(registration, leaseOf(record));
     const { changedAtMs } =
       this.#serviceManager.report(record, checkId, result) ?? unknownCheck(checkId);
-    // A cut-off replica confirms a report only if the peers already know the reported status.
+    // A partitioned replica returns an error unless its peers already know the reported status.
     const { contact } = this.#options;
     if (contact.isCutOff && !contact.isShared(changedAtMs))
       throw new MeshError("NOT_SYNCED", UNSHARED_REPORT);
@@ -330,7 +330,7 @@ export class ConsulAgent {
 
   #withCheck(sender: Sender, checkId: string): ConsulServiceRecord {
     const found = this.find(sender, checkId, "check");
-    // Only a starting replica returns NOT_SYNCED. Later, an "unknown check" error makes the client re-register.
+    // Only a starting replica returns NOT_SYNCED. Other replicas report an unknown check, so the client re-registers.
     if (found === undefined && this.#options.registry.awaitsPeers)
       throw notSynced(quoteUntrusted(checkId));
     return found ?? unknownCheck(checkId);

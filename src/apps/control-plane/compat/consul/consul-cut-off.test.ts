@@ -52,7 +52,7 @@ function majorityFinds(result: TestConsul["result"]): void {
   [two.result, three.result] = [result, result];
 }
 
-test("a service that reports to a cut-off replica stays passing at all replicas indefinitely", async () => {
+test("a service stays passing while it sends its TTL reports to a partitioned replica", async () => {
   await register(one, 1);
   await cutOff();
   expect(await report(one, 700)).toEqual([200]);
@@ -62,7 +62,7 @@ test("a service that reports to a cut-off replica stays passing at all replicas 
   expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
 });
 
-test("a service that the majority removed during a partition is restored by the replica that got its TTL reports", async () => {
+test("a service that was removed during a partition returns if it kept reporting to the isolated replica", async () => {
   await register(one, 1);
   await cutOff();
   majorityFinds(REFUSED);
@@ -73,7 +73,7 @@ test("a service that the majority removed during a partition is restored by the 
   expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
 });
 
-test("a cut-off replica neither fails nor removes a service that reports to another replica", async () => {
+test("a partitioned replica keeps a service passing while the service sends TTL reports to another replica", async () => {
   await register(one, 1);
   await cutOff();
   await report(two, 100);
@@ -83,7 +83,7 @@ test("a cut-off replica neither fails nor removes a service that reports to anot
   expect(await passing(two)).toEqual(["o1"]);
 });
 
-test("an adopted service fails and recovers according to whether its port accepts connections", async () => {
+test("a service taken over from a partitioned replica is passing only while its port accepts connections", async () => {
   await register(one, 1);
   await cutOff();
   majorityFinds(REFUSED);
@@ -94,7 +94,7 @@ test("an adopted service fails and recovers according to whether its port accept
   expect(await passing(two)).toEqual(["o1"]);
 });
 
-test("self-preservation keeps adopted services passing when all of them are unreachable", async () => {
+test("services taken over from another replica stay passing if all of them are unreachable (self-preservation)", async () => {
   for (const n of [1, 2, 3, 4, 5, 6])
     await register(one, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
   cluster.network.kill("three");
@@ -108,7 +108,7 @@ test("self-preservation keeps adopted services passing when all of them are unre
 test.each([
   ["reaches no other one fails no service that it cannot reach", true, 6],
   ["has only lost NATS still does", false, 3],
-])("handling of failed probes: a replica that %s", async (_, isOffline, count) => {
+])("when Consul health probes time out, a partitioned replica that %s", async (_, isOffline, count) => {
   for (const n of [1, 2, 3, 4, 5, 6])
     await register(n < 4 ? one : two, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
   await cluster.pass(6_000, 250);
@@ -120,7 +120,7 @@ test.each([
   expect(await passing(one)).toHaveLength(count);
 });
 
-test("a cut-off replica applies a status change, but responds with 503", async () => {
+test("a partitioned replica applies a changed check status locally, but responds with 503", async () => {
   await register(one, 1);
   await cutOff();
   await report(one, 2);
@@ -129,7 +129,7 @@ test("a cut-off replica applies a status change, but responds with 503", async (
   expect((await one.put("/v1/agent/service/deregister/elsewhere")).status).toBe(503);
 });
 
-test("a service stays registered if it re-registers at a replica that missed its deregistration", async () => {
+test("a re-registration at a partitioned replica overrides an earlier deregistration at another replica", async () => {
   await register(one, 1);
   await cutOff();
   await two.put("/v1/agent/service/deregister/o1");
@@ -144,7 +144,7 @@ test.each([
   ["knows no such service", false],
   ["knows its predecessor", true],
 ])(
-  "a service is removed after a partition if it was deregistered at a replica that %s",
+  "a deregistration during a partition takes effect later, even if sent to a replica that %s",
   async (_, isKnown) => {
     const service = { Name: "orders", ID: "o1", Address: "10.0.0.1" };
     if (isKnown) await two.put("/v1/agent/service/register", { ...service, Port: 79 });
@@ -178,13 +178,13 @@ test.each([
   "/v1/agent/health/service/name/stock",
   "/v1/catalog/services",
   "/v1/health/service/stock",
-])("%s returns 503 at a cut-off replica instead of a possibly incomplete result", async (path) => {
+])("a partitioned replica answers %s with 503 instead of a possibly incomplete result", async (path) => {
   await cutOff();
   await cluster.pass(2_000, 250);
   expect((await one.get(path)).status).toBe(503);
 });
 
-test("a cut-off replica ends blocking queries, and reports its staleness in the headers", async () => {
+test("a partitioned replica ends a blocking query with 503, unless the query allows stale results", async () => {
   await register(one, 1, { TTL: "60s" });
   await cluster.pass(1_000, 250);
   const path = "/v1/health/service/orders";
@@ -203,7 +203,7 @@ test("a cut-off replica ends blocking queries, and reports its staleness in the 
 test.each([
   [true, { connection: "close" }],
   [false, undefined],
-])("a response closes its connection only at a cut-off replica (cut off: %s, headers: %j)", async (isCutOff, headers) => {
+])("only a partitioned replica closes the connection after a response (partitioned: %s, headers: %j)", async (isCutOff, headers) => {
   const answer = { status: 200, body: "" };
   const api = closeConnectionsWhileCutOff(
     () => answer,
@@ -213,7 +213,7 @@ test.each([
   expect((await api({} as never)).headers).toEqual(headers);
 });
 
-test("a newly started replica returns 503 instead of 404 for a check that its peers may have", async () => {
+test("a newly started replica returns 503 instead of 404 for an unknown check", async () => {
   const fresh = new TestConsul(cluster.replica("four"), cluster.clock);
   const statuses = async () => [
     (await fresh.put("/v1/agent/check/pass/service:o9")).status,
@@ -224,7 +224,7 @@ test("a newly started replica returns 503 instead of 404 for a check that its pe
   expect(await statuses()).toEqual([404, 404]);
 });
 
-test("a probe failure from a partition is ignored once the port is reachable, but a later failure counts", async () => {
+test("a check ignores a probe timeout from before its port became reachable again", async () => {
   await register(one, 1, { HTTP: "http://10.0.0.1/", Interval: "60s" });
   await cutOff();
   one.result = SILENT;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
 import { FakeCluster } from "../../../../../test/support/replication/fake-cluster.ts";
 
-test("after a partition heals, a failing service stays removed if its replacement was deregistered", async () => {
+test("a deregistration during a partition also removes an older, failing registration of the same service", async () => {
   const cluster = new FakeCluster();
   const [one, two] = ["one", "two", "three"].map(
     (id) => new TestConsul(cluster.replica(id), cluster.clock),

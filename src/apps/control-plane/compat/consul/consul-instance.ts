@@ -34,7 +34,7 @@ export const LEASE_MS = 9_000;
 /** The placeholder port for a service without a port, which gets weight 0. Source: RFC 863. */
 const DISCARD_PORT = 9;
 
-/** The maximum number of metadata entries for tags. The rest of the 4 KiB limit is left for `Meta`. */
+/** The maximum number of metadata entries that store tags. The rest of the 4 KiB limit is for Consul's `Meta`. */
 const MAX_TAG_PIECES = 12;
 
 /**

@@ -39,7 +39,7 @@ async function passingIds(service: string, of = consul): Promise<string[]> {
   return body.map((entry: { Service: { ID: string } }) => entry.Service.ID);
 }
 
-test("a service is passing once its probe succeeds, and critical when it fails", async () => {
+test("a service's check is passing after a successful probe, and critical after a failed probe", async () => {
   const Check = { HTTP: "http://127.0.0.1:80/", Interval: "10s" };
   const { result } = consul;
   consul.result = { ok: false, detail: "refused", isRefused: true };
@@ -58,7 +58,7 @@ test("a service is passing once its probe succeeds, and critical when it fails",
   expect(body["service:web"]).toMatchObject({ Status: "critical", Output: "GET / answered 500" });
 });
 
-test("a TTL check without reports turns critical, and the service is later deregistered", async () => {
+test("a service without TTL reports turns critical, and is later deregistered", async () => {
   const Check = { ...TTL, DeregisterCriticalServiceAfter: "1m" };
   await consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check });
   await consul.put("/v1/agent/check/pass/service:a?note=fine");
@@ -92,7 +92,7 @@ test("repeated registration does not restart a service's checks", async () => {
   expect(await checksOf("web")).toEqual(["service:a:1 critical", "service:a:2 passing"]);
 });
 
-test("a service keeps its Consul-specific fields, and stays registered until it is deregistered", async () => {
+test("the Consul API returns a service with the ID, name, tags and metadata that it registered", async () => {
   const Tags = ["v1", "Host(`a,b`)"];
   const service = {
     ID: "web/1",
@@ -122,7 +122,7 @@ test("a service keeps its Consul-specific fields, and stays registered until it 
   expect((await consul.put("/v1/agent/service/deregister/web/1")).status).toBe(404);
 });
 
-test("instances registered through other APIs are listed, and Consul maintenance drains them", async () => {
+test("Consul maintenance mode drains an instance that was registered through another API", async () => {
   plane.replica.register(aRegisterInput({ id: "a", service: "orders" }));
   plane.replica.register(aRegisterInput({ id: "b", service: "orders", health: "unhealthy" }));
   expect(await checksOf("orders")).toEqual(["service:a passing", "service:b critical"]);
@@ -159,7 +159,7 @@ test("a blocking query returns only when its result changes", async () => {
   expect(moved.map((by) => by > 0)).toEqual([false, true, true]);
 });
 
-test("an unsettled replica returns 503 instead of an empty list, and blocking queries wait for it to settle", async () => {
+test("an unsettled replica never answers a Consul query with an empty list", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   expect(await consul.get("/v1/health/service/web")).toMatchObject({ status: 503 });
@@ -182,7 +182,7 @@ test("an unsettled replica returns 503 instead of an empty list, and blocking qu
   expect((await consul.get("/v1/health/service/web")).body).toEqual([]);
 });
 
-test("before it settles, a replica that loaded a settled peer's state answers a query with an unknown index", async () => {
+test("an unsettled replica answers blocking queries once it has loaded a settled peer's state", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   plane.replica.register(aRegisterInput({ service: "shop" }));
@@ -193,7 +193,7 @@ test("before it settles, a replica that loaded a settled peer's state answers a 
   expect((await consul.get("/v1/health/service/shop?index=7")).body).toHaveLength(1);
 });
 
-test("a service that re-registers at another replica moves there, and can deregister at any replica", async () => {
+test("a Consul service moves to the replica at which it registers again", async () => {
   const pair = new ReplicaPair();
   const [one, two] = ["one", "two"].map((id) => new TestConsul(pair.start(id), pair.clock)) as [
     TestConsul,
@@ -261,7 +261,7 @@ test.each([
   ["PUT", "/v1/agent/check/pass/x", 404, /Unknown check ID/],
   ["GET", "/v1/unheard", 404, /does not have this path/],
   ["GET", "/", 404, /does not have this path/],
-] as const)("%s %s fails with an explanatory error", async (method, target, status, message) => {
+] as const)("the Consul request %s %s fails with an explanatory error", async (method, target, status, message) => {
   const answer = await consul.ask(method, target);
   expect(answer.status).toBe(status);
   expect(answer.body).toMatch(message);
@@ -273,7 +273,7 @@ test.each([
   [{ Name: "a", Port: 1, Address: "0.0.0.0" }, /Address: .*where to listen/],
   [{ Name: "a", Port: 1, Tags: Array(600).fill("t".repeat(250)) }, /larger than 128 KiB/],
 ])(
-  "an invalid registration is rejected with an error that names the field: %#",
+  "an invalid Consul registration is rejected with an explanatory error (case %#)",
   async (service, message) => {
     const answer = await consul.put(REGISTER, service);
     expect(answer.status).toBe(400);

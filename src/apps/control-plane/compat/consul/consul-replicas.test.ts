@@ -13,7 +13,7 @@ let two: TestConsul;
 let three: TestConsul;
 
 function start(replicaId: string): TestConsul {
-  // A prober for orphaned instances that always fails. It must not affect Consul services, which have checks.
+  // Port probes of adopted instances always fail. Consul services have their own checks, and must be unaffected.
   const prober = { probe: async () => ({ ok: false, detail: "", isRefused: true as const }) };
   const cluster = { ...pair.join(replicaId), prober };
   const plane = aControlPlane(pair.clock, { replicaId, cluster });
@@ -70,7 +70,7 @@ test.each([0, 1_000])(
   },
 );
 
-test("two services with the same ID behind NAT are both kept, and an ambiguous request needs ?node=", async () => {
+test("two services behind the same NAT can share an ID, and ?node= selects one of them", async () => {
   from("192.0.2.1", one);
   await one.put(REGISTER, spring("10.0.0.1"));
   await one.put(REGISTER, spring("10.0.0.2"));
@@ -83,7 +83,7 @@ test("two services with the same ID behind NAT are both kept, and an ambiguous r
   expect(await listed(one)).toEqual([BOTH[0]]);
 });
 
-test("another replica takes over a dead replica's checks, and the service stays listed throughout", async () => {
+test("a service stays listed while another replica takes over its checks from a dead replica", async () => {
   await from("10.0.0.1", one).put(
     REGISTER,
     spring("10.0.0.1", { HTTP: "http://10.0.0.1:8080/", Interval: "2s" }),
@@ -105,7 +105,7 @@ test("another replica takes over a dead replica's checks, and the service stays 
   expect(await listed(two)).toEqual([BOTH[0]]);
 });
 
-test("a dead replica's services always have a new owner, so that a failed port probe cannot expire them", async () => {
+test("a dead replica's Consul services are taken over immediately and stay listed", async () => {
   for (let i = 0; i < 18; i++)
     await from("10.0.0.1", one).put(REGISTER, { ...spring("10.0.0.1"), ID: `orders-${i}` });
   await pair.pass(3_000);
@@ -133,7 +133,7 @@ test("any replica accepts TTL reports, even after the owning replica has died", 
   expect(await listed(two)).toEqual([]);
 });
 
-test("a query with one replica's index blocks at another replica until the list changes", async () => {
+test("a blocking query accepts an index from another replica, and waits until the list changes", async () => {
   await from("10.0.0.1", one).put(REGISTER, spring("10.0.0.1"));
   await pair.pass(5_000);
   const { index } = await one.get("/v1/health/service/orders");
@@ -161,7 +161,7 @@ test.each([
   );
 });
 
-test("Consul names are returned unchanged, even if their DNS labels collide or are invalid", async () => {
+test("a Consul service name is returned unchanged, even if it is not a valid or unique DNS label", async () => {
   const names = ["a_b", "a.b", "订单-web", "web", "订单", "库存", "n".repeat(76)];
   for (const [at, Name] of names.entries())
     await one.put(REGISTER, { ID: `i${at}`, Name, Port: 80 + at });
@@ -172,7 +172,7 @@ test("Consul names are returned unchanged, even if their DNS labels collide or a
   }
 });
 
-test("a Consul name with non-ASCII letters is not confused with the name that consists of its ASCII part", async () => {
+test("a Consul query for `web` does not return a service named `web` with a non-ASCII prefix", async () => {
   await one.put(REGISTER, { Name: "订单-web", Port: 80 });
   expect((await one.get("/v1/catalog/service/web")).body).toEqual([]);
 });

@@ -82,7 +82,7 @@ test("an acknowledged deregistration survives a crash", async () => {
   expect(await next.agent("services")).toEqual({});
 });
 
-test("a failure below the threshold leaves a check in its initial status", async () => {
+test("a check keeps its initial status until it has failed `FailuresBeforeCritical` times", async () => {
   const { consul, pass, agent } = aRun();
   consul.result = { ok: false, detail: "refused", isRefused: true };
   const Check = {
@@ -101,7 +101,7 @@ test("a failure below the threshold leaves a check in its initial status", async
   });
 });
 
-test("stopping writes the state file for release 0.1, and starting imports the file's services", async () => {
+test("a replica exports its Consul services for release 0.1 at shutdown, and imports them at startup", async () => {
   const first = aRun();
   await first.consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check: { TTL: "20s" } });
   await first.consul.put("/v1/agent/check/pass/service:a?note=fine");

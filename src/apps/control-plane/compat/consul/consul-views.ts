@@ -74,8 +74,8 @@ export function toConsulInstance(
 }
 
 /**
- * Returns the divisor that converts a service's weights to Consul weights: the default weight if it divides them all,
- * otherwise 1. Returns `undefined` if Consul clients registered all the weights and none was adjusted.
+ * Returns the divisor that converts a service's weights to Consul weights. The divisor is the default weight if all
+ * weights are multiples of it, and otherwise 1. Returns `undefined` if all weights came unchanged from Consul clients.
  */
 function weightUnit(view: ServiceView): number | undefined {
   const known = units.get(view);

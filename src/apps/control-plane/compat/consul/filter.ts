@@ -3,7 +3,7 @@ import { invalidArgument } from "../../../../shared/core/violations.ts";
 
 /** Consul's filter expressions. Source: developer.hashicorp.com/consul/api-docs/features/filtering. */
 
-/** Bounds the recursion, and the work for each entry. */
+/** The maximum number of tokens in a filter. Bounds the parser's recursion, and the work for each entry. */
 const MAX_TOKENS = 500;
 
 const TOKEN =

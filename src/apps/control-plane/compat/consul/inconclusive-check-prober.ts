@@ -30,8 +30,8 @@ interface Doubted {
 }
 
 /**
- * Decides the status of checks that timed out while another replica is unreachable. Such a timeout is inconclusive: the
- * application may be reporting to that replica, or the local network may be at fault. A TCP probe decides.
+ * Uses a TCP probe to decide the status of checks that timed out while another replica is unreachable. Such a timeout
+ * is inconclusive: the application may be reporting to that replica, or the local network may be at fault.
  */
 export class InconclusiveCheckProber {
   readonly #options: InconclusiveCheckProberOptions;

@@ -13,7 +13,7 @@ import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts
  * shutdown, so that a replica can be rolled back to that release.
  */
 
-/** How long to wait for peers to report the removal or move of a saved service that the registry lacks. */
+/** How long to wait for peers to report that a saved service, missing from the registry, was removed or moved. */
 const PEERS_MS = 5_000;
 
 export interface SavedService extends Pick<Registration, "definition" | "caller" | "results"> {
@@ -68,7 +68,7 @@ export function migrateLegacyConsulFile(
 
 /**
  * Writes this replica's services to the legacy file. Release 0.1 derives registry keys from the Consul name and ID. If
- * that would change a service's keys, the keys are saved in place of the name and ID.
+ * the derived keys would differ from the current keys, the current keys are saved as the name and ID.
  */
 export async function saveForRollback(
   file: PersistedDocument,

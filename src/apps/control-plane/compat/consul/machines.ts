@@ -40,7 +40,7 @@ export function originOf(
   };
 }
 
-/** Whether `next` comes from a different machine than `former`, and so must not replace it despite the same ID. */
+/** Whether two registrations with the same ID come from different machines. If so, `next` must not replace `former`. */
 export function isOfAnotherMachine(
   former: Registration,
   next: Registration,
@@ -92,8 +92,8 @@ export function selectServiceForCaller<Found extends { readonly registration: Re
   const sentFrom = all.filter(({ registration }) => belongsToMachine(registration, origin));
   const [own] = [atAddress, sentFrom].find(({ length }) => length === 1) ?? [];
   if (own !== undefined) return own;
-  // Clients deregister an ID before they register it. That must not remove a healthy service that another machine
-  // registered for itself.
+  // Clients deregister an ID before registering it. Such a deregistration must not remove a healthy service that
+  // another machine registered with its own address.
   const isOpen = ({ registration: { machine, definition, results } }: Found): boolean =>
     machine !== definition.address.value || results.some(([, { status }]) => status === "critical");
   const candidates = sentFrom.length > 0 || origin.isNamed ? sentFrom : all.filter(isOpen);

@@ -48,7 +48,7 @@ export class TtlReportForwarder {
     this.stop = () => subscription?.close();
   }
 
-  /** Never rejects. @returns whether the owning replica accepted the report */
+  /** Sends a TTL report to the owning replica. Never rejects. @returns whether that replica accepted the report */
   async forward(record: InstanceRecord, checkId: string, result: CheckResult): Promise<boolean> {
     if (this.#peers === undefined || record.isOwn) return false;
     const { bus, subjects } = this.#peers;

@@ -55,7 +55,7 @@ export function queryRoutes(
     (maker: (selection: QuerySelection, name: string) => List): ConsulRoute =>
     (request, given) => {
       const selection = new QuerySelection(request.query, options);
-      // `agent/self` reports the replica id as every caller's node name, so that name means the caller's machine.
+      // Callers learn the replica id as their node name from `agent/self`, so that id means the caller's machine.
       const name = given === registry.replicaId ? originOf(request, host).address : given;
       return answers.answer(request, `${name} ${selection.key}`, {
         since: answers.ofAll(maker(selection, name)),

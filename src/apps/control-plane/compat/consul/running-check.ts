@@ -43,7 +43,7 @@ export class RunningCheck {
   readonly #options: CheckOptions;
   readonly #monitor: HealthMonitor;
   #result: CheckResult;
-  /** Set while it is unclear whether a timeout is a real failure. Holds that failure and the previous result. */
+  /** The timeout's failure and the result before it. Set while it is unclear whether the timeout is a real failure. */
   #doubt: { readonly failure: CheckResult; readonly before: CheckResult } | undefined;
   #silentAtMs = 0;
   #wasExtended = false;
@@ -73,7 +73,7 @@ export class RunningCheck {
     return this.#result;
   }
 
-  /** @param isTakenOver in a bulk takeover, first probes are spread over the interval so that sockets do not run out */
+  /** @param isTakenOver delays the first probe randomly, so that a bulk takeover does not run out of sockets */
   start(isTakenOver: boolean): void {
     const { plan } = this.definition;
     const { clock, random } = this.#options;

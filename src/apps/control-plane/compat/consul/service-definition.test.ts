@@ -94,7 +94,7 @@ test.each([
   expect(readService(JSON.stringify(body), HERE)).toMatchObject(expected);
 });
 
-test("localhost and an omitted address refer to the remote caller's machine", () => {
+test("in a remote caller's registration, localhost and an omitted address mean the caller's machine", () => {
   const check = { GRPC: "localhost:80/shop", Interval: 1e9 };
   const service = readService(JSON.stringify({ Name: "web", Port: 80, Check: check }), ELSEWHERE);
   expect(service.address).toEqual({ kind: "ip", value: "10.0.0.7" });

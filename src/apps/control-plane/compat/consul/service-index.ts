@@ -11,7 +11,7 @@ export interface ConsulServiceRecord {
 type Key = "id" | "check" | "machine" | "node";
 
 export class ServiceIndex {
-  /** The native registration that each record is indexed under. */
+  /** Each record's `native` field (the encoded Consul registration) at the time when the record was indexed. */
   readonly #natives = new Map<InstanceRecord, string>();
   readonly #byKey = new Map<string, Set<InstanceRecord>>();
 
@@ -54,7 +54,7 @@ export class ServiceIndex {
     return record && registration && { record, registration };
   }
 
-  /** @param by `node` finds catalog services; the other keys find agent services (`machine`: sender or service IP) */
+  /** Finds services by ID, check ID, catalog node, or machine. A machine matches the sender's or the service's IP. */
   find(by: Key, text: string): ConsulServiceRecord[] {
     return [...(this.#byKey.get(`${by} ${text}`) ?? [])].flatMap((record) => {
       const registration = this.registrationOf(record);

@@ -118,7 +118,7 @@ export class ServiceManager {
     const former = records.records.find({ ...place, registrationId: "" });
     if (former?.isOwn === false) kept.takenAtMs = clock.nowMs();
     const replaced = former && this.#kept.get(former);
-    // Forget the old record first, or its replacement would be mistaken for another machine's registration.
+    // Forget the old record first. Otherwise the new record would be mistaken for another machine's registration.
     if (former !== undefined) this.#kept.delete(former);
     try {
       const record = this.#write(kept);
@@ -132,7 +132,7 @@ export class ServiceManager {
     }
   }
 
-  /** Makes this replica the owner of an unchanged service. Logs a rejection and returns `undefined`. */
+  /** Makes this replica the owner of a service, without changing it. On rejection, logs and returns `undefined`. */
   takeOver(registration: Registration, place: RegistryPlacement): InstanceRecord | undefined {
     const caller = callerOf(registration);
     return this.#attempt(registration, () => this.registerOwned(registration, place, caller, true));
@@ -168,7 +168,7 @@ export class ServiceManager {
     for (const session of this.#sessions.values()) session.closed();
   }
 
-  /** Takes over an adopted service at once. Otherwise a closed port would expire it instead of failing its check. */
+  /** Starts the checks of an adopted service at once, so that a closed port fails a check instead of expiring it. */
   #upserted(record: InstanceRecord): void {
     this.index.update(record);
     if (!record.isOwn || this.#kept.has(record) || !this.index.has(record)) return;
@@ -189,7 +189,7 @@ export class ServiceManager {
         kept.takenAtMs = undefined;
         for (const check of kept.checks.values()) check.restartTtl();
       }
-      // Until the last write is replicated, another replica may still act as the owner and receive the reports.
+      // Until peers have this replica's last write, one of them may still own the service and get its TTL reports.
       if (kept.isProvisional && hearsEveryone && contact.isShared(kept.writtenAtMs))
         this.#setProvisional(kept, false);
       if (kept.hasNewOutput && nowMs - kept.writtenAtMs >= OUTPUT_DELAY_MS) this.#rewrite(kept);
@@ -264,7 +264,7 @@ export class ServiceManager {
     return result;
   }
 
-  /** Checks a caller's services again after the caller lost a permission, and stops managing the denied services. */
+  /** Re-authorizes a caller's services after a permission was revoked, and stops managing the denied services. */
   #judgeAgain(key: string): void {
     this.#sessions.get(key)?.closed();
     this.#sessions.delete(key);
@@ -294,8 +294,8 @@ export class ServiceManager {
   }
 
   /**
-   * Re-registers a service whose lease expired during a process stall, or that lost a concurrent ID conflict.
-   * @param isReplaced whether the service was superseded while failing; it then does not reclaim its old ID
+   * Re-registers a service whose lease expired during a process stall, or whose ID another machine took concurrently.
+   * @param isReplaced whether the service was superseded while failing. Such a service does not reclaim its old ID.
    */
   #comeBack({ registration, place }: OwnedConsulService, isReplaced: boolean): void {
     const holder = this.#options.records.records.find({ ...place, registrationId: "" });
@@ -318,8 +318,8 @@ export class ServiceManager {
   }
 
   /**
-   * Removes a service that was critical for too long. A deregistration is final, so it requires contact with all peers;
-   * otherwise the lease is only expired.
+   * Removes a service that was critical for too long. A deregistration is final, so it is used only if all peers are
+   * reachable. Otherwise the service's lease is expired instead.
    * @returns whether the service was removed
    */
   #giveUp({

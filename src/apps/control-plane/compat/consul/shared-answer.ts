@@ -7,13 +7,13 @@ import { bodyHashOfIndex, buildConsulIndex, hashOfBody } from "./consul-index.ts
 /** The pause between rebuilds as a multiple of the build time, so that building uses at most a sixth of the time. */
 const REST_FACTOR = 5;
 
-/** The maximum pause between rebuilds. Only a stalled machine reaches it. */
+/** The maximum pause between two rebuilds of a response. Only a stalled machine needs such a long pause. */
 const MAX_REST_MS = 5_000;
 
 /** The time within which a peer's change either arrives at this replica or is lost. */
 const RECENT_MS = 3_000;
 
-/** The number of recent body hashes to keep, far more than the changes between a response and the next query. */
+/** How many recent body hashes to keep. Far fewer changes occur between a response and the client's next query. */
 const MAX_HASHES = 32;
 
 const EMPTY = /^(\[\]|\{\}|null|\{"consul":\[\]\})$/;
@@ -35,13 +35,13 @@ export interface AnswerSource {
    */
   since(caller: Principal, version: number, signal: AbortSignal): Promise<AnswerState>;
   /**
-   * Set for agent-local data. Such a response is always complete, and is rebuilt for each query, because check output
-   * can change without a new version.
+   * Set for the routes under `/v1/agent`. Their responses always count as complete, and are rebuilt for each query,
+   * because a check's output can change without a new version.
    */
   readonly isOwn?: boolean;
 }
 
-/** A response shared by identical blocking queries. It is built once per change, and waiters wake when the body differs. */
+/** A response shared by identical blocking queries. It is built once per change, and a new body wakes the queries. */
 export class SharedAnswer {
   readonly #clock: Clock;
   readonly #source: AnswerSource;
@@ -49,7 +49,7 @@ export class SharedAnswer {
   #hashes: number[] = [];
   readonly #updates = new SharedRuns((state: AnswerState) => this.#update(state));
   readonly #waits = new Set<() => void>();
-  /** Aborted when no query waits for the next change. */
+  /** Aborted when no more queries are waiting for a change. */
   #stop = AbortSignal.abort();
   #giveUp = (): void => {};
   #version = -1;
@@ -88,7 +88,7 @@ export class SharedAnswer {
     return !this.hasHad(index) && index >= buildConsulIndex(0, this.#clock.wallMs() - RECENT_MS, 0);
   }
 
-  /** Returns the response index for a client that sent the index `known`. */
+  /** Returns the Consul index to send to a client whose query had the index `known`. */
   indexAfter(known: number): number {
     if (this.isAt(known)) return known;
     return this.#index > known
@@ -122,8 +122,8 @@ export class SharedAnswer {
   }
 
   /**
-   * Rebuilds at each change until the body differs. While the response is incomplete, any change wakes the waiters,
-   * because the replica may have caught up.
+   * Rebuilds the body after each change until the body differs. While the response is incomplete, every change wakes
+   * the waiting queries, because the replica may have caught up.
    */
   async #follow(caller: Principal): Promise<void> {
     const stop = new AbortController();

@@ -15,7 +15,7 @@ import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
 /** The maximum number of cached responses. Only queries for made-up names exceed it. */
 const MAX_ANSWERS = 2_000;
 
-/** Half of the port's connection limit. */
+/** The maximum number of concurrent blocking queries: half of the port's connection limit. */
 const MAX_WAITING = 4_096;
 
 type Since = AnswerSource["since"];

@@ -21,7 +21,7 @@ interface Part {
 interface Encoded {
   readonly version: number;
   readonly body: Buffer;
-  /** Created on first request. */
+  /** The gzipped response, created when it is first requested. */
   zipped?: HttpAnswer | Promise<HttpAnswer>;
 }
 

@@ -95,8 +95,7 @@ function headerOf(
   }
   const hash = [...sums].sort().map(([status, count]) => `${status}_${count}_`);
   return {
-    // Includes the epoch, because Python's client ignores a version and hash that it saw before, even at another
-    // replica.
+    // Adds the epoch, because Python's client skips a list whose version and hash it has seen at any replica.
     versions__delta: String(BigInt(epoch) + BigInt(version)),
     apps__hashcode: hash.join(""),
   };

@@ -105,7 +105,7 @@ describe("Eureka registration", () => {
     ["an id of any text", { instanceId: "host/orders (2)" }],
     ["its group", { appGroupName: "SHOP", asgName: "shop-1" }],
     ["its lease", { leaseInfo: { renewalIntervalInSecs: 5, durationInSecs: 15 } }],
-  ])("a Eureka instance is returned as registered, with %s", async (_, of) => {
+  ])("the Eureka list returns an instance exactly as it was registered, including %s", async (_, of) => {
     await register(of);
     const { application } = await applications();
     const { instance: sent } = JSON.parse(anInstance(of));
@@ -134,7 +134,7 @@ describe("Eureka registration", () => {
     ["order_service", "order-service"],
     ["com.example.Orders", "com-example-orders"],
   ])(
-    "the Eureka application %s maps to the service %s, and is found by its original name",
+    "the Eureka application %s is stored as the service %s",
     async (application, service) => {
       await register({ app: application }, application);
       expect(recordOf(service, "pc-7:orders:5000")).toBeDefined();
@@ -192,7 +192,7 @@ describe("Eureka heartbeats", () => {
   });
 });
 
-test("a restarted process can reuse its instance id immediately, on any port", async () => {
+test("a restarted Eureka instance can reuse its id immediately, even with a different port", async () => {
   for (const port of [5000, 5001, 5000]) {
     await register({ port: { $: port, "@enabled": "true" } });
     const [{ instance }] = (await applications()).application;
@@ -284,7 +284,7 @@ describe("the Eureka application list", () => {
     expect(await listed()).toEqual(["pc-7:orders:5000 UP"]);
   });
 
-  test("the Eureka list's version changes with each change, and apps/delta returns the same list", async () => {
+  test("the Eureka list gets a new version after each change", async () => {
     const numbers = new Set<string>();
     for (const instanceId of ["a", "b", "c"]) {
       await register({ instanceId });
@@ -340,7 +340,7 @@ describe("the Eureka application list", () => {
   });
 });
 
-test("an instance that registers repeatedly has one lease, which starts at the last registration", async () => {
+test("registering a Eureka instance again restarts its lease, and creates no second lease", async () => {
   await register({ instanceId: "other", hostName: "pc-8", leaseInfo: { durationInSecs: 300 } });
   for (let build = 0; build < 10; build++) {
     await register({ metadata: { build } });
@@ -353,6 +353,6 @@ test("an instance that registers repeatedly has one lease, which starts at the l
   expect(await listed()).toEqual(["other UP"]);
 });
 
-test("an unknown HTTP method returns 404, even if it is named like an Object property", async () => {
+test("the Eureka API returns 404 for the unknown HTTP method `toString`", async () => {
   expect((await ask("toString /eureka/apps/ORDERS/a")).status).toBe(404);
 });

@@ -6,7 +6,7 @@ import { eurekaApi } from "./eureka-api.ts";
 test.each([
   ["has died, an instance without heartbeats expires although its port is open", true],
   ["may only be cut off, an instance stays while its port is open", false],
-])("Eureka leases: when the owning replica %s", async (_, isDead) => {
+])("if the replica that owns a Eureka lease %s", async (_, isDead) => {
   const pair = new ReplicaPair();
   const prober = {
     probe: async ({ host }: { host: string }) =>

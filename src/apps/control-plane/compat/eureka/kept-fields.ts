@@ -53,7 +53,7 @@ function unlessOwnPort(
   return said?.$ === own?.$ && said?.["@enabled"] === own?.["@enabled"] ? undefined : said;
 }
 
-/** The reverse of `joinMetadata`, for the metadata of any instance. */
+/** The reverse of `joinMetadata`. Also accepts instances that were not registered through Eureka. */
 export function splitMetadata({ metadata, native }: Pick<Endpoint, "metadata" | "native">): {
   readonly pairs: Readonly<Record<string, string>>;
   readonly kept: Omit<EurekaFields, "metadata">;

@@ -28,7 +28,7 @@ export function eurekaServiceCandidates(application: string): ServiceKeyCandidat
   return isName(label) ? [serviceKey(DEFAULT_NAMESPACE, label), hashed] : [hashed];
 }
 
-/** Returns the service that contains this instance of the application, or in which to register it. */
+/** Returns the key of the service under which a Eureka instance is registered, or should be registered. */
 export function serviceOf(
   registry: RegistryService,
   application: string,

@@ -20,7 +20,7 @@ import { type EurekaFormat, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats
 import { splitMetadata } from "./kept-fields.ts";
 import { eurekaServiceCandidates } from "./names.ts";
 
-/** An error makes clients keep their cached list, which an incomplete list would replace. */
+/** Clients keep their cached list after an error, but would replace it with an incomplete list. */
 const NOT_SYNCED_RESPONSE: HttpAnswer = {
   status: 503,
   body: "this replica has just started or is cut off from the others, and may not know all instances; ask another one, or again later\n",
@@ -28,7 +28,7 @@ const NOT_SYNCED_RESPONSE: HttpAnswer = {
 
 const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application or instance\n" };
 
-/** The handler receives the path after the prefix, and returns `undefined` for an unknown path. */
+/** Creates the handler for Eureka queries. `names` is the path after the prefix; unknown paths yield `undefined`. */
 export function createEurekaReadHandler(
   registry: RegistryService,
 ): (

@@ -36,7 +36,7 @@ import { fromNative, toNative } from "./native.ts";
 
 const bodySchema = z.compile(z.object({ instance: fieldsSchema }));
 
-/** Eureka's default. */
+/** Eureka's default lease duration, in seconds. */
 const USUAL_LEASE_S = 90;
 
 /**

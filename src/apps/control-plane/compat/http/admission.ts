@@ -108,7 +108,7 @@ function hostCheck(
   };
 }
 
-/** Prevents DNS rebinding by rejecting a Host that a public web page could have. */
+/** Prevents DNS rebinding by rejecting a `Host` header that could name a public web site. */
 function refusalOfHost(
   host: string,
   listen: string,

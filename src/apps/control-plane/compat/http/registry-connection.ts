@@ -78,7 +78,7 @@ export class RegistryConnection implements BatchedConnection {
     if (this.#phase === "complete") this.#makeAnswer();
     const hasEnded = this.#socket.readableEnded;
     if (this.#phase === "waiting") {
-      // Abort the wait if the client has closed its side, or if the socket is paused and would hide a disconnect.
+      // Stop waiting if the client has half-closed, or if the socket is paused and so cannot detect a disconnect.
       if (hasEnded || this.#socket.isPaused()) this.#gone.abort(CALLER_DISCONNECTED);
     } else if (hasEnded && this.#phase !== "sending") this.#close();
   }

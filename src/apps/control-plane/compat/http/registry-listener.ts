@@ -28,7 +28,7 @@ export interface RegistryListenerOptions extends Pick<ListenOptions, "name" | "f
   readonly security: ListenerSecurity;
   /** Public host names to accept in the `Host` header, in lower case. Private names are always accepted. */
   readonly hostNames?: readonly string[];
-  /** Defaults: 120 s idle, 15 s for a request, 30 s unread. */
+  /** Defaults: 120 s for an idle connection, 15 s to receive a request, 30 s for the client to read a response. */
   readonly timeouts?: Partial<ConnectionTimeouts>;
 }
 

@@ -45,7 +45,7 @@ test("request bodies are decoded correctly even if chunks and packets split thei
 });
 
 test.each([0, 1_000])(
-  "a body at the size limit is accepted, and a longer one gets 413 (chunks of %i bytes)",
+  "RequestReader rejects a body with 413 only above the size limit (chunks of %i bytes)",
   (chunkBytes) => {
     const longest = "x".repeat(MAX_BODY_BYTES);
     expect(bodiesIn(aRequest(longest, chunkBytes), 5_000)).toEqual([longest]);

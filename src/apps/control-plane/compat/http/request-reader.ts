@@ -6,7 +6,7 @@ import {
   skipLeadingEmptyLines,
 } from "../../../../proxy/http1-parser/request-head.ts";
 
-/** A registration with all of its metadata and checks takes some kilobytes. */
+/** The body size limit. Even a registration with all of its metadata and checks takes only a few kilobytes. */
 export const MAX_BODY_BYTES = 256 * 1_024;
 
 const TOO_LARGE: HeadFault = {
@@ -21,7 +21,7 @@ export class RequestReader {
   #bytes = NOTHING;
   #at = 0;
   #framing = NO_BODY;
-  /** The buffer for a body that arrives in pieces. A list of tiny pieces would use many times the body's size. */
+  /** Collects a body that arrives in pieces. One buffer needs far less memory than a list of tiny pieces. */
   #content = NOTHING;
   #contentBytes = 0;
 

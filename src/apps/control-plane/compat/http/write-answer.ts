@@ -29,7 +29,7 @@ export function writeAnswer(
   return rest;
 }
 
-/** @returns the rest; `undefined` after the last part */
+/** Writes the next part of a response body. @returns the unwritten rest, or `undefined` after the last part */
 export function writePart(socket: Socket, content: Buffer): Buffer | undefined {
   const isLast = content.length <= RESPONSE_PART_BYTES;
   socket.write(isLast ? content : content.subarray(0, RESPONSE_PART_BYTES));

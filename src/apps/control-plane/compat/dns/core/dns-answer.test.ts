@@ -106,7 +106,7 @@ describe("DNS record selection", () => {
       ],
       [`SRV 0 65535 80 ${one}.80.addr.weir`, `SRV 0 6 80 ${two}.80.addr.weir`],
     ],
-  ])("a DNS answer lists %s", (_what, type, given, records) => {
+  ])("the DNS answer for a service lists %s", (_what, type, given, records) => {
     expect(ask(type, given).records.map(text).sort()).toEqual([...records].sort());
   });
 
@@ -126,7 +126,7 @@ test.each([
   ["weir", false, "NOERROR"],
   ["example.com", true, "REFUSED"],
 ])(
-  "a query for %s without instances and with isComplete %s returns %s",
+  "without instances, a DNS query for %s (replica complete: %s) returns %s",
   (name, isComplete, code) => {
     expect(ask("A", [], name, isComplete).code).toBe(code);
   },
@@ -139,13 +139,13 @@ test("an AAAA query for an IPv4-only service returns NOERROR without records", (
   });
 });
 
-test("backups come last, whatever their weight", () => {
+test("SRV records list backup instances last, regardless of their weight", () => {
   const given = [{ at: one, priority: 1, weight: 10_000 }, { at: two }, { at: six }];
   const priorities = ask("SRV", given).records.map((record) => text(record).split(" ")[1]);
   expect(priorities).toEqual(["0", "0", "1"]);
 });
 
-test("an instance is listed first in proportion to its weight", () => {
+test("the chance that a DNS answer lists an instance first is proportional to the instance's weight", () => {
   const random = seededRandom(7);
   const list = () =>
     dnsEndpoints([endpoint({ at: one, weight: 300 }), endpoint({ at: two, weight: 100 })]);
@@ -158,7 +158,7 @@ test("an instance is listed first in proportion to its weight", () => {
   expect(first / 4_000).toBeCloseTo(0.75, 1);
 });
 
-test("a very large service returns 1,000 primary instances per answer, and all of them over time", () => {
+test("a DNS answer for a very large service lists a random subset of 1,000 instances", () => {
   const given = Array.from({ length: 2_000 }, (_, i) => ({ at: `10.0.${i >> 8}.${i & 255}` }));
   const endpoints = dnsEndpoints([{ at: one, priority: 1, port: 1 }, ...given].map(endpoint));
   const source = {

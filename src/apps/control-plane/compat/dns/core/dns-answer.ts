@@ -27,7 +27,7 @@ export interface DnsAnswer {
   readonly code: DnsCode;
   /** The Weir zone that contains the name; `undefined` if the name is outside Weir's zones. */
   readonly zone: string | undefined;
-  /** In the order in which clients should try them, without duplicates. */
+  /** The records, without duplicates, in the order in which clients should try them. */
   readonly records: readonly DnsRecord[];
 }
 

@@ -12,7 +12,7 @@ export interface DnsEndpoint {
   readonly port: number;
   readonly weight: number;
   readonly priority: number;
-  /** In lower case. */
+  /** The instance's tags, in lower case. */
   readonly tags: readonly string[];
 }
 

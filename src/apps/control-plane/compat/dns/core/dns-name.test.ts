@@ -20,7 +20,7 @@ test.each([
   ["User_Service.service.consul", "default/user-service", ""],
   ["_user_service._tcp.service.consul", "default/user-service", ""],
   ["service.service.consul", "default/service", ""],
-])("%s names the service %s with the tag '%s'", (text, service, tag) => {
+])("the DNS name %s is parsed as the service %s with the tag '%s'", (text, service, tag) => {
   expect(read(text)).toMatchObject({ kind: "service", service, tag });
 });
 
@@ -36,11 +36,11 @@ test.each([
   "orders.service.dc1.x.consul",
   "orders.node.consul",
   "x.8080.addr.weir",
-])("%s is parsed as an unknown name", (text) => {
+])("the DNS name %s matches no known name format", (text) => {
   expect(read(text)).toMatchObject({ kind: "unknown" });
 });
 
-test.each(["weir", "consul"])("%s is a zone", (zone) => {
+test.each(["weir", "consul"])("the DNS name %s is parsed as a zone", (zone) => {
   expect(read(zone)).toEqual({ kind: "zone", zone });
 });
 
@@ -59,7 +59,7 @@ describe("instance DNS names", () => {
     ["2001:db8::", "2001-db8--0.8080.addr.weir", "2001:db8::0"],
     ["::ffff:10.0.0.7", "0--ffff-10.0.0.7.8080.addr.weir", "0::ffff:10.0.0.7"],
   ])(
-    "the instance name for the address %s is %s, and parses back to the address",
+    "the address %s is encoded in the DNS name %s, and can be parsed from that name",
     (ip, name, read_) => {
       expect(instanceName(ip, 8080, "weir")).toBe(name);
       expect(read(name)).toEqual({ kind: "address", zone: "weir", ip: read_ });

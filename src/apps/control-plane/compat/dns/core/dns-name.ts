@@ -9,7 +9,7 @@ import {
 
 export type DnsName =
   | { readonly kind: "zone"; readonly zone: string }
-  /** `tag` is `""` for all instances. */
+  /** An empty `tag` selects all instances of the service. */
   | {
       readonly kind: "service";
       readonly zone: string;
@@ -50,7 +50,7 @@ export function readDnsName(text: string, isIp: (text: string) => boolean): DnsN
     const [plain, hashed] = serviceKeysOf(service);
     return { kind: "service", zone, service: plain, hashed, tag };
   }
-  // Clients choose this text: validate it before it becomes a key.
+  // Both names come from the client, so validate them before building a service key.
   if (!isName(service) || !isName(namespace)) return { kind: "unknown", zone };
   return { kind: "service", zone, service: serviceKey(namespace, service), tag };
 }

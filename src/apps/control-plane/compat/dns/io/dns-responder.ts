@@ -26,9 +26,9 @@ const MAX_UDP_BYTES = 8_192;
 const TCP_ROOM: DnsResponseLimit = { maxBytes: 65_535, asksAgain: false };
 
 /**
- * The EDNS sizes that identify HAProxy, from its manual (default first). 4,096 is omitted because Prometheus uses it.
- * HAProxy never retries over TCP: it uses a truncated SRV response, but treats a truncated address response as a
- * failure (seen with 2.6).
+ * The EDNS payload sizes by which HAProxy is recognized, from its manual (default first). 4,096 is omitted because
+ * Prometheus also uses that size. HAProxy never retries over TCP: it accepts a truncated SRV response, but treats a
+ * truncated address response as a failure (seen with 2.6).
  */
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
@@ -98,7 +98,7 @@ export class DnsResponder {
   #endpointsOf(service: ServiceKey, peer: string): readonly DnsEndpoint[] {
     try {
       const { view } = this.#registry.resolve({ name: "dns", peer, port: "dns" }, service);
-      // A resolver would use an incomplete list, but an empty one causes SERVFAIL and a retry at another server.
+      // An empty list causes SERVFAIL, so the resolver tries another server instead of using an incomplete list.
       if (this.#registry.awaitsPeers) return [];
       const known = this.#listed.get(view);
       const version = Math.max(view.version, view.serviceVersion);

@@ -32,7 +32,7 @@ beforeEach(async () => {
   plane.replica.register(aRegisterInput({ service: "small" }));
   const six = { kind: "ip", value: "::2:3:4:5:6:7:8" } as const;
   plane.replica.register(aRegisterInput({ service: "six", address: six }));
-  // Lets the batched changes be published.
+  // Advance the clock, so that the batched registry changes are published.
   clock.advance(100);
   answers = new Tally<DnsCode>([]);
   const server = await startDns("127.0.0.1:0", plane.access.registry, answers);
@@ -70,7 +70,7 @@ async function askUdp(...messages: Buffer[]): Promise<Buffer> {
   }
 }
 
-/** @returns the responses received until there are `count` or the server closes the connection */
+/** Sends `bytes` over TCP, and collects responses until `count` have arrived or the server disconnects. */
 async function askTcp(bytes: Buffer, count: number): Promise<DecodedPacket[]> {
   const socket = connect(port, "127.0.0.1");
   onTestFinished(() => void socket.destroy());
@@ -104,7 +104,7 @@ describe("oversized DNS responses", () => {
     ["what HAProxy takes by default, which ignores addresses that tell of more", 512, 512, false],
     ["what HAProxy takes at most", 65_535, 8_192, false],
   ])(
-    "an oversized UDP response is limited to the client's size: %s",
+    "a large DNS response over UDP is cut to the size that the client accepts: %s",
     async (_what, udpBytes, maxBytes, isCut) => {
       for (const type of ["A", "SRV"] as const) {
         const answer = await askUdp(query("orders.weir", type, udpBytes));
@@ -210,7 +210,7 @@ test("an IPv6 address in which :: stands for a single group is encoded correctly
   expect(answers).toMatchObject([{ data: "0:2:3:4:5:6:7:8" }]);
 });
 
-test("a replica that awaits its peers returns SERVFAIL instead of a possibly incomplete list", async () => {
+test("a replica that has not yet heard from its peers answers DNS queries with SERVFAIL", async () => {
   Object.assign(plane.discovery, { awaitsPeers: true, isSettled: false });
   expect(decode(await askUdp(query("small.weir")))).toMatchObject({
     rcode: "SERVFAIL",
