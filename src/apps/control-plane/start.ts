@@ -51,7 +51,7 @@ export interface ControlPlane extends StepResults<"assemble"> {
   readonly traffic: Traffic;
   readonly rights: Rights;
   readonly features: OpenedFeatures;
-  /** Moves streams to a replica that joins. */
+  /** Moves client streams to a replica that has newly joined the cluster. */
   readonly turnover: StreamTurnover;
   /** Drains all clients, ends their streams, and writes the final snapshot. */
   stop(): Promise<void>;

@@ -61,7 +61,7 @@ async function pass(ms: number): Promise<void> {
   for (let i = 0; i < 20; i++) await null;
 }
 
-test("the leader clears policies that were deleted long ago, each hour and with its term", async () => {
+test("every hour, the leader erases the history of policies that were deleted long ago", async () => {
   const [, second] = policies.kept;
   policies.kept.splice(1);
   await pass(HOUR_MS - 1);
@@ -73,7 +73,7 @@ test("the leader clears policies that were deleted long ago, each hour and with 
   expect(policies.calls.slice(1)).toEqual(["Policy/default/b 2 term 7"]);
 });
 
-test("a replica that does not lead clears nothing until it leads", async () => {
+test("only the leader erases the history of deleted policies", async () => {
   term = undefined;
   await pass(HOUR_MS);
   expect(policies.calls).toEqual([]);

@@ -64,7 +64,7 @@ export interface ValueSigner {
   guarding?(): GuardVerification | undefined;
 }
 
-/** Data for verifying that the store lacks no change of a guard resource (see `core/guards`). */
+/** Data for verifying that the store lacks no change of a security resource (see `core/guards`). */
 export interface GuardVerification {
   /** The number of changes to security resources that the certificate authority has recorded. */
   readonly leastCount: number;

@@ -50,7 +50,7 @@ test.each([
   [note("b", {}, { etag: "stale" }), /no longer exists/],
   [note("a"), /given twice/],
 ])(
-  "one invalid resource prevents all others in the request from being written: %#",
+  "if one resource in a request is invalid, no resource is written (case %#)",
   async (bad, message) => {
     const resources = open();
     await expect(resources.apply([note("a"), bad], ANY)).rejects.toThrow(message);
@@ -122,7 +122,7 @@ test("a new resource kind is rejected while an older replica is running", async 
   await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is older");
 });
 
-test("waiting for a revision reports agents that have not acknowledged it or cannot read its kind", async () => {
+test("a wait for a resource change lists the agents that have not applied the change", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { kinds: [...RESOURCE_KINDS, NOTE] });
   plane.replica.register(aRegisterInput({ id: "a" }));

@@ -129,7 +129,7 @@ export class Guard {
     if (!isRepeated) this.rights.checkAddress(caller, service, instance.address);
     const place = { service, instanceId: instance.id, registrationId: "" } as const;
     const present = this.#options.replica.registry.find(place);
-    // A suspect instance may be retained for a day, and must not block its id for that long.
+    // Skip the owner check for a suspect instance, which could otherwise block its instance id for up to a day.
     if (present?.isSuspect === false) this.rights.checkOwner(caller, "register", present);
     const registeredBy = this.rights.claim(caller, service, present);
     return registeredBy ? { ...input, instance: { ...instance, registeredBy } } : input;

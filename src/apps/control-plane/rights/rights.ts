@@ -284,7 +284,7 @@ export class Rights {
     }
   }
 
-  /** Returns the owner's ID. An agent that joined for several services owns an instance under its service's ID. */
+  /** Returns the identity that will own an instance: the service's ID if the caller's certificate lists the service. */
   #ownerName(
     { trustDomain }: RulesInForce,
     { id, services }: CallerProfile,

@@ -169,7 +169,7 @@ test("an agent cannot report traffic on behalf of another service", () => {
 
 const REGISTER = "/v1/agent/service/register";
 
-test("a Consul client may only have its own address probed, and only change its own services", async () => {
+test("a Consul client cannot register a health check for another host, or change another client's service", async () => {
   const { plane, clock } = aSecuredPlane("strict");
   const consul = new TestConsul(plane, clock);
   const service = (host: string) => ({

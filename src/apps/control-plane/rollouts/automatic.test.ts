@@ -6,7 +6,7 @@ import {
 
 const AUTOMATIC = { rollout: { label: "version", steps: [10, 100], stepTime: "5s" } };
 
-test("under a Policy, a new version has no weight until its rollout starts automatically", async () => {
+test("with automatic rollouts, a new version receives no traffic until its rollout starts", async () => {
   const service = aRolloutService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
@@ -46,7 +46,7 @@ test("a new version that replaces all old instances at once is accepted without 
 });
 
 test.each([true, false])(
-  "a version that registers right after the Policy is applied gets a rollout (replica settled: %s)",
+  "a version that starts right after automatic rollouts are enabled gets its own rollout (replica settled: %s)",
   async (isSettled) => {
     const service = aRolloutService("v1");
     await service.run(1);

@@ -53,7 +53,7 @@ test.each([
   ["never answers", ANSWERS, LISTENS],
   ["drops WebSockets that the old version keeps open", second({}, 600), DROPS],
   ["drops one-way connections that the old version keeps open", second({}), DROPS],
-])("a version that %s is rolled back", async (_, old, fresh) => {
+])("a new version that %s is rolled back", async (_, old, fresh) => {
   expect(await outcomeOf(old, fresh)).toMatch(/^rolled-back: .*dropped or never answered/);
 });
 

@@ -36,7 +36,7 @@ test("a rollout step with too few requests raises an alarm and does not advance"
   expect(await service.status()).toMatchObject({ percent: 10, isStalled: false });
 });
 
-test("a version that breaks late in a pause is rolled back, and an alarm gives the reason", async () => {
+test("a new version that starts failing during a long pause of its rollout is rolled back", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -50,7 +50,7 @@ test("a version that breaks late in a pause is rolled back, and an alarm gives t
   ]);
 });
 
-test("a fault that hits both versions alike rolls nothing back", async () => {
+test("a rollout continues when both versions fail at the same rate", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -101,7 +101,7 @@ test("a rollout is rolled back when the new version loses its last instance, but
   expect((await service.status()).state).toBe("rolled-back");
 });
 
-test("a retired version stays retired in the next rollout, unless it is that rollout's target", async () => {
+test("a retired version stays retired in later rollouts, unless it is rolled out again", async () => {
   const service = aRolloutService("v1", "v2", "v3");
   await service.run(1);
   await service.start("v2");
@@ -143,7 +143,7 @@ test("promote, abort and undo are rejected if they would retire the only healthy
   expect(service.retired()).toEqual([{ version: "v2" }]);
 });
 
-test("a failing version keeps serving while the old version is down, and the status shows its real share", async () => {
+test("a failing new version is not rolled back while the old version is down", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -160,7 +160,7 @@ test("a failing version keeps serving while the old version is down, and the sta
   expect((await service.status()).state).toBe("rolled-back");
 });
 
-test("a version that never becomes healthy is rolled back, but not during an outage of both versions", async () => {
+test("a new version that never becomes healthy is rolled back, unless the old version is also down", async () => {
   const service = aRolloutService("v1");
   await service.run(1);
   await service.start("v2", { stepTimeoutMs: 30_000 });

@@ -143,7 +143,7 @@ test.each<[MatchSpec, string | undefined]>([
   },
 );
 
-test("no bypass warning is given if the guarded rule also lists the host, or for a catch-all response", () => {
+test("a Route review gives no bypass warning for rules that cannot serve a restricted path", () => {
   const host = "shop.test";
   const rules = [
     { matches: [ADMIN, { ...ADMIN, host }], networks },

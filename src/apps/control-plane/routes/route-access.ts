@@ -160,7 +160,7 @@ function explainRouteRequest(
     request,
     isTcpOnly(endpointsOf(service)) ? undefined : { path, strippedPrefix: "" },
     {
-      // Pick the first backend that can serve, because only a sticky split has a deterministic result.
+      // Always pick the first available backend, so that the explanation of a random split is deterministic.
       random: () => 1,
       caller: () => (asked.caller === "" ? "" : serviceNamed(asked.caller, service)),
       appliesFilters: () => true,

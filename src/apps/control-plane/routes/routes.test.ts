@@ -102,7 +102,7 @@ test("a service without instances is discoverable while its Route forwards to an
   expect(plane.discovery.find(api)).toBeUndefined();
 });
 
-test("a rollout reports an agent that cannot apply it, and waits for that agent", async () => {
+test("a rollout waits for an agent that is too old to apply the traffic split", async () => {
   const { plane } = withOrders("v1", "v2");
   const agent = new TestAgent(plane, "old");
   agent.watch();
@@ -174,7 +174,7 @@ test("agents too old to enforce a Route's access restrictions receive a rule tha
   ]);
 });
 
-test("xDS clients receive a guard as a rule that returns 503, and the route explanation lists the guard", async () => {
+test("xDS clients receive a Route's guard as a rule that returns 503", async () => {
   const { plane } = withOrders("v1");
   await apply(plane, { guards: [{ name: "office", networks: { allow: [] } }] });
   expect(filterlessRulesOf(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
@@ -186,7 +186,7 @@ test("xDS clients receive a guard as a rule that returns 503, and the route expl
   ]);
 });
 
-test("a Route review warns about fields that have less effect than they seem to", () => {
+test("a Route review warns about `exposeHeaders` and `errorPages` settings that would be ignored", () => {
   const cors = { allowOrigins: [], allowCredentials: true, exposeHeaders: ["*"] };
   expect(withOrders("v1").warnings({ cors, errorPages: [{ body: "" }] })).toEqual([
     expect.stringContaining("exposeHeaders"),

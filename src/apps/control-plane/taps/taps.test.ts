@@ -91,7 +91,7 @@ test("a tap collects requests from the agents of all replicas", async () => {
   expect((await poll({ agentId: "b" })).agentIds).toEqual(["b"]);
 });
 
-test("tap counts are summed over the calling agents of all replicas", async () => {
+test("a tap sums the request counts of the agents at all replicas", async () => {
   agentAt(one, "a").calling().answer = { services: [aTappedService({ "o-1": 10 })] };
   agentAt(two, "b").calling().answer = { services: [aTappedService({ "o-1": 5, "o-2": 1 })] };
   expect((await poll({ service: "", counts: true })).services).toMatchObject([
@@ -99,7 +99,7 @@ test("tap counts are summed over the calling agents of all replicas", async () =
   ]);
 });
 
-test("an agent that does not call the service yet is polled, but neither listed nor reported as a gap", async () => {
+test("a tap polls an agent that has not called the service yet, but omits the agent from its result", async () => {
   agentAt(one, "a").calling();
   const [idle, silent] = [agentAt(two, "idle"), agentAt(two, "silent")];
   idle.answer = {};

@@ -52,7 +52,7 @@ test("only changes to security resources are counted, and a deletion does not re
   expect(history.findByChangeId({ key, changeId: "b" })?.revision).toBe(4);
 });
 
-test("a repair neither reverts nor removes a guard resource", () => {
+test("repairing the store never reverts or removes a security resource", () => {
   expect(planRepairWrites(new ResourceHistory([earlier]), new ResourceHistory([later]))).toEqual(
     [],
   );

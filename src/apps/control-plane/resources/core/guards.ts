@@ -2,7 +2,7 @@ import { type ResourceKey, splitResourceKey } from "../../../../shared/core/reso
 import type { NewRevision, Revision } from "./revision.ts";
 
 /**
- * Guards are the resources whose loss or rollback could admit an unauthorized caller. Each guard's change count is
+ * Security resources ("guards"): their loss or rollback could admit an unauthorized caller. Each one's change count is
  * appended to `changeId`, because every release signs that field and earlier releases preserve it.
  */
 const GUARD_KINDS: readonly string[] = ["Access", "BackendTls", "Rights"];
@@ -74,7 +74,7 @@ export function isAuthenticRevision({
   return below.toSorted((a, b) => b.revision - a.revision)[0]?.spec === undefined;
 }
 
-/** Whether replacing `own` with `stored` would remove or revert a guard resource. */
+/** Whether replacing `own` with `stored` would remove or revert a security resource. */
 export function revertsGuard(own: Revision, stored: Revision | undefined): boolean {
   if (!isGuard(own.key) || own.spec === stored?.spec) return false;
   return stored === undefined || changeCountOf(stored) < changeCountOf(own);

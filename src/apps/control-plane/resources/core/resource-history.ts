@@ -73,7 +73,7 @@ export class ResourceHistory {
     return this.of(key).find((one) => withoutChangeCount(one.changeId) === changeId);
   }
 
-  /** Returns all retained revisions, oldest first, so that replaying them rejects none for its leader term. */
+  /** Returns all retained revisions, oldest first. Replayed in this order, none is rejected for an outdated term. */
   revisions(): Revision[] {
     return [...this.#histories.values()].flat().sort((a, b) => a.revision - b.revision);
   }

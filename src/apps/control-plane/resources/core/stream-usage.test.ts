@@ -9,7 +9,7 @@ function sample(): StreamUsage {
   return usage;
 }
 
-test("StreamUsage counts each message once, until the depth limit or a roll-up removes it", () => {
+test("StreamUsage tracks the number and size of the messages that the stream still holds", () => {
   const usage = sample();
   expect(usage).toMatchObject({ count: 5, latestBytes: 110, replacedBytes: 210 });
   usage.add("a", { revision: 6, bytes: 1 }, false);

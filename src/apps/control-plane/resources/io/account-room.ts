@@ -14,8 +14,8 @@ const MESSAGE_BYTES = 512;
 export type QuotaCheckedWrite = <T>(bytes: number, write: () => Promise<T>) => Promise<T>;
 
 /**
- * Creates a client-side check of the account's storage limit. Older servers store an oversized message and then remove
- * it, but by then watchers may have received it and it may have displaced its predecessor.
+ * Creates a client-side check of the account's storage limit. Older NATS servers store an oversized message before
+ * removing it. By then, watchers may have received the message, and the key's previous value may be gone.
  */
 export async function createAccountQuotaCheck(
   manager: JetStreamManager,

@@ -50,7 +50,7 @@ test.each([
   ["missing", () => rmSync(path)],
   ["empty", () => writeFileSync(path, "")],
 ])(
-  "guard resources still apply when the resource file is %s, even after a second start",
+  "security resources survive when the resource file is %s",
   async (_, damage) => {
     const kept = resourceKey("Access", serviceKey("default", "orders"));
     const deleted = resourceKey("Access", serviceKey("default", "cart"));

@@ -131,7 +131,7 @@ export function encodeResourceFile(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), fileChunks(content));
 }
 
-/** Picks the file version: 1 allows a downgrade to 0.1; 3 and 4 stop older servers that ignore route guards. */
+/** Picks the file version. Release 0.1 can read version 1. Servers that would ignore Route guards reject 3 and 4. */
 function formatFor({ revisions }: SavedResources): FileFormat {
   if (revisions.every(isPlainPolicy)) return { ...POLICY_FILE, version: 1 };
   const routes = revisions.filter(({ key }) => splitResourceKey(key).kind === ROUTE_KIND);

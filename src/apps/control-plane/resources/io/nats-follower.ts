@@ -121,7 +121,7 @@ export class NatsFollower {
     this.#save();
   }
 
-  /** Creates a filter that rejects forged or replayed guard revisions. @param histories from the same stream */
+  /** Creates a filter against forged or replayed security resources. @param histories from the same stream */
   admission(...histories: readonly ResourceHistory[]): RevisionFilter {
     return (revision, isSigned) => {
       const guarding = isGuard(revision.key) ? this.#options.signer?.guarding?.() : undefined;
@@ -168,7 +168,7 @@ export class NatsFollower {
     for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
     this.history = read;
     this.identity = found.identity;
-    // Includes newly seen deletions: without their revision, agents would consider this replica stale.
+    // Also notify listeners of unseen deletions. Without those revisions, agents would consider this replica stale.
     for (const key of new Set([...history.list(), ...read.latest()].map((one) => one.key)))
       if (history.newest(key)?.etag !== read.newest(key)?.etag) this.#notify(key);
     this.#save();

@@ -139,7 +139,7 @@ test("the store fetches changes that its NATS watch missed within a second", asy
   expect(stream.follow).toHaveBeenCalledTimes(2);
 });
 
-test("nothing is fetched from a stream that was recreated", async () => {
+test("the store fetches no messages from a NATS stream that was deleted and recreated", async () => {
   const { store, stream, changeElsewhere, advance } = await openStore();
   changeElsewhere("a");
   stream.peek.mockResolvedValue({ ...(await stream.facts()), description: "Weir policies 2" });

@@ -37,7 +37,7 @@ function apply(store: ResourceStore): Promise<unknown> {
   return store.write(policyChange(key, "random"));
 }
 
-test("policies are kept in memory, in a file or in NATS", () => {
+test("the resource store uses memory, a file or NATS, depending on the server's settings", () => {
   const kinds = [open(undefined), open(scratchFolder()), open(scratchFolder(), CLUSTER)];
   expect(kinds.map(({ state }) => state.kind)).toEqual(["memory", "file", "nats"]);
 });

@@ -85,7 +85,7 @@ export class StreamCapacity {
     let high = Math.max(ENOUGH_BYTES, low);
     let granted = 0;
     try {
-      // Start high: a crash leaves the last accepted `max_bytes` in place, which then exceeds half of the capacity.
+      // Search from the top, so that any `max_bytes` that a crash leaves behind is at least half of the capacity.
       let bytes = high;
       do {
         if (await this.#isGranted(bytes)) [low, granted] = [bytes, bytes];

@@ -4,7 +4,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import { repeat } from "../../../../shared/timing/repeat.ts";
 import type { BucketStream, StreamFacts, StreamMessage } from "../bucket-stream.ts";
 
-/** A missed change is noticed within two intervals, which leaves a second to fetch it. */
+/** Short enough to notice a missed change within a second (two intervals), which leaves a second to fetch it. */
 export const POLL_INTERVAL_MS = 500;
 
 /** Limits the wait for a watch to start, in case its connection has closed. NATS requests time out much earlier. */

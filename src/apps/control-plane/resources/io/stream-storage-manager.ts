@@ -16,7 +16,7 @@ const RESERVE_SLACK_BYTES = 2 * 1024;
 /** The byte budget for old revisions when NATS is nearly full and its exact capacity is unknown. */
 const TIGHT_BUDGET_BYTES = 1024 * 1024;
 
-/** The history depth is raised rarely, because only a rejected write reveals how much other streams use. */
+/** The history depth is raised rarely, because only a rejected write reveals how much storage other streams use. */
 const RAISE_AFTER_MS = 60 * 60 * 1_000;
 
 /** The history depth is raised only up to this share of the byte budget, so that it does not oscillate. */

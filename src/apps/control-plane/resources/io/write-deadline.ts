@@ -1,6 +1,6 @@
 import type { Clock } from "../../../../shared/timing/clock.ts";
 
-/** The CLI waits 5 s. This leaves time for its connection and the response, even on a busy machine. */
+/** The CLI waits 5 s for a write. The rest of that time is for connecting and responding, even on a busy machine. */
 const DEADLINE_MS = 3_500;
 
 /** The delay before a slow write probes the stream. It leaves the probe its 1.5 s timeout before the deadline. */

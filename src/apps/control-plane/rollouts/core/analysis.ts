@@ -42,7 +42,7 @@ const MIN_REQUESTS = 50;
 /** Smaller latency differences are attributed to the network and the scheduler. */
 const LATENCY_SLACK_MS = 2;
 
-/** The error rate increase that tests of one operation or of client errors detect. A finer test takes too long. */
+/** The smallest error rate increase detected for one operation, or for client errors. Finer tests take too long. */
 export const COARSE_GAP = 0.1;
 
 /** An operation with at least this share of the requests must pass individually. */
@@ -144,7 +144,7 @@ function failureOf(test: Test, pairs: readonly Pair[], limit: number): Verdict |
   return { kind: "fail", operation, why: together + where + test.text(pair) };
 }
 
-/** @param isRepair the old version fails clearly more often, so agents eject it and its sample may stay too small */
+/** @param isRepair true if the old version fails clearly more often. Ejections may then keep its sample small. */
 function passes(test: Test, pairs: readonly Pair[], isRepair: boolean): boolean {
   const shares = poolShares(pairs.map(test.sharesOf));
   if (Math.round(Math.min(shares.fresh.count, shares.old.count)) >= MIN_REQUESTS)
@@ -192,7 +192,7 @@ function errorTest(how: string, badOf: (one: Sample) => number): Pick<Test, "sha
   };
 }
 
-/** Counts successes slower than `limitMs`. Excludes as many requests as the old version would have failed. */
+/** Counts successes slower than `limitMs`, except the extra successes that the old version would have failed. */
 function slowShares({ fresh, old }: Pair, limitMs: number): Shares {
   const first = halfBucketOf(limitMs) + 1;
   const [hits, count, oldCount] = [successesOf(fresh, first), successesOf(fresh), successesOf(old)];

@@ -107,7 +107,7 @@ function adoptFirstVersion(
   return toAdoptedRollout(spec, "it was the first version under the Policy", context);
 }
 
-/** Records the serving versions as needing no rollout, after the Policy was added or its label changed. */
+/** Marks the running versions as needing no rollout. Used after the Policy was added or its label changed. */
 function withKnown(
   spec: RolloutSpec,
   label: string,

@@ -37,6 +37,6 @@ test.each([
   ["fails everything too", version([500]), version([500]), "undecided"],
   ["has as many client errors", version([200, 200, 404]), version([200, 200, 404]), "pass"],
   ["has only client errors too", version([404]), version([404]), "pass"],
-])("reported traffic yields the expected verdict for a version that %s", (_, fresh, old, kind) => {
+])("from traffic reports, the rollout analysis correctly judges a new version that %s", (_, fresh, old, kind) => {
   expect(compareVersionSamples(fresh, old, DEFAULT_PLAN).kind).toBe(kind);
 });

@@ -41,7 +41,7 @@ export interface ComparisonOptions extends Tolerance {
 /** The sliding window for "the last minute", which covers 30 to 60 seconds. */
 const LAST_MINUTE: WindowOptions<Counts> = { sliceMs: 30_000, pastSlices: 1, newSlice: noCounts };
 
-/** Callers' counts include lost requests, so they are used unless instances count this many times more requests. */
+/** Use the instances' counts only if they exceed the callers' counts by this factor. Only callers see lost requests. */
 const SERVED_LEAD = 2;
 
 /** Each agent reports at most 100 operations, but different agents may report different ones. */

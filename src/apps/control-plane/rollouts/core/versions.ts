@@ -67,7 +67,7 @@ export function withoutVersions(all: readonly Labels[], others: readonly Labels[
   return all.filter((labels) => !texts.has(labelsText(labels)));
 }
 
-/** Drops the versions that match an instance of `to`. One instance can match `track=canary` and `version=v3`. */
+/** Drops the versions that share an instance with `to`. An instance can be both `track=canary` and `version=v3`. */
 export function versionsDisjointFrom(
   to: Labels,
   all: readonly Labels[],

@@ -123,7 +123,7 @@ function hasPath({ pathKind, path: own, pattern }: AnyMatch, path: string): bool
   return pattern?.test(path) ?? (pathKind === "exact" ? own === path : isUnderPrefix(own, path));
 }
 
-/** Returns the literal text with which every matching path starts, once a slash is appended to the path. */
+/** Returns a literal prefix of all paths that the match selects. A path is compared with a slash appended. */
 function startOf(match: AnyMatch): string {
   const known = literalStarts.get(match);
   if (known !== undefined) return known;

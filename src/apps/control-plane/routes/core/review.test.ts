@@ -90,7 +90,7 @@ test.each([
   [[{ service: "a" }], "its requests fail with 503"],
   [[{ service: "a" }, { service: "b" }], "goes to the rule's other backends"],
   [[{ subset: { version: "v1" } }], "other instances take its share"],
-])("the warning for the empty backends %j says: %s", (backends, effect) => {
+])("a Route review explains what happens when the backends %j have no instances: %s", (backends, effect) => {
   expect(emptyBackends(rulesOf("edge", { rules: [{ backends }] }), () => [])[0]).toContain(effect);
 });
 
@@ -108,7 +108,7 @@ test.each([
   expect(unservedGuardHosts(rules, () => [{} as Endpoint])).toEqual([]);
 });
 
-test("a required scope with a space causes a warning for each issuer", () => {
+test("a Route review warns about a required JWT scope that contains a space", () => {
   const issuer = { issuer: "a", audiences: ["api"], jwksUri: "https://a.test/keys" };
   const otherIssuers = [
     { ...issuer, issuer: "b", requiredClaims: { scp: { anyOf: ["a", "b c"] } } },
