@@ -210,8 +210,7 @@ function saltOf(config: ApplicationConfig, hasCommand: boolean, isInPod: boolean
   const { id, listen, capture: isCaptured, upstream } = config;
   if (isInPod) return "";
   if (id !== "") return id;
-  // Agents without an id may wrap commands in parallel. Each command has its own hosts file, so the salt can be the
-  // pid.
+  // Agents without an id may wrap commands in parallel. Each has its own hosts file, so the salt can be the pid.
   if (!isCaptured) return hasCommand ? String(process.pid) : listen;
   // Capture rules survive a crash, so the salt must be stable. Ports distinguish agents that have the same `listen`.
   const ownPorts = ownPortsOf(config);

@@ -84,8 +84,7 @@ export function servicesText(services: readonly ServiceMeshRates[], hasColours: 
 
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    // Show the lower success rate. The per-attempt rate misses abandoned calls, and the per-request rate misses
-    // retries.
+    // Show the lower success rate. Rates per attempt miss abandoned calls, and rates per request miss retries.
     const seen = withRequestRates(one);
     const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
     const { requestsPerSecond } = one;

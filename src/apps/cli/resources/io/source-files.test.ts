@@ -60,7 +60,7 @@ test.each([
   ["v1", "Service", /Kubernetes \("Service"\).*kubectl$/],
   ["weir/v1", "Route", /name: is missing/],
 ])(
-  "the error for a Kubernetes-style document with apiVersion %s explains the difference",
+  "parseResources rejects a Kubernetes-style document with apiVersion %s, and gives the reason",
   (apiVersion, kind, why) => {
     const text = JSON.stringify({ apiVersion, kind, metadata: { name: "shop" }, spec: {} });
     expect(() => parseResources([{ path: "k.yaml", text }], [], "default")).toThrow(why);
