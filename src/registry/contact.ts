@@ -2,7 +2,7 @@
 export interface PeerContact {
   /** Whether the replica receives from too few peers, or no peer receives from it. Either side may lack changes. */
   readonly isCutOff: boolean;
-  /** Whether the replica just started and has reached neither a peer nor JetStream. Its NATS server may be partitioned. */
+  /** Whether the replica has reached neither a peer nor JetStream since it started, and so may be partitioned. */
   readonly mayBeApart: boolean;
   /** Whether the replica is cut off and no peer's port responds. Its failed probes are then unreliable. */
   readonly isOffline: boolean;

@@ -147,8 +147,8 @@ export class JournaledRegistry {
   }
 
   /**
-   * Returns a lease for a sessionless registration. Reuses the current lease if possible: a replaced one stays in
-   * memory until due.
+   * Returns a lease for a registration without a session. Reuses the current lease if possible, because a replaced
+   * lease stays in memory until it expires.
    */
   readonly #singleLease: LeaseGroupProvider = (leaseMs, present) => {
     const { nowMs } = this.#time;
@@ -203,7 +203,7 @@ export class JournaledRegistry {
     return this.#journalEnd(reason === "evicted" ? "evict" : "deregister", lease);
   }
 
-  /** Writes a tombstone for an unknown registration. An unreachable replica that holds it will remove it on merging. */
+  /** Writes a tombstone for an unknown registration, so that a peer that holds the registration later removes it. */
   async #endUnknown(lease: LeaseKey): Promise<void> {
     const isNews = this.records.endUnseen(lease, this.#clock.wallMs());
     if (isNews) await this.#journalEnd("deregister", lease);

@@ -55,7 +55,7 @@ async function firstRun(store: MemoryStore, clock: FakeClock): Promise<number> {
   return plane.watches.epoch;
 }
 
-test("an epoch that was never saved is not reused after a restart, even if the clock went back", async () => {
+test("each restart gets a new epoch, even if the clock went back and the last epoch was not saved", async () => {
   const store = new MemoryStore();
   const clock = new FakeClock();
   const first = await firstRun(store, clock);

@@ -77,7 +77,7 @@ describe("a renewal at a replica that does not own the lease", () => {
     expect(await renew(three, "a", "nobody")).toEqual(["not-found", "not-found"]);
   });
 
-  test("a renewal takes the lease over permanently, on all replicas, when the owner is partitioned", async () => {
+  test("a replica that receives a renewal takes over the lease if the owner is partitioned", async () => {
     cluster.network.partition(["one"], ["two", "three"]);
     expect(await renew(three, "a")).toEqual(["renewed"]);
     for (let i = 0; i < 6; i++) {
@@ -108,7 +108,7 @@ describe("a renewal at a replica that does not own the lease", () => {
 });
 
 describe("a drain at a replica that does not own the instance", () => {
-  test("a drain at a non-owner is safe immediately when no agent watches, and reaches all replicas", async () => {
+  test("a drain at any replica completes immediately when no agent watches the service", async () => {
     await passRenewing(6_000);
     expect(await during(drain(two))).toMatchObject({ outcome: "safe", agentCount: 0 });
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
@@ -169,7 +169,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(await during(answer)).toMatchObject({ outcome: "safe", agentCount: 1 });
   });
 
-  test("a drain that is cancelled while it waits never becomes safe", async () => {
+  test("a waiting drain is not reported as safe after the instance is undrained", async () => {
     const agent = new TestAgent(two, "agent").watch();
     const answer = drain(three, 2_000);
     await cluster.pass(50);

@@ -7,7 +7,7 @@ import { ClusterMembers } from "./cluster-members.ts";
 
 const HOUR_MS = 3_600_000;
 
-test("the cluster clock does not jump when a local clock that was an hour behind is corrected", () => {
+test("the cluster clock does not jump when the local clock is corrected by an hour", () => {
   const clock = new FakeClock();
   clock.wallStepMs = -HOUR_MS;
   const trueMs = () => clock.wallMs() - clock.wallStepMs;

@@ -34,7 +34,7 @@ test("an instance counts as visible cluster-wide once the other replicas have co
   expect(isAnnounced()).toEqual([true, true]);
 });
 
-test("no instance counts as visible cluster-wide during a bus outage", async () => {
+test("during a NATS outage, a new registration is not reported as having reached other replicas", async () => {
   const { cluster, network, one } = await three();
   network.outage();
   await cluster.pass(1_000, 100);

@@ -181,7 +181,7 @@ export class ClusterContact implements PeerContact {
     return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;
   }
 
-  /** Whether this replica was recently the cut-off side, so that the given peer had no reason to redirect its clients. */
+  /** Whether this replica was recently partitioned while others still reached the peer, which then kept its clients. */
   #wasWithTheOthers(replicaId: string): boolean {
     const { clock, members } = this.#options;
     const nowMs = clock.nowMs();

@@ -19,7 +19,7 @@ export interface MemberEvents {
   ready(liveCount: number, heartbeat: Heartbeat): void;
   /** Called when a newer process has this replica's id. This process must stop. */
   fenced(reason: string): void;
-  /** Called after so long without contact that removals may have been missed permanently. */
+  /** Called after such a long loss of contact that this replica may have missed removals permanently. */
   stale(): void;
   /** Called after a pause or isolation, when peers that seem silent may in fact have sent heartbeats. */
   renewed(): void;
@@ -66,7 +66,7 @@ export class ClusterMembers {
       .map(({ origin: { replicaId }, address }) => ({ replicaId, address }));
   }
 
-  /** The offsets of the live peers' wall clocks. Adds the most recently lost peer if needed to break a median tie. */
+  /** The clock offsets of the live peers. May include the last lost peer, so that the median has an odd input count. */
   get clockOffsetsMs(): number[] {
     const nowMs = this.#clock.nowMs();
     const ownMs = this.#clock.wallMs() - nowMs;

@@ -46,7 +46,7 @@ export const WAIT_FOR_BUS_MS = 10_000;
 /** How long startup waits for peers. All replicas may be cut off, and an incomplete list is better than none. */
 const WAIT_FOR_PEERS_MS = 30_000;
 
-/** How long startup waits for future-dated records. Clock errors are either smaller than this or hours long. */
+/** How long startup waits for records dated in the future. Real clock errors are below this limit, or are hours. */
 const WAIT_FOR_CLOCKS_MS = 60_000;
 
 /** How long to listen for another process with this replica's id: three heartbeats. */
@@ -72,7 +72,7 @@ export interface ClusterOptions {
 export interface ClusterContext {
   readonly members: ClusterMembers;
   readonly registry: JournaledRegistry;
-  /** Is told when this replica is cut off, and when the replica has caught up again. */
+  /** Notified when this replica is partitioned, and when it has caught up again. */
   readonly discovery: Discovery;
   readonly softwareVersion: string;
   readonly clock: Clock;

@@ -155,7 +155,7 @@ export class Ejections {
   ): void {
     const { service, load } = suspect;
     const tookMs = this.#deps.clock.nowMs() - beganAtMs;
-    // A flooded port ignores connection requests, but serves its open connections.
+    // An overloaded endpoint ignores new connections, but still responds on its open connections.
     const isOnlyBusy = !isRefused && load.respondedAtMs > beganAtMs;
     this.#pending.delete(load);
     if (ok) {

@@ -37,7 +37,7 @@ export class EndpointChoice {
     this.#picker = this.policies.update(levels);
   }
 
-  /** The endpoints that are not a last resort, including those that get no requests at present. Candidates come first. */
+  /** All usable endpoints, including those that the policy currently gives no requests. Candidates come first. */
   get usable(): readonly EndpointLoad[] {
     this.#usable ??= [...new Set([...this.candidates, ...this.#loads])].filter(isUsable);
     return this.#usable;

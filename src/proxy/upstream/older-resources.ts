@@ -13,7 +13,7 @@ export interface DeferredRecord {
   readonly untilMs: number;
 }
 
-/** Prevents an agent that switches to a lagging replica from reverting a change, such as a new Access. */
+/** Keeps an agent from applying older resources, such as a replaced Access, after it moves to a lagging replica. */
 export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   readonly #held = new Map<Entry, DeferredRecord>();
   /** The epoch of the replica that sent the active resources. An older revision from that epoch is deliberate. */

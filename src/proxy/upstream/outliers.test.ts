@@ -92,7 +92,7 @@ test.each([
   { count: 20, failing: 4, out: 4 },
   { count: 20, failing: 19, out: 19 },
   { count: 20, failing: 20, out: 0 },
-])("if $failing of $count endpoints fail, $out are ejected", ({ count, failing, out }) => {
+])("outlier detection with $failing failing endpoints out of $count ejects $out", ({ count, failing, out }) => {
   const { service, send } = serviceWith(count, firstIds(failing));
   send(1_000, 0);
   expect(service.candidates).toHaveLength(count - out);
@@ -151,7 +151,7 @@ test("while a primary and its backup both fail, the first one to recover gets th
   }
 });
 
-test("a fallback service allows all endpoints to be ejected, until the fallback fails too", () => {
+test("all endpoints of a service may be ejected while its fallback service works", () => {
   const failing: string[] = [];
   const fallback = serviceWith(1, failing);
   const { service, send } = serviceWith(3, firstIds(3));

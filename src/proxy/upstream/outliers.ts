@@ -53,7 +53,7 @@ interface History {
   /** The hash key of the endpoint's last request, under a hashing policy. */
   key: number | undefined;
   hasSeveralClients: boolean;
-  /** Whether the current run of failures involves more than one hash key. */
+  /** Whether the endpoint's consecutive failures came from requests with different hash keys. */
   failsSeveralClients: boolean;
 }
 
@@ -103,7 +103,7 @@ export class Outliers {
 
   /** Records that an endpoint's application responded to a request that began at `beganAtMs`. */
   answered(load: EndpointLoad, beganAtMs: number, nowMs: number): void {
-    // The next failure sets the fallback again, if the Route still has one.
+    // Clear the fallback while nothing is ejected. The next failure sets it again if the Route still names one.
     if (this.#ejected.size === 0) this.#service.fallback = undefined;
     if (!load.isUnproven || load.isUnreachable) return;
     if (!this.#ejected.has(load)) {
@@ -168,7 +168,7 @@ export class Outliers {
 
   #reviewOne(load: EndpointLoad, { sinceMs }: Ejection, nowMs: number): void {
     const { returnsAtMs, trialAtMs } = this.#historyOf(load);
-    // A trial request that turned into a stream may not end for hours.
+    // Do not wait for a trial request to end once it has a response, because a stream may stay open for hours.
     const isStreaming = load.answeredAtMs >= trialAtMs && load.failedAtMs < trialAtMs;
     const mustWait = this.#requestsToTrial > 0 && !isStreaming;
     const dueAtMs = mustWait && returnsAtMs <= nowMs ? sinceMs + LONGEST_EJECTION_MS : returnsAtMs;

@@ -106,14 +106,14 @@ test.each([
   ["default", "Orders"],
   ["default", "../etc"],
   ["", "orders"],
-])("%s/%s is an invalid name and not subscribed to", async (namespace, service) => {
+])("the service table does not subscribe to the invalid name %s/%s", async (namespace, service) => {
   const { table, asked } = tableWith();
   expect(await table.waitFor(namespace, service, 1_000)).toBeUndefined();
   expect(asked).toEqual([]);
   expect(table.size).toBe(0);
 });
 
-test("a full table rejects new services until a nonexistent service can be evicted", async () => {
+test("a full service table accepts a new service only by evicting a service that does not exist", async () => {
   const { table, log, forgotten } = tableWith();
   for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
   expect(await table.waitFor("default", "late", 1_000)).toBeUndefined();
@@ -181,7 +181,7 @@ test("policy parameters are applied, and cleared when the policy changes", () =>
   expect(upstream?.settings.session).toBeUndefined();
 });
 
-test("saved services are used at startup, provide a resume token, and are replaced by the first update", () => {
+test("endpoints saved on disk are used at startup until the first update replaces them", () => {
   const first = tableWith();
   first.table.subscribe("default", "orders");
   first.table.apply(record("peak_ewma"), EPOCH);

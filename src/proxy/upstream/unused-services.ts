@@ -7,7 +7,7 @@ const UNKNOWN_KEPT_MS = 600_000;
 export class UnusedServices {
   /** Services that the control plane has forgotten. */
   readonly #ended = new Set<ServiceKey>();
-  /** Names that clients guess or misspell, with the time of the last request: the oldest first. */
+  /** Requested services that do not exist, such as typos, with the time of the last request. Oldest first. */
   readonly #unknown = new Map<ServiceKey, number>();
   /** Services whose last instance was removed. */
   readonly #empty = new Set<ServiceKey>();

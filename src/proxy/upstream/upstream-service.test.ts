@@ -36,7 +36,7 @@ const a = endpointNamed("a");
 const b = endpointNamed("b");
 
 describe("endpoint load state across updates", () => {
-  test("load state follows changes of membership and order, and is kept for remaining endpoints", () => {
+  test("an endpoint update keeps the load statistics of exactly the endpoints that remain", () => {
     const lists = fc.array(fc.shuffledSubarray([..."abcdef"].map((id) => endpointNamed(id))));
     fc.assert(
       fc.property(lists, (updates) => {
@@ -74,7 +74,7 @@ describe("endpoint load state across updates", () => {
     expect([...service.retired]).toEqual([]);
   });
 
-  test("load state is restored for a process that was removed and re-added while busy", () => {
+  test("an endpoint that is removed and added again keeps its count of requests in flight", () => {
     const service = serviceWith([a, b]);
     const load = beginOne(service);
     const { endpoint } = load;
@@ -86,7 +86,7 @@ describe("endpoint load state across updates", () => {
     expect(service.inFlightOf(endpoint.id, endpoint.registrationId)).toBe(1);
   });
 
-  test("load state is dropped when an idle endpoint is removed", () => {
+  test("the load statistics of an idle endpoint are dropped when the endpoint is removed", () => {
     const service = serviceWith([a, b]);
     service.update([b]);
     expect([...service.retired]).toEqual([]);
@@ -226,7 +226,7 @@ describe("endpoint selection for retries", () => {
     expect(service.pick(0, seededRandom(1), 7, [first])).toBe(first);
   });
 
-  test("a retry picks the untried one of two draining endpoints, even if it is busier", () => {
+  test("a retry picks a draining endpoint that it has not tried, even if that endpoint is busier", () => {
     const service = serviceWith(
       ["d1", "d2"].map((id) => endpointNamed(id, { state: "draining" })),
       "least_request",
@@ -273,7 +273,7 @@ test("ending an attempt twice is an invariant violation", () => {
   expect(() => service.end(load, "success", 0, 1)).toThrow(InvariantError);
 });
 
-test("changing the balancing policy keeps each endpoint's load state", () => {
+test("changing the balancing policy keeps each endpoint's load statistics", () => {
   const service = serviceWith([a, b]);
   const busy = beginOne(service);
   service.setSettings({ ...SETTINGS, policy: "least_request" });

@@ -171,7 +171,7 @@ export class UpstreamService {
     const known = this.#subsets.get(subset);
     if (known?.version === this.#whole.version) return known;
     const choice = known ?? this.#newChoice();
-    // A subset excludes draining endpoints, because a drain completes as soon as the service has any other endpoint.
+    // Exclude draining endpoints: their drain completes once the service has another endpoint, even outside the subset.
     const loads = this.#allowed().filter(
       ({ endpoint }) => endpoint.state !== "draining" && isInSubset(endpoint.metadata, subset),
     );
@@ -181,7 +181,7 @@ export class UpstreamService {
     return choice;
   }
 
-  /** Offers trials to outliers whose ejection time has passed, and ends harmful ejections. */
+  /** Gives a trial request to endpoints whose ejection time has passed, and ends ejections that did not help. */
   reviewEjections(nowMs: number): void {
     this.#outliers.review(nowMs);
   }
@@ -356,7 +356,7 @@ export class UpstreamService {
     if (load.inFlight === 0) this.#becameIdle(load);
   }
 
-  /** Counts the requests in flight to one process of an endpoint, even if removed. Draining sessions count as one. */
+  /** Counts the requests in flight to an endpoint's process, even after removal. Kept sessions add 1 to the count. */
   inFlightOf(id: string, registrationId: string): number {
     const load = this.#byId.get(id);
     if (load?.endpoint.registrationId === registrationId) {

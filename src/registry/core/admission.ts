@@ -30,7 +30,7 @@ export interface RegisterInput {
   readonly defaults: ServiceDefaults | undefined;
   /** The time of the process's first registration, possibly at another replica, as claimed by the client. */
   readonly firstRegisteredHlc?: number;
-  /** The time since the client's first unanswered attempt at this registration, which a replica may have accepted. */
+  /** How long ago the client first sent this registration without getting an answer. A replica may have accepted it. */
   readonly unansweredMs?: number;
   /** See `Attachment.isProvisional`. */
   readonly isProvisional?: boolean;

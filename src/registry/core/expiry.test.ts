@@ -53,7 +53,7 @@ beforeEach(() => fleet(100));
 
 describe("imported pods whose controller is down", () => {
   test.each([2, 60])(
-    "without their controller, %i of 100 imported pods are kept as suspect, and other instances still expire",
+    "%i of 100 imported pods are kept as suspect while their controller is down",
     (count) => {
       fleet(100, 100, count);
       run(1_000, 900_000, count + 1);
@@ -207,7 +207,7 @@ describe("a pause of this process", () => {
     },
   );
 
-  test("restarting the leases after a pause gives every instance a full lease", () => {
+  test("every instance gets a full lease again after the replica was paused", () => {
     run(0, 5_000, 100);
     restartAllLeases(registry, 500_000);
     expireDue(registry, guard, { nowMs: 514_000, wallMs: 0 });

@@ -24,7 +24,7 @@ export interface DrainDecision {
   readonly isDraining: boolean;
 }
 
-/** The end of a process's attachments, up to the given generation and number of takeovers (`adoption`). */
+/** Marks a process's attachments as ended, up to a given generation and takeover count (`adoption`). */
 export interface ProcessEnd {
   /** The last ended generation. `FINAL_GENERATION` means that the process may not attach again. */
   readonly generation: number;

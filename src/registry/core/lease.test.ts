@@ -22,7 +22,7 @@ function move(holder: Holder, to: LeaseGroup<Holder>): void {
   to.add(holder);
 }
 
-test("a lease group lists each member once, even a member that left and returned", () => {
+test("a lease group lists a member once, even after the member left and rejoined", () => {
   const [one, other] = [aGroup(), aGroup()];
   const [a, b, c] = [join(one), join(one), join(one)];
   move(a, other);
@@ -48,7 +48,7 @@ test("a member that left and returned ten thousand times is listed once", () => 
   expect(one.size).toBe(2);
 });
 
-test("a short lease expires on time even if a longer lease was added first, before the first round", () => {
+test("a short lease expires on time even if a longer lease was added first", () => {
   const wheel = new LeaseWheel<Holder>();
   for (const leaseMs of [300_000, 15_000]) {
     const group = new LeaseGroup<Holder>(leaseMs, "", 0);

@@ -68,7 +68,7 @@ test.each([
   expect(two.version).toBe(2);
 });
 
-test("a superseded process that returns stays older than a process that started later", () => {
+test("a replaced process that registers again does not displace a process that started later", () => {
   const [one, two] = [new Replica("one"), new Replica("two")];
   one.register(1, 1);
   one.register(2, 2);

@@ -128,7 +128,7 @@ function derive(
     const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;
     const known = state.find(({ registrationId }) => registrationId === id);
     if (known?.end === undefined || known.attachment !== undefined) return id;
-    // Append the end time to the earlier ones, because several processes may have been superseded at the same time.
+    // This id has ended too, so derive another. Append to `attempt`, because several ids may share an end time.
     attempt = `${attempt}/${known.end.hlc}`;
   }
 }

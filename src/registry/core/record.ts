@@ -177,7 +177,7 @@ export class ServiceEntry<Member extends Registered> {
     if (ports[0] !== undefined) this.protocols[ports[0].protocol] += change;
   }
 
-  /** Updates the defaults after an instance has joined. Scans only if it is the oldest. @returns whether they changed */
+  /** Updates the service's defaults after an instance has joined. @returns whether the defaults changed */
   joined(member: Member): boolean {
     if (member.defaults === undefined) return false;
     const decider = this.#decider;

@@ -33,7 +33,7 @@ export class RegistrationTimes {
     const claimed =
       firstRegisteredHlc ??
       (unansweredMs === undefined ? undefined : hlcAt(time.wallMs - unansweredMs));
-    // Accept a future timestamp that precedes the successor's: it still shows that this process is the older one.
+    // Accept a future timestamp if the newest process's is later still, because it orders the two processes correctly.
     if (claimed !== undefined && claimed > hlcAt(time.wallMs) && claimed < (newest?.firstHlc ?? 0))
       return { firstHlc: claimed, hearsAll: this.#hearsAll };
     // The clock is read only if the client has claimed a registration time.

@@ -20,7 +20,7 @@ export interface RegistryOptions {
    * registration are trusted, and their leases do not expire.
    */
   readonly recoversUntilMs?: number;
-  /** Whether unowned instances are probed. If not, their leases expire normally. */
+  /** Whether instances without a connected client are probed. If not, their leases expire normally. */
   readonly asksUnowned?: boolean;
   /** Omitted for a standalone replica. */
   readonly others?: OtherReplicas | undefined;

@@ -232,7 +232,7 @@ describe("a service's defaults", () => {
     ]);
   });
 
-  test("a conflict with a service's defaults is still detected after the oldest instance that set them has left", () => {
+  test("conflicting service defaults are still detected after the oldest instance has left", () => {
     const first = registered(anInstance({ id: "a" }), say("random"));
     registered(anInstance({ id: "b", registrationId: named("r2") }), say("random"));
     registry.remove(first, "deregistered", WALL_MS);
@@ -289,7 +289,7 @@ describe("merging another replica's state", () => {
     expect(registry.find(lease)?.instance.generation).toBe(2);
   });
 
-  test("a deregistration received from another replica ends a local registration, and its client is then rejected", () => {
+  test("a deregistration at another replica ends the local registration permanently", () => {
     registered(anInstance());
     merge(over("deregistered", { ...aProcessState(), firstHlc: 1 }));
     expect(changes).toEqual(["+a r1 healthy", "-a r1 deregistered"]);
@@ -369,7 +369,7 @@ test("services without instances do not count towards the service limit", () => 
   expect(register(anInstance({ service: "two" })).kind).toBe("registered");
 });
 
-test("repeating a manual registration renews it, and sends nothing to other replicas", () => {
+test("repeating a manual registration renews its lease without a message to other replicas", () => {
   let writtenCount = 0;
   registry = aRegistry({ written: () => writtenCount++ });
   const byHand = anInstance({ registrationId: named(""), generation: 0 });

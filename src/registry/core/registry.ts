@@ -215,10 +215,10 @@ export class Registry {
     return "renewed";
   }
 
-  /** Whether the record has its own local, sessionless lease, which a renewal can only extend. */
+  /** Whether the record alone holds a local lease without a session, which a renewal can extend in place. */
   hasSingleLease({ group, isOwn }: InstanceRecord, nowMs: number): boolean {
     if (!isOwn || group.sessionId !== "" || group === this.unowned.group) return false;
-    // A restored lease may start in the future. Renewing would shorten it, which the wheel would not notice.
+    // Exclude a restored lease that starts in the future: the timer wheel would not notice if a renewal shortened it.
     return group.size === 1 && group.heardAtMs <= nowMs;
   }
 

@@ -65,7 +65,7 @@ test("the oldest tombstones are evicted when the limit is reached", () => {
   expect(tombstones.get(service, idOf(MAX_TOMBSTONES / 2))).toBeDefined();
 });
 
-test("tombstones expire again after the clock was months behind for a moment", () => {
+test("tombstones still expire after the clock was briefly set back by months", () => {
   const tombstones = new Tombstones(new TableDigest());
   tombstones.forgetOld({ nowMs: 0, wallMs: WALL_MS - 75 * 86_400_000 });
   tombstones.set(service, idOf("a"), ended(WALL_MS));

@@ -59,7 +59,7 @@ describe("an unowned registration", () => {
     expect(process?.end).toMatchObject({ reason: "expired", generation: 1, adoption: 1 });
   });
 
-  test("a registration without a connected client is kept if a later probe succeeds, or after this process was paused", () => {
+  test("a closed port does not expire a registration if a later probe succeeds or the replica was paused", () => {
     const [first, second] = adopted(3) as [InstanceRecord, InstanceRecord];
     registry.unowned.refused(first);
     registry.unowned.answered(first);
@@ -109,7 +109,7 @@ describe("an unowned registration", () => {
   });
 });
 
-test("a silent registration is not replaced by a service that shared its port while it was still live", () => {
+test("a silent registration is not expired because of another service that already shared its port", () => {
   const register = (service: string, nowMs: number) => {
     const group = new LeaseGroup<InstanceRecord>(15_000, "", nowMs);
     const input = { instance: anInstance({ service }), defaults: undefined };
@@ -161,7 +161,7 @@ test.each([
   { first: "unknown", heardAtMs: undefined },
   { first: "known", heardAtMs: 0 },
 ])(
-  "a registration that loses its client again is kept for a full lease (time of the client's last message: $first)",
+  "a registration whose client disconnects a second time is again kept for a full lease (last message time: $first)",
   ({ heardAtMs }) => {
     const [record] = adopted(1) as [InstanceRecord];
     if (heardAtMs !== undefined) registry.unowned.heardAtMs.set(record, heardAtMs);

@@ -101,7 +101,7 @@ test("a snapshot's records, header and tombstones are loaded unchanged", async (
   await store.close();
 });
 
-test("a snapshot deletes earlier journal entries and keeps those appended while it is written", async () => {
+test("a snapshot replaces earlier journal entries, but keeps those appended while the snapshot is written", async () => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   await store.appendJournal(entry(1));

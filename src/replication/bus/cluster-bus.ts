@@ -35,7 +35,7 @@ export interface KvBucketOptions extends NatsDialOptions {
   readonly bucket: string;
   /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: 1 | 3;
-  /** Returns the leader lease's storage error, if it also affects resources. Replicas write the lease continually. */
+  /** Returns the error from writing the leader's lease, which is written continually, if resources are affected too. */
   readonly leaseTrouble?: () => PolicyTrouble | undefined;
 }
 
