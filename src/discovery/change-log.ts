@@ -1,7 +1,7 @@
 import type { ServiceView } from "./core/service-view.ts";
 import type { Follower } from "./follower.ts";
 
-/** A reader that is further behind must scan all services. */
+/** The maximum number of logged changes. A reader that is further behind must scan all services. */
 const MAX_CHANGES = 1_024;
 
 /** A log of recently changed services, so that indexes can update incrementally. */

@@ -5,7 +5,7 @@ import type { FollowedServices, Follower } from "./follower.ts";
 /** The key under which requests wait for a change to any service. No real service has this key. */
 const ANY = "" as ServiceKey;
 
-/** Long polling: answers requests that wait for a service's next version. */
+/** Implements long polling: lets requests wait for a service's next version. */
 export class ChangeWaits implements Follower {
   readonly #discovery: FollowedServices;
   readonly #waits = new Map<ServiceKey, Set<() => void>>();
@@ -50,7 +50,7 @@ export class ChangeWaits implements Follower {
     this.completed();
   }
 
-  /** A polling client is not known to send requests, so drains do not wait for it. */
+  /** Returns no agents, because drains do not wait for polling clients, which may not send any requests. */
   agentsOf(): [] {
     return [];
   }

@@ -47,7 +47,7 @@ test("the pause between sends grows with the cost of sending, up to the maximum"
   expect(toldAtMs.slice(2)).toEqual([startMs, startMs + MAX_COALESCE_MS]);
 });
 
-test("after a change that no watcher received, the coalescer delays the next change by the maximum pause", () => {
+test("if no watcher received the last change, the next change is batched for the maximum time", () => {
   isHeard = false;
   coalescer.changed();
   coalescer.changed();

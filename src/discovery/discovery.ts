@@ -78,7 +78,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
 
   removed(record: InstanceRecord, reason: RemovalReason): void {
     const { id, registrationId } = record.instance;
-    // An expired instance may return. The version lets agents distinguish that from a lagging replica's stale data.
+    // An expired instance may return. With the version, agents can tell a return from a lagging replica's stale data.
     const version = reason === "expired" && { contentVersion: record.endpoint.contentVersion };
     this.#stage(record.service.key).stage({ id, registrationId, reason, ...version });
     this.#isUrgent = true;

@@ -28,7 +28,7 @@ function aMesh() {
 const kindsOf = ({ updates }: TestAgent): string[] =>
   updates.map(({ kind, exists }) => (exists ? kind : "unknown"));
 
-test("a service without instances is removed after the retention period, with its traffic data and tombstones", async () => {
+test("a service without instances, and all data about the service, is removed after the retention period", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   await comeAndGo("a-1");
   const names = { namespace: "default", service: "orders", source: "" };
@@ -44,7 +44,7 @@ test("a service without instances is removed after the retention period, with it
   expect(sizes()).toEqual([0, 0, 0]);
 });
 
-test("a removed service is announced to a watcher of all services, freed, and sent again when it returns", async () => {
+test("a watcher of all services is told when a service is removed, and gets a snapshot when the service returns", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   clock.advance(10);
   const agent = new TestAgent(plane, "gateway", false);
@@ -58,7 +58,7 @@ test("a removed service is announced to a watcher of all services, freed, and se
   expect(kindsOf(agent)).toEqual(["unknown", ...life, ...life]);
 });
 
-test("a subscription by name survives the service's removal, and the returning service has no old defaults", async () => {
+test("an agent stays subscribed to a service that is removed and later registered again", async () => {
   const { clock, plane, comeAndGo } = aMesh();
   clock.advance(10);
   const [named, all] = [new TestAgent(plane, "a", false).watch(), new TestAgent(plane, "b", false)];

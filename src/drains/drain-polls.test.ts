@@ -34,7 +34,7 @@ const OTHER: MemberView = {
   clockOffsetMs: 0,
 };
 
-test("a peer's answer from before this process was paused is not used", async () => {
+test("a drain ignores another replica's answer that is 2 s old", async () => {
   const clock = new FakeClock();
   const pending = () => Promise.resolve(NO_AGENTS);
   const polls = new DrainPolls({ ...NO_PEERS, members: () => [OTHER], pending }, "self", clock);

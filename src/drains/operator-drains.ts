@@ -4,7 +4,7 @@ import { findRecord } from "../registry/find-record.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 import type { Peers } from "../replication/peers.ts";
 
-/** Any replica can record a drain for any registration. */
+/** Records an operator's drain or undrain. Any replica can do so for any registration. */
 export class OperatorDrains {
   readonly #registry: JournaledRegistry;
   readonly #peers: Peers;

@@ -41,7 +41,7 @@ describe("an unusable endpoint", () => {
     expect(set.resumeToken()?.digest).toEqual(endpointsDigestOf([ENDPOINT_B]));
   });
 
-  test("an update with an unusable endpoint still drains that endpoint, and the drain is reported", () => {
+  test("an update with an invalid port still marks the known endpoint as draining", () => {
     const set = endpointSetOf(ENDPOINT_A);
     const worse = anEndpoint("a", { port: 0, state: "draining", revision: 1 });
     const result = set.apply(aDelta(1, [worse], { upserts: [worse] }), EPOCH);
@@ -101,7 +101,7 @@ describe("the version and epoch of an endpoint set", () => {
     expect(set.resumeToken()).toMatchObject({ epoch: EPOCH, version: 1 });
   });
 
-  test("a resumed update moves the set to the server's version and epoch", () => {
+  test("after resuming at another replica, the endpoint set accepts deltas based on that replica's version", () => {
     const set = endpointSetOf(ENDPOINT_A);
     set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 40 }, EPOCH + 1);
     expect(set.resumeToken()).toMatchObject({ epoch: EPOCH + 1, version: 40 });
@@ -117,7 +117,7 @@ describe("the version and epoch of an endpoint set", () => {
   });
 });
 
-test("a removal deletes the endpoint with that id, even if the removed process was never seen", () => {
+test("a removal deletes the endpoint with that instance id, even if it names an unknown registration id", () => {
   const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
   const result = set.apply(
     aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "deregistered", "a-2")] }),
@@ -128,7 +128,7 @@ test("a removal deletes the endpoint with that id, even if the removed process w
   expect(set.resumeToken()?.digest).toEqual(endpointsDigestOf([ENDPOINT_B]));
 });
 
-test("an endpoint that an unsettled server omitted survives the removal of another process with the same id", () => {
+test("an endpoint is kept when an unsettled replica removes a different process with the same instance id", () => {
   const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
   set.apply(aSnapshot([ENDPOINT_B], { version: 5, settled: false }), EPOCH + 1);
   const removals = [aRemoval("a", "deregistered", "a-0")];
@@ -140,7 +140,7 @@ test.each([
   { name: "settled", settled: true, left: [] },
   { name: "unsettled", settled: false, left: ["a"] },
 ])(
-  "when a lagging, $name server removes an older process, the newer process stays usable",
+  "an endpoint stays usable after a lagging, $name replica has removed an older process of the instance",
   ({ settled, left }) => {
     const former = anEndpoint("a", { since: 1 });
     const newer = anEndpoint("a", { process: "a-2", since: 2, weight: 1 });
@@ -173,7 +173,7 @@ test("the first chunk of a snapshot requested after digest mismatches reports no
   expect(set.apply(last, EPOCH)).toMatchObject({ outcome: "applied", digestMismatch: false });
 });
 
-test("digestMismatch is set from the second consecutive mismatch until a digest matches", () => {
+test("the endpoint set reports a digest mismatch only after two consecutive mismatches", () => {
   const set = endpointSetOf(ENDPOINT_A);
   const wrong = endpointsDigestOf([ENDPOINT_C]);
   const alarms = [

@@ -44,7 +44,7 @@ describe("settled updates are authoritative", () => {
       update: { ...EMPTY_SNAPSHOT, kind: "resumed" as const, version: 9 },
       left: ["a", "b"],
     },
-  ])("settled update: $name", ({ update, left }) => {
+  ])("the endpoint set applies an update from a settled replica: $name", ({ update, left }) => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     const result = set.apply(update, EPOCH);
     expect(endpointIds(set)).toEqual(left);
@@ -163,7 +163,7 @@ describe("stale updates do not restore old state", () => {
     expect(set.endpoints()).toEqual([a2]);
   });
 
-  test("a lagging replica does not restore an old process whose successor was added and removed within one update", () => {
+  test("a lagging replica cannot bring back an old process after its replacement was deregistered", () => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     set.apply(aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "deregistered", "a-2")] }), EPOCH);
     expect(endpointIds(set)).toEqual(["b"]);
@@ -176,7 +176,7 @@ describe("stale updates do not restore old state", () => {
     const newer = anEndpoint("a", { process: "a-2", since: 2 });
     const behind = { version: 5, settled: false };
 
-    test("the endpoint set keeps the newer process with an instance id while an unsettled replica lists the older one", () => {
+    test("an unsettled replica cannot replace an endpoint with an older process of the same instance", () => {
       const set = endpointSetOf(newer, ENDPOINT_B);
       const result = set.apply(aSnapshot([older, ENDPOINT_B], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer, ENDPOINT_B]);
@@ -218,7 +218,7 @@ describe("stale updates do not restore old state", () => {
       expect(set.endpoints()).toEqual([newer]);
     });
 
-    test("the endpoint set remembers a lagging replica's drain of a process that was already replaced", () => {
+    test("a process that a lagging replica reported as draining stays draining when it is listed again", () => {
       const set = endpointSetOf(newer);
       const drained = anEndpoint("a", { process: "a-1", since: 1, state: "draining", revision: 3 });
       set.apply(aSnapshot([drained], behind), EPOCH + 1);

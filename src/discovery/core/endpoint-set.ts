@@ -19,7 +19,7 @@ const MAX_ENDPOINTS = 100_000;
 /** One digest mismatch may be a race that the next update repairs. Two in a row mean that the set is wrong. */
 const MISMATCHES_UNTIL_ALARM = 2;
 
-/** How far an update can be trusted to be newer than what the agent has. */
+/** The fields that tell whether an update may be older than the agent's current state. */
 type Freshness = Pick<EndpointsUpdate, "settled" | "lacksResources">;
 
 const SETTLED: Freshness = { settled: true };
@@ -82,7 +82,7 @@ export class EndpointSet {
   forgetPosition(): void {
     this.#cursor = undefined;
     this.#chunks.forget();
-    // Otherwise the first chunk of the new snapshot would report a digest mismatch again.
+    // Reset the count, so that the first chunk of the new snapshot does not report a digest mismatch.
     this.#mismatchCount = 0;
   }
 
@@ -171,7 +171,7 @@ export class EndpointSet {
     this.#digest = digestAdd(this.#digest, endpoint.hash);
     const isOutdated = isKept && content?.registrationId === endpoint.registrationId;
     if (content !== endpoint && !isOutdated) this.#retired.saw(endpoint);
-    // The server waits for an in-flight report on each draining endpoint, even one that the agent does not use.
+    // Report every draining endpoint, even an unused one, because the server waits for its in-flight count.
     noteDraining(content?.state === "draining" ? content : endpoint, effects);
     if (content === former?.content) return;
     if (isOlderProcess(former?.content, endpoint)) this.#retire(former?.content);
@@ -234,7 +234,7 @@ export class EndpointSet {
     if (slot === undefined) return;
     const { listed, content } = slot;
     if (content?.registrationId !== removal.registrationId) {
-      // The server did not list the process that the agent retains, which may be newer than the removed process.
+      // The server never listed the agent's endpoint, which may be newer than the removed process. Keep it.
       if (listed === undefined) return;
       // A lagging server removed an older process, which does not affect the newer process.
       if (isOlderProcess(listed, content)) {

@@ -21,7 +21,7 @@ interface Retirement {
  */
 export class RetiredRegistrations {
   #retired = new Map<RegistrationId, Retirement>();
-  /** The last versions of processes that have expired, or have left for an unknown reason. */
+  /** The last content version of each process that has expired, or was removed for an unknown reason. */
   readonly #left = new Map<RegistrationId, ContentVersion>();
   readonly #limit: number;
 
@@ -42,7 +42,7 @@ export class RetiredRegistrations {
     return retirement.kind;
   }
 
-  /** Whether the endpoint's process has left since this content version. */
+  /** Whether the endpoint's process was removed at this content version or a later one. */
   hasLeftSince({ registrationId, contentVersion }: Endpoint): boolean {
     const last = contentVersion && this.#left.get(registrationId);
     return last !== undefined && !isOlderContent(last, contentVersion);

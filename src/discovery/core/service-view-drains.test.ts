@@ -25,7 +25,7 @@ beforeEach(() => {
   view.upsert(anEndpoint("a"), 1);
 });
 
-test("a drain dates from the first version that contained it, despite later changes", () => {
+test("later changes to a draining endpoint do not change the version at which its drain began", () => {
   expect(outSince(1)).toBeUndefined();
   view.upsert(draining(1), 4);
   expect(view.drainedNow()).toEqual(["a-1"]);

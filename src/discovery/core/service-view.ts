@@ -267,7 +267,7 @@ export class ServiceView {
     };
   }
 
-  /** Returns the evictions for a snapshot, so that an agent that missed one still closes its connections. */
+  /** Lists recent evictions for a snapshot, so that an agent that missed an eviction still closes its connections. */
   #recentEvictions(): Removal[] {
     const evictions = [...this.#removals.values()].filter(({ item }) => item.reason === "evicted");
     evictions.sort((a, b) => b.version - a.version);
@@ -304,7 +304,7 @@ export class ServiceView {
     this.#changedIds.push(id);
     this.#changedAt.push(version);
     const limit = Math.max(MIN_RING, 2 * this.#endpoints.size);
-    // Trimmed in bulk: shifting a large array on every change would cost its length each time.
+    // Trim many entries at once, because removing the first entry of a large array copies the whole array.
     if (this.#changedIds.length > 2 * limit) this.#trim(this.#changedIds.length - limit);
   }
 

@@ -56,7 +56,7 @@ export function splitSharesOf(
   return shares;
 }
 
-/** Applies a rollout's weights: 0 for a retired version, at most 10,000. @param rules compiled from the rollout only */
+/** Weights endpoints by a rollout's split, up to 10,000; a retired version gets 0. @param rules the rollout's rules */
 export function withRolloutWeights(
   endpoints: readonly Endpoint[],
   rules: ServiceRules | undefined,

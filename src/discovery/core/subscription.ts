@@ -128,7 +128,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     );
   }
 
-  /** Releases the sent updates that the nonce covers. Usually exactly one update is outstanding. */
+  /** Stops counting the updates up to `nonce` as unacknowledged. Usually there is exactly one such update. */
   #forgetSent(nonce: Nonce, nowMs: number): void {
     if (this.#sent === undefined) return;
     let kept = 0;

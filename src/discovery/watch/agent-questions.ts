@@ -38,7 +38,7 @@ export class PendingTapQuestions {
     });
   }
 
-  /** Delivers an agent's response. Drops it if it is late, or if the poll was sent to another stream. */
+  /** Delivers an agent's response to a tap poll. Drops a late response, and one from the wrong stream. */
   answered(watcher: Watcher, answer: TapAnswer): void {
     const asked = this.#asked.get(answer.number);
     if (asked?.watcher === watcher) asked.end(answer);

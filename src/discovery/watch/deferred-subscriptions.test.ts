@@ -39,7 +39,7 @@ beforeEach(() => {
 const agentThatSaw = (seen: readonly OriginPosition[]) =>
   new TestAgent(plane, "agent", true, seen).watch();
 
-test("an agent that has seen no changes at other replicas is answered at once", () => {
+test("a replica answers an agent at once if the agent has seen no changes at other replicas", () => {
   expect(agentThatSaw([]).updateLines).toEqual(["snapshot>1 +a:healthy"]);
   expect(asked).toEqual([]);
 });

@@ -53,7 +53,7 @@ test("two replicas have different epochs", () => {
   expect(there.watches.epoch).not.toBe(here.watches.epoch);
 });
 
-test("an agent that resumes at another replica with the same set gets no snapshot, and later changes as deltas", () => {
+test("an agent that resumes at another replica needs no snapshot if both have the same endpoints", () => {
   register(here, "a");
   register(here, "b");
   // The order, the versions and the generation differ; the set does not.
@@ -137,7 +137,7 @@ test("an agent whose endpoint set matches a recent version at the replica resume
   expect(agent.visit(there)).toEqual(["resumed>4"]);
 });
 
-test("an agent whose set matches no retained version of the replica gets a snapshot", () => {
+test("a resuming agent gets a snapshot if its endpoints match no version that the replica remembers", () => {
   for (const plane of [here, there]) register(plane, "a");
   const agent = new MovingAgent();
   agent.visit(here);

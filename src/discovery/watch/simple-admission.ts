@@ -6,7 +6,7 @@ import { LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 const MAX_REMEMBERED = 1_000;
 
 export interface ReplicaFreshness {
-  /** Whether the replica has known all instances at some time since its start. */
+  /** Whether this replica has had the full list of instances at least once since it started. */
   readonly hasKnownAll: boolean;
   /** Whether the replica has every change that the client has seen. */
   readonly isCaughtUp: boolean;

@@ -25,7 +25,7 @@ function aPlane() {
 
 test("an agent that never unsubscribes still learns of a service that it subscribes to after 10,000 unknown names", () => {
   const { plane, clock, register } = aPlane();
-  // An observer need not acknowledge.
+  // Connect as an observer, so that the test need not acknowledge updates.
   const agent = new TestAgent(plane, "old", false);
   expect(agent.session.subscribe(many("guess", MAX_SUBSCRIPTIONS))).toEqual([]);
   expect(agent.session.subscribe([...many("more", 50), requestOf("orders")])).toEqual([]);

@@ -35,10 +35,10 @@ export const MAX_WATCHERS = 20_000;
 /** Agents consider a server dead after 2.5 intervals without a heartbeat. */
 export const HEARTBEAT_INTERVAL_MS = 10_000;
 
-/** Heartbeats are spread over the interval: 10,000 at once would block the loop. */
+/** The number of groups that get heartbeats in turn, because 10,000 heartbeats at once would block the event loop. */
 const HEARTBEAT_SLOTS = 20;
 
-/** A client sends its subscriptions directly after its hello, or after the welcome. */
+/** How long to wait for a new client's subscriptions, which directly follow its hello or the server's welcome. */
 const SUBSCRIBE_WITHIN_MS = 500;
 
 export interface WatchSessionsOptions {
@@ -47,7 +47,7 @@ export interface WatchSessionsOptions {
   readonly discovery: FollowedServices;
   /** Returns the time since the last message from another replica; 0 for an unknown replica. */
   readonly silentMsOf: (replicaId: string) => number;
-  /** Whether this replica has known all instances at some time since its start. */
+  /** Whether this replica has had the full list of instances at least once since it started. */
   readonly hasKnownAll: () => boolean;
   readonly encoder: UpdateEncoder;
   readonly peers: () => readonly ReplicaAddress[];
@@ -228,7 +228,7 @@ export class WatchSessions implements Follower {
     this.#fanOut.caughtUp(watcher);
   }
 
-  /** Admits a client in simple mode only if this replica's lists are at least as new, as the client cannot merge. */
+  /** Admits a simple-mode client only if this replica is as up to date as the client, which cannot merge lists. */
   async #admitSimple(watcher: Watcher, held: DeferredSubscriptions): Promise<void> {
     const { clock, discovery, whenCaughtUp, positions, hasKnownAll, silentMsOf } = this.#options;
     const { seen = [] } = watcher.hello;

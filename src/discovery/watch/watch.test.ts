@@ -54,7 +54,7 @@ describe("a subscription", () => {
     expect(agent.updateLines).toHaveLength(1);
   });
 
-  test("a service that was never registered is reported as absent, then receives its first instance as a delta", () => {
+  test("a watcher of an unregistered service receives the service's first instance as a delta", () => {
     const agent = new TestAgent(plane, "agent").watch();
     register("a");
     expect(agent.updateLines).toEqual(["absent>0", "delta 0>1 +a:healthy"]);
@@ -91,7 +91,7 @@ describe("a subscription", () => {
   });
 });
 
-test("a partitioned replica sends unsettled updates, and notifies agents when the partition ends", () => {
+test("a partitioned replica marks its updates as not settled until the partition ends", () => {
   register("a");
   plane.discovery.setCutOff(true);
   const agent = new TestAgent(plane, "agent").watch();
@@ -147,7 +147,7 @@ describe("resuming", () => {
     expect(again.updateLines.at(-1)).toBe("delta 1>2 +b:healthy");
   });
 
-  test("a resumed subscription is not reset by a later subscription to all services", () => {
+  test("subscribing to all services does not resend a service that the stream has already resumed", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch());
     const again = new TestAgent(plane, "agent");
@@ -266,7 +266,7 @@ describe("settling", () => {
     expect(known.updateLines).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
   });
 
-  test("when a replica settles, an agent that holds unlisted endpoints receives a snapshot", () => {
+  test("when a replica settles, it sends a snapshot to an agent that kept endpoints the replica does not list", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     agent.ack({ held: true });

@@ -8,7 +8,7 @@ import type { UpdateEncoder } from "../update-encoder.ts";
 import type { ServiceList } from "../watch-service.ts";
 import type { StreamSubscription } from "./watcher.ts";
 
-/** Watchers are rarely at more than a few different versions. */
+/** The number of cached deltas per service. Watchers are rarely at more than a few different versions. */
 const MAX_CACHED_DELTAS = 16;
 
 /** After a reconnect storm, agents are at one of a few recent versions. */
@@ -26,7 +26,7 @@ type NoticeKind = "pending" | "resumed" | "absent";
 export class WatchedService {
   readonly view: ServiceView;
   readonly subscribers = new Set<StreamSubscription>();
-  /** Whether the watchers of all services are subscribed to this service. False while the service does not exist. */
+  /** Whether the streams that watch all services were added as subscribers. False until the service exists. */
   isJoinedByAll = false;
   readonly #encoder: UpdateEncoder;
   #deltas = new Map<number, Uint8Array | undefined>();

@@ -53,7 +53,7 @@ export class UpdateFilter {
     return { ...update, fromVersion, upserts, removals, digest: this.#digest };
   }
 
-  /** Returns whether the endpoint matches. Adds it to `removals` if the client has it but it no longer matches. */
+  /** Returns whether the endpoint matches the filter. If a sent endpoint no longer matches, adds a removal. */
   #admit({ id, hash, registrationId, metadata }: Endpoint, removals: Removal[]): boolean {
     const previous = this.#forget(id);
     if (hasMetadata(metadata, this.#wanted)) {

@@ -30,7 +30,7 @@ describe("a drain over all replicas", () => {
     expect(verdict).toEqual({ pending: [], agentCount: 5, lostAgentIds: [] });
   });
 
-  test("a drain waits for the pending agents of every replica", () => {
+  test("a drain waits for the blocking agents of all replicas", () => {
     const own = says({ pending: [agent("x", "in-flight")] });
     const theirs = says({ pending: [agent("y", "not-acknowledged")], moreCount: 7 });
     expect(named(drainVerdict(own, [peer(theirs)]))).toEqual([
@@ -40,7 +40,7 @@ describe("a drain over all replicas", () => {
     ]);
   });
 
-  test("an agent that disconnected from one replica is counted at the replica where it reconnected", () => {
+  test("an agent that reconnects at another replica no longer blocks a drain as disconnected", () => {
     const lost = says({ pending: [agent("x", "disconnected")], agentCount: 1 });
     const first = drainVerdict(says(), [peer(lost)]);
     expect(named(first)).toEqual(["x disconnected"]);
@@ -52,7 +52,7 @@ describe("a drain over all replicas", () => {
     expect(named(drainVerdict(busy, [peer(lost)]))).toEqual(["x in-flight"]);
   });
 
-  test("a drain verdict distinguishes the runs of an agent, but displays only the agent id", () => {
+  test("a disconnected agent still blocks a drain if only a new process with the same agent id reconnects", () => {
     const lost = says({ pending: [agent("x#run-1", "disconnected")], agentCount: 1 });
     const other = peer(says({ agentCount: 1, backAgentIds: ["x#run-2"] }));
     const verdict = drainVerdict(lost, [other]);
@@ -62,7 +62,7 @@ describe("a drain over all replicas", () => {
     expect(named(drainVerdict(lost, [same]))).toEqual([]);
   });
 
-  test("an agent that waits for its first update stays pending even if another replica reports it connected", () => {
+  test("an agent that has not acknowledged a drain blocks it, even if the agent is also connected to another replica", () => {
     const own = says({ pending: [agent("x", "not-acknowledged")] });
     expect(named(drainVerdict(own, [peer(says({ backAgentIds: ["x"] }))]))).toHaveLength(1);
   });
@@ -82,7 +82,7 @@ describe("a replica that does not answer", () => {
   });
 
   test.each(["dead", "left"] as const)(
-    "a replica in the state %s blocks a drain for as long as a disconnected agent does",
+    "a silent replica in the state %s stops blocking a drain after 31 s",
     (state) => {
       expect(unreachable({ state, silentMs: 30_900 })).toEqual(["two replica-unreachable"]);
       expect(unreachable({ state, silentMs: 31_000 })).toEqual([]);

@@ -13,7 +13,7 @@ import {
 import { credentialOf, type JoinCredential, type JoinSettings } from "./join-credential.ts";
 import { ManagedIdentity } from "./managed-identity.ts";
 
-/** An identity's folder and join settings. The token is ignored if it already produced the saved identity. */
+/** An identity's folder and join settings. A join token is not used again if the saved identity came from it. */
 export interface IdentitySource extends EnrolmentOptions, JoinSettings {
   readonly folder: string;
 }

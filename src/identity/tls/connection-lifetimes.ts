@@ -4,7 +4,7 @@ import type { VerifiedPeer } from "./verified-peer.ts";
 
 const SWEEP_MS = 1_000;
 
-/** How long before its certificate expires a connection is replaced; at most a quarter of the remaining time. */
+/** Replace a connection this long before its certificate expires, but at most a quarter of the time left. */
 const EXPIRY_MARGIN_MS = 60_000;
 
 /** The grace period for in-flight requests once a peer is distrusted. Longer than the access gate's grace period. */
@@ -26,7 +26,7 @@ interface Lifetime {
   cutAtMs: number;
 }
 
-/** Closes connections whose peer's certificate has become invalid. TLS only checks it at the handshake. */
+/** Closes connections whose peer certificate has become invalid. TLS checks certificates only at the handshake. */
 export class ConnectionLifetimes {
   readonly #identity: MeshIdentity;
   readonly #open = new Map<MeshConnection, Lifetime>();
@@ -77,7 +77,7 @@ export class ConnectionLifetimes {
       if (lifetime.isReplaced) lasting.push(connection);
       const { socket, own, peer } = connection;
       const why = peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs);
-      // Replace connections as soon as our certificate is renewed, because its old root may be removed next.
+      // Replace connections once our certificate is renewed, because the old root CA may be removed next.
       const isDue = why !== undefined || nowMs >= lifetime.replaceAtMs || !svids.includes(own);
       if (isDue && !lifetime.isReplaced) {
         lifetime.isReplaced = true;

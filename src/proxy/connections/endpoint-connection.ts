@@ -64,7 +64,7 @@ export interface ConnectionOwner {
 /** Multiplies the connect timeout for a handshake, which costs each side 1 to 2 ms and may wait for the CPU. */
 const HANDSHAKE_FACTOR = 4;
 
-/** A response without a length (except SSE) counts as a stream only after this time, to protect slow servers. */
+/** A non-SSE response of unknown length counts as a stream only after this time, as its server may just be slow. */
 const STREAM_AFTER_MS = 5_000;
 
 const BATCH = new WriteBatch();
@@ -145,7 +145,7 @@ export class EndpointConnection implements RequestCarrier {
       ? readFrom(stream, received)
       : openEndpointSocket(target, { tls, isTunnel, localPort, received });
     if (target.sourceAddress !== undefined) SOURCE_PORTS.follow(target.sourceAddress, this.socket);
-    // A multiplexed stream gets a longer timeout, because the remote agent accepts it, not the kernel.
+    // Allow more time for a multiplexed stream, which the remote agent must accept instead of the kernel.
     this.#cancelTimeout = this.startOpenTimeout(
       connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
       "no connection",
@@ -218,7 +218,7 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.resume();
   }
 
-  /** Ignores a response timeout, because this connection serves only that request and is then closed. */
+  /** Called after a response timeout. Does nothing, because the connection is closed after that request anyway. */
   doubt(): void {}
 
   streamBegan(isEventStream: boolean): void {
@@ -253,8 +253,8 @@ export class EndpointConnection implements RequestCarrier {
   startOpenTimeout(timeoutMs: number, problem: string): () => void {
     const { readCount, openedCount } = this.#owner;
     return peerTimeout(systemClock, timeoutMs, () => {
-      // An endpoint that accepted this connection and has responded before may only be slow. Waiting requests have
-      // their own timeouts.
+      // The endpoint may just be slow if it accepted the connection and has responded before. Requests that wait for
+      // the connection have their own timeouts.
       const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);
       const hasMoved =
         this.#owner.readCount !== readCount || this.#owner.openedCount !== openedCount;

@@ -69,7 +69,7 @@ export function openEndpointSocket(
     // Node's TLS sockets ignore these two options.
     return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
   }
-  // TLS runs over a separate TCP socket, which `resetSocket` needs for a reset.
+  // Create the TCP socket separately from the TLS socket, because `resetSocket` needs the TCP socket.
   const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
   const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
   readTunnel(socket, received);

@@ -3,7 +3,7 @@ import type { ConnectionPermits, PermitHolder } from "../relay/connection-permit
 
 const NO_PERMIT_NEEDED = (): void => undefined;
 
-/** One pool's access to the connection limit that an agent's processes share. Without workers, nothing is limited. */
+/** Gets a pool's permits under the connection limit that an agent's processes share. No limit without workers. */
 export class PoolPermits {
   /** Whether the last request for a permit was not granted at once. */
   isLacking = false;
@@ -29,7 +29,7 @@ export class PoolPermits {
     return release;
   }
 
-  /** See `ConnectionPermits.mustYield`. */
+  /** Whether to give up a connection for another process. See `ConnectionPermits.mustYield`. */
   mustYield(isNeeded: boolean): boolean {
     return this.#shared?.mustYield(this.#key, isNeeded) === true;
   }

@@ -45,7 +45,7 @@ test("each port of an endpoint has its own pool, which is retired when the addre
   expect(first.isRetired).toBe(true);
 });
 
-test("a retired pool keeps closing idle connections until its last request ends", async () => {
+test("the connection pool of a removed endpoint still closes its idle connections", async () => {
   const pools = newPools();
   const pool = pools.poolFor(target(1));
   pools.retire("a");

@@ -25,7 +25,7 @@ test("full TLS records are buffered until a short record follows", () => {
   expect(pieces).toEqual([`${"a".repeat(FULL)}${"b".repeat(FULL)}c`]);
 });
 
-test("buffered TLS records are delivered to their own connection by the end of the event loop turn", async () => {
+test("buffered TLS records reach the right connection within one event loop turn", async () => {
   const [one, other] = [aGatherer(false), aGatherer()];
   one.add("a");
   for (let i = 0; i < 9; i++) other.add("b");

@@ -34,7 +34,7 @@ export interface ServiceAgent {
   whyNotConfigured?(version: number, capability: string | undefined): string;
   /** For agents that do not report requests in flight: the state of the calls started before `version`. */
   callsBefore?(version: number): EarlierCallsState;
-  /** For agents that do not report requests in flight: whether sessions may still use a draining registration. */
+  /** Whether sticky sessions may still use a draining registration. Only for agents without in-flight reports. */
   hasSessionsAt?(registrationId: RegistrationId): boolean;
 }
 
@@ -48,7 +48,7 @@ export interface DrainBarrierInput {
   readonly registrationId: RegistrationId;
   /** The first version that excludes the instance from routing; `undefined` if there is none yet. */
   readonly outSince: number | undefined;
-  /** Whether the instance is no longer listed. Agents then report on it only while they have requests in flight. */
+  /** Whether the instance was removed. Agents report on a removed instance only while requests are in flight. */
   readonly hasEnded: boolean;
   /** The first version that lists another usable endpoint; `undefined` if there is none. */
   readonly otherSince: number | undefined;
@@ -60,8 +60,8 @@ export interface DrainBarrierInput {
 }
 
 /**
- * Returns the agents that may still send requests to a draining instance or await its responses. An empty list means
- * that the process may be killed, so an agent in doubt is included.
+ * Returns the agents that may still send requests to a draining instance or await its responses. An agent whose state
+ * is uncertain is included, because an empty list allows the instance to be killed.
  */
 export function pendingAgents(input: DrainBarrierInput): PendingAgent[] {
   const { agents, replicaId } = input;

@@ -17,7 +17,7 @@ const STEP_MS = 1_000;
 
 /** Records when a client applied each version of a service, for as long as earlier calls may still run. */
 export class AppliedVersions {
-  /** The latest version and its apply time. Plain fields save memory, as there are millions of these objects. */
+  /** The latest version and when it was applied. Not a nested object, to save memory across millions of records. */
   #version = -1;
   #atMs = 0;
   /** The earlier versions and their apply times, oldest first. The first entry may be older than needed. */

@@ -39,7 +39,7 @@ export function balancingFor(client: XdsClientKind, text: string): Balancing {
   return followed;
 }
 
-/** False for grpc-java: with outlier detection, 1.85 can hang calls past their deadline when the cluster changes. */
+/** Whether to enable outlier detection. With it, grpc-java 1.85 can hang past a deadline when a cluster changes. */
 export function detectsOutliers(client: XdsClientKind): boolean {
   return client !== "java";
 }

@@ -12,8 +12,8 @@ export const WORKLOAD_FILES = {
 } as const;
 
 /**
- * The name of the certificate provider in gRPC's bootstrap, and of Envoy's SDS cluster. A client that has the provider
- * uses this name as its node's cluster. Other clients would reject every TLS cluster.
+ * The name of the certificate provider in gRPC's bootstrap, and of Envoy's SDS cluster. A client announces that it has
+ * the provider by using this name as its `node.cluster`. A client without the provider rejects every TLS cluster.
  */
 export const CERT_PROVIDER_NAME = "weir-identity";
 
