@@ -37,7 +37,7 @@ export interface AdminPages {
   readonly "traffic?": {
     readonly endpoints: readonly (TrafficStatsRow & { readonly id: string })[];
     readonly callers: ServiceRow["callers"];
-    /** Operations with failures come first. */
+    /** The statistics per operation. Operations with failures come first. */
     readonly operations: readonly {
       readonly name: string;
       readonly requests: RequestsRow | undefined;

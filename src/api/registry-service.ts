@@ -90,7 +90,7 @@ export interface RegistryService {
   readonly awaitsPeers: boolean;
   /** Whether the replica has loaded its instances since startup, from a settled peer or, if standalone, from disk. */
   readonly isRestored: boolean;
-  /** @param read decodes the registration; an error that it throws also counts as a rejected registration */
+  /** @param read decodes the registration; if it throws, the registration is counted as rejected */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
   /** Returns the reasons why clients will be unable to reach an instance that `caller` has just registered. */
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
@@ -176,7 +176,7 @@ export interface RegistryService {
   isAnnounced(record: InstanceRecord): boolean;
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
   leaseRemainingMs(record: InstanceRecord): number;
-  /** Returns the weight that clients receive for an endpoint. The caller must already be authorised to see it. */
+  /** Returns the weight that clients receive for an endpoint. Checks no permission. */
   weightOf(service: ServiceKey, endpoint: Endpoint): ExplainedWeight;
   /** Describes for operators how the service's weights adapt to load; `""` if automatic weights are off. */
   describeWeights(service: ServiceKey): string;

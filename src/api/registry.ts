@@ -85,10 +85,7 @@ export interface ServiceSummary {
   readonly name: string;
   /** The protocol in the service defaults that the instances registered. */
   readonly protocol: string;
-  /**
-   * The protocols of the instances' default ports, most frequent first. Empty without instances or if the server is
-   * older.
-   */
+  /** The protocols of the instances' default ports, most frequent first. Empty with no instances or an old server. */
   readonly portProtocols?: readonly string[];
   /** The load balancing policy; empty if no instance sets one. */
   readonly policy: string;

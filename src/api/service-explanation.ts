@@ -45,15 +45,15 @@ export interface EndpointExplanation {
   readonly priority: number;
   /** The probability (0 to 1) of receiving the next request. For round-robin policies, the endpoint's share. */
   readonly probability: number;
-  /** Why the balancer avoids the endpoint whenever it has a better one; `null` if it does not. See `Reason` in core. */
+  /** Why the balancer prefers other endpoints to this one; `null` if the endpoint is not avoided. */
   readonly reason: { readonly by: string; readonly why: string } | null;
   readonly ejection: {
     readonly why: string;
     readonly forMs: number;
-    /** `null` while the agent tries to reconnect to the endpoint in the background. */
+    /** The time until the ejection ends; `null` while the agent tries to reconnect in the background. */
     readonly endsInMs: number | null;
   } | null;
-  /** The agent's own measurements; `null` from a control plane. */
+  /** The agent's own request statistics; `null` if a control plane made the explanation. */
   readonly measured: {
     readonly inFlight: number;
     /** The average response time, with each failure counted as at least 5 s; `null` before the first response. */

@@ -119,14 +119,14 @@ export function discoveryHandlers(
   };
 }
 
-/** Limits the list of served services that an agent reports, because the replica keeps the list in memory. */
+/** The maximum number of local services that an agent may report, because the replica keeps the list in memory. */
 const MAX_SERVED = 100;
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
 
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
 class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
-  /** Set for data plane agents. Their half-close must be confirmed, because it makes drains stop waiting for them. */
+  /** Whether a half-close must be confirmed. True for data plane agents, because drains then stop waiting for them. */
   confirmsHalfClose = false;
   readonly #caller: Principal;
   #session: WatchSession | undefined;

@@ -21,8 +21,8 @@ import { DescriptorIndex } from "./descriptor-index.ts";
 const DESCRIPTORS = new URL("../../gen/weir.binpb", import.meta.url);
 
 /**
- * Reflection v1, and v1alpha for older clients; both have the same messages.
- * @param served the other services of the port. The descriptors also hold services that Weir only calls.
+ * Creates the gRPC reflection services: v1, and v1alpha for older clients.
+ * @param served the port's other services. Only these are listed, although the descriptors contain more.
  */
 export function reflectionServices(
   served: readonly GrpcService[],

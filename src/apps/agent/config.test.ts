@@ -330,7 +330,7 @@ test.each([
   expect(() => agentConfigFrom({ flags, env: {} })).toThrow(says);
 });
 
-test("an inbound instance is registered at the agent's port, and probed at the application's port", () => {
+test("an instance with an inbound listener registers the agent's port, but is probed at its own port", () => {
   const [local] = fromFile(
     "instances: [{ service: orders, id: o-1, port: 8081, inbound: '10.0.0.7:18081' }]",
   ).instances;
@@ -380,7 +380,7 @@ test("--metadata labels the instance, and rejects malformed or conflicting label
   expect(() => labelled("a=1", "a=2")).toThrow("a has two values");
 });
 
-test("an instance in a file is named by its host and port, unless it has an id", () => {
+test("the id of an instance in the settings file defaults to its host and port", () => {
   const fileText = `instances:
   - { service: a, port: 81 }
   - { service: a, ports: [{ name: x, port: 82 }] }
@@ -415,7 +415,7 @@ test("a listen address that is configured twice is rejected", () => {
   );
 });
 
-test("several entries of the services setting for one service are merged", () => {
+test("entries of the services setting that name the same service are merged", () => {
   const config = fromFile("services: [{ name: a, timeout: 1s }, { name: default/a, retries: 0 }]");
   expect(settingsFor(config, serviceKey("default", "a"))).toMatchObject({
     requestTimeoutMs: 1_000,

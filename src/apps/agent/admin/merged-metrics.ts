@@ -11,7 +11,7 @@ const SUMMED_GAUGES = new Set([
   "process_resident_memory_bytes",
 ]);
 
-/** Gauges merged by maximum, because an ejection, overload or file shortage in any one process matters. */
+/** Gauges that take the maximum of all processes, because an ejection, overload or file shortage in any one matters. */
 const LARGEST_GAUGES = new Set([
   "weir_agent_ejected_endpoints",
   "weir_agent_admission_wait_seconds",

@@ -40,7 +40,7 @@ export async function startMetricsPort(
   const mesh = new MeshPort(identity);
   const callers = new WeakMap<Socket, Caller>();
   const server = adminServer(async (request, response) => {
-    // Without keep-alive, no connection has to be replaced when a certificate is rotated.
+    // Disables keep-alive, so that no connection needs replacing when a certificate is rotated.
     response.shouldKeepAlive = false;
     const { id: name = "", distrust } = callers.get(request.socket) ?? {};
     const refusal = refusalOfCaller(name, distrust) ?? refusalOfRequest(request);

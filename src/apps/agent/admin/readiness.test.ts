@@ -18,6 +18,6 @@ test.each<[Partial<RegistrationView>, string[]]>([
   [{ status: "refused" }, ["default/orders/o-1 is refused"]],
   [{ health: "unhealthy" }, ["default/orders/o-1 is unhealthy"]],
   [{ isAnnounced: false }, ["default/orders/o-1 has not reached the other replicas yet"]],
-])("whyNotServing for an instance with %j returns %j", (change, reasons) => {
+])("an instance with the state %j has these reasons for not serving: %j", (change, reasons) => {
   expect(whyNotServing([{ ...SERVING, ...change }])).toEqual(reasons);
 });

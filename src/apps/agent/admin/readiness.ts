@@ -36,7 +36,7 @@ export function readinessChecks(
   ];
 }
 
-/** Returns the reasons why these instances cannot serve yet, so a deploy must keep their predecessors running. */
+/** Returns why these instances cannot serve yet. Until they can, a deployment must keep the old instances running. */
 export function whyNotServing(instances: readonly RegistrationView[]): string[] {
   return instances.flatMap(({ key, status, health, isAnnounced }) => {
     if (status !== "registered") return `${key} is ${status}`;

@@ -43,7 +43,7 @@ export interface ApplicationConfig
 export interface SettingsOrigin
   extends Pick<ParsedSettings<unknown>, "placeOf" | "sources">,
     Pick<AgentConfigInput, "env"> {
-  /** Builds the error for settings that are nested in the file, such as those of an entry of `programs`. */
+  /** Builds the error for settings in a nested part of the file, such as an entry of `programs`. */
   readonly errorOf?: (violations: readonly SettingViolation[]) => MeshError;
 }
 

@@ -24,7 +24,7 @@ export interface PortChoice {
 export interface ApplicationOptions extends ProxyOptions {
   /** Whether the agent starts the application itself, and can therefore give it a hosts file. */
   readonly hasCommand?: boolean;
-  /** Reloadable settings that this role cannot change. */
+  /** Settings that are normally reloadable, but need a restart in this agent role. */
   readonly fixed?: readonly string[];
   /** Selects the listen address and which ports may move. Default: exactly the configured ports. */
   readonly choosePorts?: (config: ApplicationConfig) => PortChoice;

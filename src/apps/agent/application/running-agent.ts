@@ -37,7 +37,7 @@ export interface RunningAgent {
   stop(): Promise<void>;
 }
 
-/** Starts the proxy of a process that runs only one proxy. @throws MeshError */
+/** Starts the application proxy in a process that runs no other proxy. @throws MeshError */
 export async function startApplication(
   role: string,
   application: ApplicationProxy,

@@ -199,7 +199,7 @@ export const agentSchema = z.strictObject({
     "rules that map URL path prefixes to services",
     RELOADABLE,
   ),
-  // Other host names are rejected, because a web page could point its own domain at the agent (DNS rebinding).
+  // Unlisted host names are rejected, because a web page could point its own domain at the agent (DNS rebinding).
   routeHosts: setting(
     wordsField
       .pipe(

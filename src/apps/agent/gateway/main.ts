@@ -1,4 +1,4 @@
-/** The gateway: a proxy whose request ports are public, and expose the rules of a Route. */
+/** The gateway: a proxy that applies the rules of a Route to requests on public ports. */
 
 import type { GatewaySettings } from "../../../proxy/gateway.ts";
 import { TrustedProxies } from "../../../proxy/request/client-address.ts";

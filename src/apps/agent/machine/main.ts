@@ -149,7 +149,7 @@ async function startMachine(
   };
 }
 
-/** The entry's own identity takes precedence over the machine's. @throws MeshError */
+/** Opens a `programs` entry with its own identity, or else with the machine's identity. @throws MeshError */
 async function openProgram(
   given: ProgramConfig,
   machine: ProcessRuntime,

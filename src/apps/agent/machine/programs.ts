@@ -64,7 +64,7 @@ export class Programs {
     this.#programs = configs.map((config) => newProgram(config, config.takeOver));
   }
 
-  /** In the order of the settings. */
+  /** All entries, in the order of the settings. */
   get all(): readonly Program[] {
     return this.#programs;
   }

@@ -10,7 +10,7 @@ export class ServiceIdentity implements MeshIdentity {
   readonly #listeners = new Set<() => void>();
   #source: MeshIdentity;
   #unsubscribe: () => void = () => undefined;
-  /** The last seen certificates of the source identity. `#own` is one of them. */
+  /** The certificates that the underlying identity had when last read. `#own` is selected from them. */
   #known: readonly Svid[];
   #own: readonly [Svid];
 

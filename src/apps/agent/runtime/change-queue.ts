@@ -101,7 +101,7 @@ async function settled(work: Promise<unknown>): Promise<void> {
   await work.catch(() => undefined);
 }
 
-/** Rejects address conflicts of an inherited port, which the kernel would not report. @throws MeshError */
+/** Checks that a listener may take over a released port. The kernel would not report conflicts. @throws MeshError */
 function checkInheritance(
   { address, inboundOf }: ListenerSpec,
   offers: readonly PortOffer[],

@@ -32,8 +32,8 @@ export interface PortOffer {
   /** The configured address and the bound address. They differ if a host name was configured. */
   readonly addresses: readonly string[];
   /**
-   * The service of an inbound listener. Callers use the port until the instance has drained, so the listener stays open
-   * until then. Only an instance of the same service may inherit the port.
+   * For an inbound listener, its service. The listener stays open until the instance has drained, because callers still
+   * use the port. Only an instance of the same service may take over the port.
    */
   readonly inboundOf: string | undefined;
   /** Stops the listener. Called at the commit if another listener takes the port; not called for inbound listeners. */

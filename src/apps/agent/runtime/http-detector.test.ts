@@ -32,7 +32,7 @@ test.each<[string, () => Server, boolean, RegExp]>([
   ["PostgreSQL", answering(""), false, /^$/],
   ["NATS", greeting, false, /another protocol/],
 ])(
-  "whyNotHttp classifies a server like %s by its first bytes (%#)",
+  "the HTTP detector classifies a server that responds like %s (case %#)",
   async (_, create, maySend, expected) => {
     const server = create().listen(0, "127.0.0.1");
     onTestFinished(() => void server.close());

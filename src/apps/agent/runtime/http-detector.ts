@@ -12,7 +12,7 @@ const REQUEST = "OPTIONS * HTTP/1.1\r\n\r\n";
 /** Matches the start of an HTTP/1 response, or of an HTTP/2 SETTINGS or GOAWAY frame, in hex. */
 const HTTP_START = /^(48545450|00.{4}0[47]0000000000)/;
 
-/** Go, nginx, Apache and Tomcat answer plaintext at a TLS port with an HTTP error. */
+/** Matches the HTTP errors with which Go, nginx, Apache and Tomcat answer plaintext on a TLS port. */
 const TLS_COMPLAINT = /to (an )?(HTTPS|SSL-enabled) (server|port)|requires TLS/;
 const TLS_ALERT = "1503";
 

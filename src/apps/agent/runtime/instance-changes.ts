@@ -36,7 +36,7 @@ export function instanceChanges(
   };
 }
 
-/** Returns the fields that cannot change without a new registration. The mTLS label counts: it affects the listener. */
+/** Returns the fields whose change needs a new registration. The mTLS label is one, because it affects the listener. */
 function processOf(local: InboundInstance): unknown {
   return {
     ...withLabelsOf(local, NO_LABELS),

@@ -96,8 +96,7 @@ export class InstanceReview {
     const host = this.located?.probe?.target.host;
     // Only TCP-probed ports are tested: an HTTP probe already proves HTTP, and `probe: none` forbids any connection.
     if (host === undefined || placed.probe?.target.kind !== "tcp") return undefined;
-    // Send test bytes only if an inbound listener requires HTTP. Otherwise the server may use any protocol, and might
-    // act on the bytes.
+    // Sends a test request only if an inbound listener needs HTTP. A server of another protocol might act on the bytes.
     const maySend = placed.inbound !== undefined;
     for (const [index, { port, protocol }] of placed.instance.ports.entries()) {
       if (protocol !== "http1" || hasServed(index)) continue;

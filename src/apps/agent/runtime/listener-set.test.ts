@@ -26,7 +26,7 @@ function fixture() {
   return { events, spec, changes, one, apply };
 }
 
-test("a reload opens new listeners, serves them after the commit, and keeps unchanged listeners", async () => {
+test("a reload opens and closes only the listeners that changed", async () => {
   const { events, spec, apply } = fixture();
   await apply([spec("a", 1), spec("b", 2)]);
   await apply([spec("a", 1), spec("c", 3)]);
@@ -48,7 +48,7 @@ test("two listener sets can swap their ports in one reload", async () => {
   expect(events).toEqual(["inherit a", "inherit b", "stop a", "stop b", "serve a", "serve b"]);
 });
 
-test("closing the change queue rolls back a reload that is being prepared", async () => {
+test("stopping the agent rolls back a reload that is being prepared", async () => {
   const { events, spec, changes, one } = fixture();
   const applied = changes.apply((change) => {
     one.prepare([spec("a", 1)], change);

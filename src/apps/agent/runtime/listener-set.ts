@@ -2,7 +2,7 @@ import { isPortMoved, portOf, withoutPort } from "../../../shared/core/host-port
 import type { ListenerSpec, OpenListener } from "../../../shared/listener/listener.ts";
 import type { ConfigChange } from "./change.ts";
 
-/** The grace period for a closed listener's idle connections; short, so that clients notice if the port stays closed. */
+/** How long a closed listener keeps idle connections. It is short, so that clients notice if the port stays closed. */
 export const IDLE_GRACE_MS = 1_000;
 
 /** A group of listeners kept in sync with the configuration. A listener is kept while its key and address are unchanged. */

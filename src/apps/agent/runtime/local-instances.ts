@@ -58,7 +58,7 @@ export class LocalInstances {
   readonly #pathOptions: Omit<InboundPathOptions, "connectTimeoutMs">;
   readonly #deps: InstanceDependencies;
   readonly #current = new Map<string, ServedInstance>();
-  /** Includes the removed and moved instances whose connections are still open. */
+  /** All instances that may have connections, including removed and moved instances. */
   readonly #served = new Set<ServedInstance>();
   /** The request counts of removed instances, kept so that no counter decreases. */
   readonly #formerTotals = new Map<ServiceKey, OutcomeCounts>();
@@ -90,7 +90,7 @@ export class LocalInstances {
     return [...new Set(listeners.map(({ service }) => service))].sort();
   }
 
-  /** The inbound requests since the start, with one or more entries for each service. */
+  /** The inbound request counts since startup. A service may have several entries. */
   totals(): (readonly [ServiceKey, OutcomeCounts])[] {
     return [...this.#formerTotals, ...[...this.#served].flatMap(totalsOf)];
   }
@@ -100,7 +100,7 @@ export class LocalInstances {
     return [...this.#served].flatMap(({ ports }) => ports.takeServed());
   }
 
-  /** @returns a function that updates the registrations. Call it at the commit, when the data plane has started. */
+  /** @returns a function that updates the registrations; call it at the commit, after the data plane has started */
   async prepare(wanted: readonly InboundInstance[], change: ConfigChange): Promise<() => void> {
     const running = Array.from(this.#current.values(), ({ configured }) => configured);
     const { started, updated, removed } = instanceChanges(running, wanted);
@@ -228,7 +228,7 @@ export class LocalInstances {
     if (!isDeepStrictEqual(rest, former)) this.#relabel(served);
   }
 
-  /** Records where the health check reached the application, which may be loopback instead of the configured address. */
+  /** Records the address at which the health check reached the application: the configured address or loopback. */
   #located(served: ServedInstance, located: LocalInstance): void {
     const { ports, review } = served;
     const former = review.labels;

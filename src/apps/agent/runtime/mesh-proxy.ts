@@ -234,7 +234,7 @@ export class MeshProxy {
     await Promise.all([this.listeners.close(), this.instances.close()]).finally(cancel);
   }
 
-  /** Reports the actually bound request port, so that `weir check` does not test another agent's port. */
+  /** Reports the request port as bound, not as configured, so that `weir check` does not test another agent's port. */
   #effectiveSettings(): SettingSource[] {
     const bound = this.listeners.addresses.get("listen");
     return this.#config.sources.map((one) => {

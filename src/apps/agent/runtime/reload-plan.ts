@@ -13,11 +13,11 @@ const SETTING_OF: Readonly<Record<string, string>> = {
   sparesUndeclared: "timeouts",
 };
 
-/** Maps a field to the reloadable settings that are deferred while a change of that field awaits a restart. */
+/** Maps a setting that needs a restart to the reloadable settings that must then wait for the same restart. */
 export type DependentSettings = Readonly<Record<string, readonly string[]>>;
 
 const DEPENDENTS: DependentSettings = {
-  // These settings contain service names that were already qualified with the new namespace.
+  // `subscribe` and `services` hold service names that were already qualified with the new namespace.
   namespace: ["subscribe", "services"],
   subscribeAll: ["subscribe"],
   // A new admin address may be safe only with the new certificate or tokens, which need a restart.

@@ -30,7 +30,7 @@ export interface ProxyPlan {
   readonly instances?: readonly InboundInstance[];
 }
 
-/** The options that a role (such as gateway) fixes for a proxy's lifetime. See `DataPlaneOptions` for each field. */
+/** The options that an agent role, such as gateway, sets once for a proxy. See `DataPlaneOptions` for each field. */
 export interface ProxyRoleOptions {
   readonly passesOutside?: boolean;
   readonly isInPod?: boolean;

@@ -24,7 +24,7 @@ export class TraceExport implements Tracer {
   readonly begin: Tracer["begin"] = (exchange, kind, nowMs) =>
     this.#tracing?.begin(exchange, kind, nowMs);
 
-  /** Keeps the connection to a collector whose URL has not changed. */
+  /** Prepares the new trace settings. The connection to the collector is kept if its URL has not changed. */
   prepare({ traces: url, traceRate: rate }: ProxyConfig, change: ConfigChange): void {
     const { clock, random, openSpans } = this.#deps;
     const former = this.#tracing?.writer;

@@ -11,7 +11,7 @@ export interface SidecarConfig extends ApplicationConfig {
   readonly sidecar: PodSettings;
 }
 
-/** The probe settings for mirroring pod readiness. The thresholds are 1, because the kubelet has applied its own. */
+/** Probe settings for following pod readiness. The thresholds are 1, because the kubelet already applies its own. */
 const FOLLOWING = { intervalMs: 250, thresholds: { rise: 1, fall: 1 } };
 
 /** @param entries the settings of `config.instances`, in the same order */
@@ -44,7 +44,7 @@ function inPod(
   return { ...found, probe: { ...probe, ...FOLLOWING, target } };
 }
 
-/** Detects a `kubectl debug --copy-to` pod by its missing label. Without a UID, a missing label is inconclusive. */
+/** Detects a pod made by `kubectl debug --copy-to`, which lacks the agent label. Reliable only if the UID is known. */
 export function isDebugCopy({ uid, label }: PodSettings): boolean {
   return Boolean(uid) && label === "";
 }

@@ -45,7 +45,7 @@ function aPod(probes: object[], needsKubelet = false) {
   return { health, program, asked, hear, isHealthyAfter };
 }
 
-it("pod health follows the kubelet's result, and the agent runs no probes of its own", async () => {
+it("the sidecar takes the pod's health from the kubelet and runs no probes itself", async () => {
   const { hear, asked, isHealthyAfter } = aPod([READY]);
   const seen = [await isHealthyAfter(30)];
   for (const state of ["ready", "not-ready", "ready"]) {
@@ -104,7 +104,7 @@ it("a sidecar registers no instances in a pod that was copied for debugging and 
   expect(instancesWith("", "")).toHaveLength(1);
 });
 
-it("without a current kubelet result, the agent probes the pod IP with the pod's period and threshold", async () => {
+it("without a recent kubelet result, the agent runs the pod's readiness probe itself", async () => {
   const { hear, asked, program, isHealthyAfter } = aPod([READY]);
   hear("ready");
   program.pages["/ready"] = 500;
@@ -142,7 +142,7 @@ it.each([
   ["/broken", false],
   ["/ready", false],
   ["https://login.example.com/", true],
-])("if a pod's probe is redirected to %s, the pod's health is %s", async (location, is) => {
+])("if a pod's probe is redirected to %s, the pod counts as healthy: %s", async (location, is) => {
   const { hear, program, isHealthyAfter } = aPod([READY]);
   program.pages["/ready"] = location;
   hear("unavailable", false);

@@ -46,7 +46,7 @@ export class PodProbes {
       if (!wasReady) this.#changed(String(i), probe, "unhealthy", WAITING.detail);
       const hostOf = probe.container === undefined ? programHost : () => host;
       const prober = this.#proberOf(wasReady ? 0 : probe.delay, hostOf);
-      // As in the kubelet, the full success threshold also applies to the first transition to ready.
+      // As in the kubelet, a pod needs the full number of successes even to become ready for the first time.
       const unready = { ...UNPROVEN_PROBE_STATE, isProven: probe.rise > 1 };
       const plan = { ...createProbePlan(probe, host, probe.port), prober };
       this.#monitor.add(String(i), plan, wasReady ? HEALTHY_PROBE_STATE : unready);

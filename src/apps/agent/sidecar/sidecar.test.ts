@@ -58,7 +58,7 @@ it("the sidecar's /drained hook responds only after the drain has finished", asy
   expect([await hook, state.leaves]).toEqual([200, 1]);
 });
 
-it("/drained alone starts no drain, as when only the application's container restarts", async () => {
+it("a call of the sidecar's /drained hook does not itself start a drain", async () => {
   const { clock, state, status } = aSidecar();
   const hook = status("/drained");
   clock.advance(5_000);

@@ -5,7 +5,7 @@ import { repeat } from "../../../shared/timing/repeat.ts";
 
 const POLL_MS = 100;
 
-/** How long `/drained` waits for the agent's own stop hook, which may start late on a busy node. */
+/** How long `/drained` waits for the agent's preStop hook to start the drain. The hook may be late on a busy node. */
 const LEAVE_EXPECTED_MS = 5_000;
 
 export interface SidecarOptions {

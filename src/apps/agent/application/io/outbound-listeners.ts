@@ -14,7 +14,7 @@ import type { ListenerSecurity } from "../../../../shared/listener/listener-secu
 import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
 import type { ServicePort } from "../service-port.ts";
 
-/** The key of the port to which applications send requests for any service. */
+/** The listener key of the port to which applications send requests for any service. */
 export const LISTEN_KEY = "listen";
 
 export interface OutboundPorts {

@@ -51,7 +51,7 @@ export interface SavedOrder extends OpenedOrder {
   readonly challenge?: Challenge | undefined;
   /** The last order step whose request may have reached the CA. The step is saved before the request is sent. */
   readonly requested?: "validation" | "finalization" | undefined;
-  /** Whether the CA rejected a request in the last attempt, or never finished validating. The order is still open. */
+  /** Whether the CA rejected the last attempt or never finished validating, although the order is still open. */
   readonly isRejected?: boolean | undefined;
 }
 

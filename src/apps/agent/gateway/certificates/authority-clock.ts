@@ -33,7 +33,7 @@ export class AuthorityClock {
     return this.#offsetMs !== undefined;
   }
 
-  /** Returns the authority's time, or the local time until the authority has responded. */
+  /** Returns the CA's time, or the local time until the CA has responded. */
   wallMs(): number {
     return this.#offsetMs === undefined
       ? this.#clock.wallMs()

@@ -59,7 +59,7 @@ test("a restarted gateway serves its saved certificate while the CA and control 
   expect(again.manager.whyNotReady()).toEqual([]);
 });
 
-test("a gateway that is killed as its certificate is issued fetches it after the restart", async () => {
+test("a gateway that is killed just after the CA issues a certificate downloads the certificate on restart", async () => {
   const fixture = new AcmeFixture();
   const [a, b] = [fixture.gateway(), fixture.gateway()];
   fixture.onIssued = () => a.kill();
@@ -97,7 +97,7 @@ test("a gateway that cannot reach the CA lets another gateway order the certific
   expect(a.certs()).toEqual([fixture.orders[0]?.cert]);
 });
 
-test("a host that fails validation does not block other hosts, and backs off across gateways and restarts", async () => {
+test("a host that fails validation is retried with backoff, without blocking other hosts", async () => {
   const fixture = new AcmeFixture();
   fixture.hosts = ["lost.example.com", SHOP_HOST];
   fixture.misdirected.add("lost.example.com");
@@ -196,7 +196,7 @@ test("a gateway does not order in a loop if new certificates are immediately due
   expect(fixture.orders).toHaveLength(2);
 });
 
-test("hosts with a certificate file get no order, and ineligible hosts report the reason", async () => {
+test("a gateway orders no certificate for a host that has a certificate file or that ACME cannot validate", async () => {
   const fixture = new AcmeFixture();
   fixture.hosts = ["*.example.com", "*.example.org", "192.0.2.1", SHOP_HOST];
   const { manager } = fixture.gateway({ files: ["*.example.org", SHOP_HOST] });

@@ -43,7 +43,7 @@ export class CertificateManager {
   readonly #deps: CertificateManagerDependencies;
   readonly #time: AuthorityClock;
   readonly #peers: PeerGateways;
-  /** Includes hosts removed from the Route until their certificates expire, so that a rollback needs no new order. */
+  /** Hosts removed from the Route stay here until their certificates expire, so that a rollback needs no new order. */
   readonly #sites = new Map<string, AcmeSite>();
   #gateway: ManagedGateway | undefined;
   #wanted: readonly AcmeSite[] = [];
@@ -127,7 +127,7 @@ export class CertificateManager {
     return JSON.stringify(note);
   }
 
-  /** Ends a coordination round with the peers' notes. @param answer `undefined` if no control plane was reached */
+  /** Ends a coordination round. @param answer the other gateways' reports; `undefined` without a control plane */
   endRound(answer: GatewayNotes | undefined): void {
     this.#roundCount++;
     this.#peers.receiveNotes(answer, this.#sites);

@@ -79,7 +79,7 @@ test.each(
   ]);
 });
 
-test("an order for an unreachable host is dropped after one validation", async () => {
+test("an ACME order for an unreachable host is abandoned after one failed validation", async () => {
   const { mock, store, attempt } = await aCustomer();
   mock.fetchAnswer = async () => undefined;
   expect(await attempt()).toEqual({
@@ -184,7 +184,7 @@ test.each(["open", "finalize"])(
 test.each<[string, AcmeReply]>([
   ["the page of a firewall", [403, "<p>Blocked"]],
   ["badNonce", acmeProblem(400, "badNonce")],
-])("an issued certificate is not lost when polling its order returns %s", async (_, reply) => {
+])("an issued certificate is still fetched after a status request for its order returned %s", async (_, reply) => {
   const { mock, attempt } = await aCustomer();
   mock.before = (step) => (step === "order" && mock.count("issued") > 0 ? reply : undefined);
   await attempt();
@@ -208,7 +208,7 @@ test("during CA outages, a gateway causes at most five failed validations per ho
   expect(mock.count("challenge")).toBe(4);
 });
 
-test("a stuck validation marks the order as rejected, so that other gateways can order", async () => {
+test("an order whose validation never finishes is marked as rejected, so that other gateways can order", async () => {
   const { mock, store, attempt } = await aCustomer();
   mock.before = (step) => (step === "challenge" ? acmeProblem(409, "conflict") : undefined);
   mock.after = async (_, [status, body, headers]) => [

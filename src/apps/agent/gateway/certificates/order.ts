@@ -69,7 +69,7 @@ export async function completeOrder(
     deps,
   ).run();
   if ("value" in outcome || !wasInterrupted || !isValidating(site)) return outcome;
-  // Back off longer: the validation may fail without this gateway noticing, and a retry would start another one.
+  // Backs off longer, because the validation may have failed unnoticed and a retry would start another validation.
   return { ...outcome, retryAfterMs: Math.max(outcome.retryAfterMs ?? 0, VALIDATION_SPACING_MS) };
 }
 
@@ -131,7 +131,7 @@ class OrderAttempt {
     return this.#deps.wallMs() >= this.#expiresAtMs;
   }
 
-  /** @returns `undefined` to poll again */
+  /** Takes the next step for the order's state. @returns `undefined` if the order must be polled again */
   async #advance(state: OrderState): Promise<Outcome | undefined> {
     const { key } = this.#order;
     if (state.status === "valid")

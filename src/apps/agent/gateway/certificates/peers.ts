@@ -13,7 +13,7 @@ export class PeerGateways {
   readonly #deps: SiteDependencies;
   #all: readonly PeerGateway[] = [];
   #byHost = new Map<string, OrderDecisionInput["others"]>();
-  /** The unusable certificates received, by peer run id and host. This gateway ignores those offers. */
+  /** Unusable certificates that peers have sent, by peer run id and host, so that this gateway ignores them. */
   readonly #refused = new Map<string, Map<string, number>>();
   /** The monotonic time since which the peer list may be incomplete; `undefined` while it is complete. */
   #unsureSinceMs: number | undefined;

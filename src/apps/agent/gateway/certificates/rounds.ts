@@ -60,7 +60,7 @@ export function startCertificateReports({
   return async () => {
     isStopped = true;
     cancel();
-    // Withdraws the report, unless this gateway has an order or a newer certificate that its peers should wait for.
+    // Withdraws this gateway's report, unless its peers should wait for its open order or newer certificate.
     if (hasReported && !manager?.isAhead) await report([], "").catch(() => undefined);
   };
 }

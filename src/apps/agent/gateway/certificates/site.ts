@@ -26,7 +26,7 @@ export interface SiteDependencies {
   readonly log: Log;
 }
 
-/** One host: its certificate, its order and its failures, in memory and on disk. */
+/** The certificate, order and order failures of one host name, in memory and on disk. */
 export class AcmeSite {
   readonly host: string;
   readonly file: RetriedSave;
@@ -56,7 +56,7 @@ export class AcmeSite {
     return this.#saved.certificate;
   }
 
-  /** The certificate's validity period; `undefined` if a previous CA issued it, although it is still served. */
+  /** The certificate's validity period; `undefined` if the certificate is from a previously configured CA. */
   get ownLife(): CertificateValidity | undefined {
     return this.#own(this.#saved.certificate) && this.life;
   }

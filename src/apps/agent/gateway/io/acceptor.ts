@@ -51,7 +51,7 @@ export function publicAcceptor({
       if (socket.listenerCount("data") > 0) socket.resume();
     };
     const refuse = (socket: Socket, why: string): void => {
-      // Empty connections are not reported, because a load balancer's health check may send no data.
+      // Connections that sent no data are not reported, because they may be a load balancer's health checks.
       if (socket.bytesRead > 0) refused(why);
       socket.destroy();
     };
@@ -69,8 +69,8 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
 }
 
 /**
- * Performs TLS handshakes with one server per set of certificates. Node's `SNICallback` accepts only one certificate of
- * a pair, and in Node 22 also offers the default certificate if its key type differs.
+ * Performs TLS handshakes with one TLS server per set of certificates. Node's `SNICallback` is not used: it accepts
+ * only one certificate, and Node 22 also offers the default certificate if its key type differs.
  */
 function handshakes(
   admission: ProgramAdmission,

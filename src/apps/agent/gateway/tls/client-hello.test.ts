@@ -38,7 +38,7 @@ test.each([
   },
 );
 
-test("a malformed ClientHello never makes serverNameIn throw or wait for bytes it already has", async () => {
+test("the server name parser neither throws nor stalls on a malformed ClientHello", async () => {
   expect(serverNameIn(Buffer.from("GET / HTTP/1.1"))).toBe("");
   const hello = await helloFor("shop.example.com");
   expect(serverNameIn(inRecordsOf(1, hello))).toBe("");

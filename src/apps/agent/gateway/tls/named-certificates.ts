@@ -50,8 +50,8 @@ export function certificatesFor(
 }
 
 /**
- * Returns the certificates with the narrowest `host` that covers the name, or else those without a `host` that were
- * issued for the name.
+ * Returns the certificates whose `host` covers the name most narrowly. If there are none, returns the certificates that
+ * have no `host` and were issued for the name.
  */
 export function certificatesMatchingName(
   all: readonly NamedCertificate[],

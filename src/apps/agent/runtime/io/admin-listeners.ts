@@ -10,7 +10,7 @@ import { announceAgent } from "../../../../shared/process/announced-agents.ts";
 export interface AdminPortOptions {
   readonly security: ListenerSecurity;
   readonly mayMove: boolean;
-  /** Whether commands on this machine can discover the port. */
+  /** Whether the port's address is published, so that `weir` commands on this machine can find it. */
   readonly isAnnounced: boolean;
 }
 

@@ -11,7 +11,7 @@ const RETRY_MS = 1_000;
 /** The directory for the files that an agent derives from its settings: the endpoint cache and the hosts file. */
 export interface CacheDirectory {
   readonly path: string;
-  /** False while another agent with the same name writes these files. */
+  /** False while another agent with the same id or address writes these files. */
   mayWrite(): boolean;
 }
 
@@ -85,7 +85,7 @@ export function claimStateDirectory(
   };
 }
 
-/** The absolute path of the hosts file for applications that a supervisor starts. */
+/** The absolute path of the hosts file for applications that the agent does not start itself. */
 export function hostsPathIn({ path }: CacheDirectory): string {
   return resolve(path, "hosts");
 }

@@ -11,7 +11,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 /** The timeout of the long poll for pod readiness. A replica responds within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;
 
-/** Long-polls the replicas in turn for the kubelet's result. @returns a function that stops polling */
+/** Long-polls the replicas in turn for the pod's readiness. @returns a function that stops polling */
 export function watchPodReadiness(
   identity: MeshIdentity,
   addresses: readonly string[],

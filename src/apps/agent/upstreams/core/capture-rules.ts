@@ -22,7 +22,7 @@ export interface CaptureRules {
 
 export const RULES_CHECK_PORT = 15_005;
 
-/** The rules contain only validated addresses and numbers, never names. */
+/** Builds the nftables script from validated addresses and numbers only, never from names. */
 export function captureRules({
   salt,
   upstreams,

@@ -130,8 +130,8 @@ export class CaptureRuleManager {
 }
 
 /**
- * Installs the rules, unless `weir capture` has done so for an agent without privileges.
- * @returns a function that removes the rules unless a successor replaced them; `undefined` if this process set none
+ * Installs the rules, unless `weir capture` has already installed them for an unprivileged agent.
+ * @returns a function that removes the rules unless a newer agent replaced them; `undefined` if none were installed
  * @throws MeshError
  */
 export async function applyCaptureRules(rules: CaptureRules): Promise<(() => void) | undefined> {
@@ -167,7 +167,7 @@ export async function acceptsTcpConnections(address: HostPort): Promise<boolean>
   return (await tcpProber.probe(target, PROOF_TIMEOUT_MS, new AbortController().signal)).ok;
 }
 
-/** Returns the default gateway addresses, from which the kubelet's probes come with most network plugins. */
+/** Returns the default routes' gateway addresses. With most network plugins, the kubelet's probes come from there. */
 export function defaultGateways(): string[] {
   const routes = readFileSync("/proc/net/route", "utf8").matchAll(/^\S+\t0{8}\t(?!0{8})(\w{8})/gm);
   return Array.from(routes, ([, hex = ""]) => Buffer.from(hex, "hex").reverse().join("."));

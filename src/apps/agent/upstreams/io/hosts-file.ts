@@ -121,7 +121,7 @@ export function createPrivateHostsFile(
   }
 }
 
-/** Root gets no user namespace, because nginx and PostgreSQL could not switch users inside one. */
+/** Root runs without a user namespace, because nginx and PostgreSQL cannot switch users inside one. */
 function wrapperFor(file: string): string[] {
   const mount = ["--mount", "--propagation", "slave", "sh", "-c", MOUNT, "weir", file];
   if (process.getuid?.() === 0) return ["unshare", ...mount];

@@ -26,10 +26,10 @@ const HOUR_MS = 3_600_000;
 export const MAX_ORDER_BACKOFF_MS = 48 * HOUR_MS;
 
 /**
- * Returns the backoff after a failure. Rejections wait 1, 3, 9 and 27 minutes, to stay within Let's Encrypt's five per
- * hour.
+ * Returns the backoff after a failed order. After rejections it is 1, 3, 9, 27… minutes, because Let's Encrypt allows
+ * five failures an hour.
  * @param count the number of consecutive failures, including this one
- * @param askedMs the authority's `Retry-After`
+ * @param askedMs the CA's `Retry-After`
  */
 export function orderBackoffMs(kind: OrderFailureKind, count: number, askedMs = 0): number {
   const ownMs =
@@ -47,7 +47,7 @@ export function withPeerHeadStart(failure: OrderFailure | undefined): OrderFailu
 
 const HEAD_START_MS = 3_000;
 
-/** The rounds between claiming and ordering: one for peers to see the claim, the rest for delay between replicas. */
+/** The rounds from announcing an order to placing it: one for peers to see it, the rest for replication delay. */
 const CLAIM_ROUNDS = 3;
 
 /** The wait before a gateway without peer contact orders alone. A control plane restarts and settles sooner. */
@@ -100,7 +100,7 @@ export function decideOrderAction(situation: OrderDecisionInput): "wait" | "clai
     (other.claim === "wanted" && (claimedRounds === 0 || other.runId < runId));
   if (others.some(isAhead)) return "wait";
   if (unsureForMs === undefined) return claimedRounds >= CLAIM_ROUNDS ? "order" : "claim";
-  // A duplicate order is better than a site without a certificate.
+  // Ordering twice is better than leaving a host without a certificate.
   const isUrgent = life === undefined || isOverdue(life, wallMs);
   return isUrgent && unsureForMs >= ORDER_ALONE_AFTER_MS ? "order" : "wait";
 }

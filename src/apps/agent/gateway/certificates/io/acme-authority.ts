@@ -11,7 +11,7 @@ import type {
 import { AcmeError, type AcmeResponse, problemText } from "./acme-http.ts";
 import { AcmeSession, type AcmeSessionOptions, locationOf } from "./acme-session.ts";
 
-/** An order for one host normally has one authorization. Each authorization adds a request to every poll. */
+/** The limit on authorizations per order. One is normal, and each adds a request to every poll. */
 const MAX_AUTHORIZATIONS = 8;
 
 const orderSchema = z.object({
@@ -73,7 +73,7 @@ async function stateOf(session: AcmeSession, url: string): Promise<OrderState> {
     return { status, finalize: (host, key) => answerOf(finalize(session, finalizeUrl, host, key)) };
   if (status === "pending") return validationOf(session, order);
   if (status !== "invalid") return { status: "processing", retryAfterMs: response.retryAfterMs };
-  // The authorization has the more precise reason, but cannot be read after it has expired.
+  // The authorization states the failure more precisely than the order, but cannot be read after it has expired.
   const validation = await validationOf(session, order).catch(() => undefined);
   if (validation?.status === "invalid") return validation;
   return { status, problem: `the order is invalid: ${problemText(order.error)}` };

@@ -86,7 +86,7 @@ export class AcmeFolder implements HostStore, AccountStore {
   }
 
   async write(saved: SavedHost): Promise<void> {
-    // First retries a failed write of the account file. Orders need the account, and no other retry may happen.
+    // Retries a failed write of the account file here, because orders need the account and no other retry is certain.
     if (this.#unsavedAccount !== undefined) await this.writeAccount(this.#unsavedAccount);
     return this.#write(saved.host, ACME_HOST_FILE, saved);
   }

@@ -7,7 +7,7 @@ import type { Log } from "../../../../../shared/log/log.ts";
 import type { AccountStore, SavedAccount } from "../acme.ts";
 import { AcmeError, type AcmeHttp, type AcmeResponse, acmeHttp } from "./acme-http.ts";
 
-/** An authority may reject any nonce, for example after one of its servers has restarted. */
+/** A CA may reject any nonce, for example after one of its servers has restarted. */
 const MAX_NONCE_ATTEMPTS = 10;
 
 const directorySchema = z.object({
@@ -158,7 +158,7 @@ export class AcmeSession {
   }
 }
 
-/** The URL of a resource that a request has created. An absolute URL stays as it is, because signatures cover its spelling. */
+/** Returns the URL of a newly created resource. An absolute URL is not normalized, because signatures cover its text. */
 export function locationOf({ headers: { location } }: AcmeResponse, base: string): string {
   if (!location) throw new Error("its response has no Location header");
   return URL.canParse(location) ? location : new URL(location, base).href;
