@@ -5,7 +5,7 @@ import type { InstanceRecord } from "./core/record.ts";
 
 const POLL_EVERY_MS = 250;
 
-/** A margin above the cluster's clock skew, because programs often register again right after deregistering. */
+/** Subtracted from a deregistration's time, so that clock skew cannot end a registration made right afterwards. */
 const MARGIN_MS = 250;
 
 /**

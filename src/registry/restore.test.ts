@@ -81,7 +81,7 @@ test("a restart restores instances, and keeps acknowledged drains and deregistra
   expect(() => plane.replica.register(input("b"))).toThrow(/deregistered and cannot come back/);
 });
 
-test("restored leases last until the replica has settled, and a lease renewed before then survives", async () => {
+test("a lease restored after a restart does not expire before the replica has settled", async () => {
   const store = new MemoryStore();
   const clock = new FakeClock();
   await firstRun(store, clock);

@@ -24,7 +24,7 @@ export function toSnapshotRecord(
     operatorRevision: record.operatorRevision,
     isDraining: record.isDraining,
     ...(record.adoption > 0 && { adoption: record.adoption }),
-    // Omit a guess's revision. The guess flag is not saved, so two different states would have the same revision.
+    // Omit the revision of a guess. A restored state is no longer marked as a guess, so it needs a new revision.
     ...(!isGuess(record.process.attachment) && { written: { epoch: owner.epoch, revision } }),
     ...(unowned.has(record) && { isUnowned: true }),
     ...(repeatedHlc !== undefined && { repeatedHlc }),

@@ -140,7 +140,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(reasons(await during(drain(two, 0)))).toEqual(["deaf not-acknowledged"]);
   });
 
-  test("a drain ignores what another replica's agent reported during an earlier drain", async () => {
+  test("a second drain ignores the request counts that an agent reported during the first drain", async () => {
     const agent = new TestAgent(one, "agent").watch();
     const first = drain(three);
     await cluster.pass(50);
@@ -155,7 +155,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(reasons(await during(again))).toEqual(["agent in-flight"]);
   });
 
-  test("a drain follows an agent that disconnects from one replica and reconnects to another", async () => {
+  test("a drain keeps waiting for an agent that reconnects to another replica", async () => {
     const agent = new TestAgent(one, "agent").watch();
     agent.ack();
     agent.session.closed(false);
@@ -213,7 +213,7 @@ describe("while a replica cannot be reached", () => {
     expect(reasons(answer)).toContain("two replica-unreachable");
   });
 
-  test("a drain waits for an unreachable replica as long as other replicas can reach it", async () => {
+  test("a drain keeps waiting for an unreachable replica while other replicas can still reach that replica", async () => {
     new TestAgent(two, "agent").watch();
     cluster.network.partition(["two"], ["one"]);
     await passRenewing(48_000);

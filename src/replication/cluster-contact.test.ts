@@ -71,7 +71,7 @@ test("a new replica returns NOT_SYNCED for an unknown service until it reaches a
 test.each([
   ["may be cut off is waited for until it has sent its clients away", false],
   ["refuses connections is not waited for", true],
-])("before an instance counts as replicated, a peer that %s", async (_, isClosed) => {
+])("when confirming that a registration is replicated, a peer that %s", async (_, isClosed) => {
   const { cluster, network, one } = await three();
   network.kill("three");
   if (isClosed) cluster.refused.add("three:7400");
@@ -89,7 +89,7 @@ test("a replica that receives heartbeats but cannot send them counts as cut off"
   expect([one.contact.isCutOff, two.contact.isCutOff]).toEqual([true, false]);
 });
 
-test("a cut-off replica returns NOT_SYNCED instead of a not-found error", async () => {
+test("a partitioned replica returns NOT_SYNCED instead of a not-found error", async () => {
   const { cluster, network, one, two } = await three();
   network.disconnect("one");
   await cluster.pass(20_000, 100);

@@ -9,8 +9,8 @@ import type { MissingReplica, MissingReplicas } from "./missing-replicas.ts";
 import type { OwnChanges } from "./own-changes.ts";
 
 /**
- * How long a replica is cut off before it redirects its clients. Detection adds 5 s and closing the streams 10 s. The
- * total stays below the 30 s for which a drain at another replica waits for the agents.
+ * How long a replica is partitioned before it redirects its clients. Detection adds 5 s, and closing the streams 10 s.
+ * The total must stay below 30 s, the time for which a drain at another replica waits for those clients.
  */
 const SENDS_AWAY_AFTER_MS = 8_000;
 
@@ -174,7 +174,7 @@ export class ClusterContact implements PeerContact {
   #receivedBy(member: MemberView): number {
     const { origin, silentMs } = member;
     const ours = this.#positionAt(member);
-    // How long the peer has been out of contact. A silent peer's report is outdated, so use its own silence.
+    // How long the peer has not heard this replica. If the peer is silent too, use the length of that silence.
     const apartMs = silentMs < SUSPECT_AFTER_MS ? (ours?.silentMs ?? 0) : silentMs;
     const isApart = apartMs >= LOST_AGENT_MS && !this.#wasWithTheOthers(origin.replicaId);
     if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;

@@ -117,7 +117,7 @@ test("an update carries a version vector, and another replica catches up to it b
   expect(moved.updateLines.join()).toContain("+b:healthy");
 });
 
-test("an agent is still served if no replica has the changes that it has seen", async () => {
+test("an agent that has seen changes which no replica has still receives endpoints after a short wait", async () => {
   const { pass, other } = two();
   await pass(3_000);
   const moved = new TestAgent(other, "agent-1", true, [
@@ -185,7 +185,7 @@ test("when a replica dies, the others keep its responsive instances and remove t
   expect(statesAt(third)).toEqual(["a:healthy", "c:suspect"]);
 });
 
-test("a replica whose clock was set back raises its epoch until peers accept it", async () => {
+test("a replica that restarts with its clock set back raises its epoch until peers accept the epoch", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
   one.replica.register(aRegisterInput({ id: "a" }));

@@ -137,8 +137,7 @@ export class Ejections {
     const { connectTimeoutMs } = service.settings;
     const beganAtMs = clock.nowMs();
     const probe = { kind: "tcp", host: address.value, port } as const;
-    // Probe the application through a tunnel. No trial request may come, because a backup's clients keep their
-    // connections.
+    // Probe the application through a tunnel, because clients that stay connected to a backup send no trial request.
     const isTunnel = load.isUnreachable && traffic === "tcp" && target.tls?.kind === "mesh";
     const tunnel = isTunnel ? tunnelProber?.(target, connectTimeoutMs, abort.signal) : undefined;
     const reachesApplication = tunnel !== undefined || !isBehindAgent(load.endpoint);
@@ -183,7 +182,7 @@ export class Ejections {
     if (isProven) service.restore(load);
     else this.#offerTrial(suspect);
     if (!wereAllEjected) return;
-    // All were ejected, so the local network probably failed. Probe the rest now, or one endpoint gets all requests.
+    // All endpoints were ejected, so the local network probably failed. Probe the others now to spread the load.
     for (const other of service.loads) {
       if (other.isUnreachable) this.#probe({ service, load: other, traffic });
     }

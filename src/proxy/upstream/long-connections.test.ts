@@ -68,7 +68,7 @@ test.each([
   { on: ["unhealthy"], reason: "expired", cut: ["master"] },
   { on: ["unhealthy"], reason: "deregistered", cut: ["master"] },
 ] as const)(
-  "with closeConnectionsOn $on, when the master is $reason, connections are closed to $cut",
+  "with closeConnectionsOn $on, removing the primary endpoint as $reason closes the connections to $cut",
   ({ on, reason, cut }) => {
     const db = database(on, [MASTER, BACKUP]);
     db.has([BACKUP], MASTER, reason);
@@ -105,7 +105,7 @@ test.each([
   },
 );
 
-test("a backup keeps its connections while too few masters are healthy", () => {
+test("connections to a backup stay open while too few primary endpoints are healthy", () => {
   const second = anEndpoint("second", { port: 3 });
   const db = database(BOTH, [SICK, changed(second, { state: "unhealthy" }), BACKUP]);
   db.has([SICK, second, BACKUP]);
@@ -121,7 +121,7 @@ test("the backup's connections are closed when this agent can reach the master a
   expect(cut).toEqual(["backup"]);
 });
 
-test("connections survive a re-registration of the same instance, and close when it is evicted", () => {
+test("connections stay open when an instance registers again, and close when the instance is evicted", () => {
   const db = database(BOTH, [MASTER, BACKUP]);
   const again = changed(MASTER, { registrationId: "again" });
   db.has([again, BACKUP]);

@@ -65,7 +65,7 @@ export class LongConnectionCloser {
   #cut(service: UpstreamService, load: EndpointLoad, why: string): void {
     const former = this.#unwanted.get(load);
     this.#unwanted.set(load, why);
-    // Close the connections only once. A failback spares pinned connections, so a later reason closes those as well.
+    // Close only once, unless the first reason was a failback, which leaves pinned connections open.
     if (former !== undefined && (former !== FAILBACK_REASON || why === FAILBACK_REASON)) return;
     if (load.inFlight === 0) return;
     const { clock, log, cutPool } = this.#deps;

@@ -44,7 +44,7 @@ test.each([
   ["takes that of an earlier release, which sends no position", WITHOUT_POSITION, OTHER, 6],
   ["takes that of a new store", record(1, { store: 2 }), OTHER, 1],
   ["goes back with its own replica", record(4), EPOCH, 4],
-])("when a replica sends a resource revision, an agent %s", (_, update, epoch, expected) => {
+])("when a replica sends a resource revision, an agent that has revision 5 %s", (_, update, epoch, expected) => {
   const { table, revision } = anAgent();
   table.apply(update, epoch);
   expect(revision()).toBe(expected);

@@ -16,7 +16,7 @@ export interface DeferredRecord {
 /** Keeps an agent from applying older resources, such as a replaced Access, after it moves to a lagging replica. */
 export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   readonly #held = new Map<Entry, DeferredRecord>();
-  /** The epoch of the replica that sent the active resources. An older revision from that epoch is deliberate. */
+  /** The epoch of the replica that sent the current resources. If the same epoch sends older ones, they are applied. */
   readonly #sources = new WeakMap<Entry, number>();
 
   /** @returns whether the record's resources should be applied. If so, stores their position in the entry. */
@@ -38,7 +38,7 @@ export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   }
 }
 
-/** Without a position, a record counts as older only if it has no resources. Otherwise an earlier release sent it. */
+/** A record without a store position is older only if it has no resources. Otherwise it is from an earlier release. */
 function isOlder(content: RecordContent, own?: ResourcesPosition): boolean {
   const { resourcesPosition: offered, resources = [] } = content;
   if (own === undefined) return false;

@@ -122,7 +122,7 @@ test("a backup endpoint that still awaits its trial request takes over from a fa
   expect(used()).toEqual(["e1"]);
 });
 
-test("a trial request that turns into a stream ends the ejection", () => {
+test("an ejected endpoint is restored when it starts a streaming response to its trial request", () => {
   const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
   send(10, 0);
   begin(4_001).answeredAtMs = 4_002;
@@ -130,7 +130,7 @@ test("a trial request that turns into a stream ends the ejection", () => {
   expect(used()).toEqual(["e0"]);
 });
 
-test("at most one request in a hundred is a trial, but each ejected endpoint gets a trial within 30 s", () => {
+test("trial requests to ejected endpoints are limited to one in a hundred, but happen at least every 30 s", () => {
   const { send } = serviceWith(10, firstIds(5));
   send(200, 0);
   expect(send(2 * REQUESTS_PER_TRIAL, 5_000)).toBe(2);
@@ -203,7 +203,7 @@ test("an outlier is restored immediately when the endpoint that took over its lo
   expect(service.candidates).toHaveLength(2);
 });
 
-test("an outlier keeps its sessions, and an unreachable endpoint does not", () => {
+test("sticky sessions leave an unreachable endpoint, but stay on an endpoint ejected for failed requests", () => {
   const { service, send } = serviceWith(3, ["e0"]);
   send(100, 0);
   const [outlier, unreachable] = service.loads;
@@ -218,7 +218,7 @@ test.each([
   { before: 50, clients: 50, failures: OUTLIER_FAILURES },
   { before: 1, clients: 1, failures: OUTLIER_FAILURES },
 ])(
-  "source_hash ejects an endpoint after $failures failures if $clients of its $before clients are affected",
+  "source_hash ejects an endpoint after $failures failures when $clients of the endpoint's $before clients fail",
   ({ before, clients, failures }) => {
     const failing: string[] = [];
     const { service, send } = serviceWith(3, failing, "source_hash");

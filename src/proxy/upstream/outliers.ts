@@ -66,7 +66,7 @@ export class Outliers {
   /** Includes endpoints that await a trial request. */
   readonly #ejected = new Set<EndpointLoad>();
   readonly #histories = new WeakMap<EndpointLoad, History>();
-  /** The other endpoints' failure rates when the current ejections began. A later baseline would hide a cascade. */
+  /** The other endpoints' failure rates before the current ejections. A rise shows that the ejections overload them. */
   #former: AlternativeFailureRates | undefined;
   #nextTrialAtMs = Number.POSITIVE_INFINITY;
   #requestsToTrial = 0;

@@ -39,7 +39,7 @@ export function isServiceRecordDeleted(
   epoch: number,
 ): boolean {
   const isHeld = (record.defaults ?? record.resources) !== undefined;
-  // A replica creates the record at the service's first registration.
+  // Only a service that exists must have a record, because a replica creates the record at the first registration.
   const exists = update.kind !== "absent" || update.exists;
   return isHeld && update.settled && exists && record.recordEpoch !== epoch;
 }

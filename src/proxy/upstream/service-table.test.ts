@@ -91,7 +91,7 @@ test("a service record is dropped when a new replica sends settled endpoints wit
   expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
 });
 
-test("an `absent` update resolves a subscription, but a `pending` update does not", async () => {
+test("a wait for a service ends when the server says that the service is absent, but not while it is still unknown", async () => {
   const { table, clock } = tableWith();
   const waiting = table.waitFor("default", "orders", 1_000);
   table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
@@ -138,7 +138,7 @@ test("the table evicts the least recently requested nonexistent service first", 
   expect(forgotten).toEqual(["s3", "s4", "s1"]);
 });
 
-test("with `*`, names that the server never lists are evicted to make room for real services [full]", async () => {
+test("an agent that watches all services evicts unknown names from a full table to make room [full]", async () => {
   const { table, clock } = tableWith({ wantsAll: true });
   const answers = Array.from({ length: MAX_SERVICES }, (_, i) =>
     table.waitFor("default", `guess-${i}`, 1_000),
@@ -158,7 +158,7 @@ test.each([
   { asks: "random?colour=red", isPolicyFixed: false, used: "least_request", warnings: 1 },
   { asks: "peak_ewma", isPolicyFixed: true, used: "least_request", warnings: 0 },
 ])(
-  "a service with the default policy '$asks' (overridden locally: $isPolicyFixed) uses $used",
+  "an agent balances with $used if the service asks for '$asks' (local override: $isPolicyFixed)",
   ({ asks, isPolicyFixed, used, warnings }) => {
     const { table, log } = tableWith({ isPolicyFixed });
     table.subscribe("default", "orders");

@@ -44,7 +44,7 @@ function request(load: EndpointLoad): void {
   service.end(load, "success", clock.nowMs(), clock.nowMs());
 }
 
-test("a draining endpoint keeps its sessions and counts as in use until the session drain time ends", () => {
+test("a draining endpoint keeps its sticky sessions until the session drain time ends", () => {
   const load = setState("draining");
   expect(service.takesSessions(load)).toBe(true);
   expect(service.inFlightOf("a", load.endpoint.registrationId)).toBe(1);

@@ -53,7 +53,7 @@ describe("endpoint load state across updates", () => {
     );
   });
 
-  test("load state is kept when the data of the same process changes", () => {
+  test("an endpoint keeps its load statistics when its weight changes", () => {
     const service = serviceWith([a]);
     const load = beginOne(service);
     service.update([{ ...a, weight: 7 }, b]);
@@ -62,7 +62,7 @@ describe("endpoint load state across updates", () => {
     expect(load.inFlight).toBe(1);
   });
 
-  test("a new process starts with empty load state, and the old process is tracked until it is idle", () => {
+  test("an endpoint's new process starts with empty load statistics", () => {
     const service = serviceWith([a]);
     const former = beginOne(service);
     service.update([endpointNamed("a", { registrationId: "a-run-2" })]);
@@ -94,7 +94,7 @@ describe("endpoint load state across updates", () => {
     expect(service.inFlightOf("a", a.registrationId)).toBe(0);
   });
 
-  test("each attempt is counted exactly once, whatever updates happen meanwhile", () => {
+  test("each attempt is counted exactly once, even if the endpoints change meanwhile", () => {
     const subsets = fc.uniqueArray(fc.nat(4), { maxLength: 5 });
     const steps = fc.array(
       fc.oneof(
@@ -139,7 +139,7 @@ describe("endpoint load state across updates", () => {
 test.each<{ policy: PolicyName; used: number }>([
   { policy: "adaptive", used: 12 },
   { policy: "source_hash", used: 30 },
-])("$policy uses $used of 30 endpoints when the subset size is 12", ({ policy, used }) => {
+])("with a subset size of 12, the policy $policy uses $used of 30 endpoints", ({ policy, used }) => {
   const subset = { size: 12, seed: 5 };
   const settings = { ...SETTINGS, policy, subset };
   const service = new UpstreamService(serviceKey("default", "orders"), settings);
@@ -154,7 +154,7 @@ describe("idle notifications", () => {
     return reports;
   }
 
-  test("a draining endpoint is reported idle when its last request ends", () => {
+  test("a draining endpoint causes an idle notification when its last request ends", () => {
     const service = serviceWith([a]);
     const reports = idleReports(service);
     const first = beginOne(service);
@@ -175,7 +175,7 @@ describe("idle notifications", () => {
     expect(reports).toEqual(["a a-run-1"]);
   });
 
-  test("a serving endpoint is not reported idle", () => {
+  test("an endpoint that is not draining causes no idle notification when its last request ends", () => {
     const service = serviceWith([a]);
     const reports = idleReports(service);
     service.end(beginOne(service), "success", 0, 1);

@@ -181,7 +181,7 @@ export class UpstreamService {
     return choice;
   }
 
-  /** Gives a trial request to endpoints whose ejection time has passed, and ends ejections that did not help. */
+  /** Offers trial requests to endpoints whose ejection time has passed. Ends ejections that overload the others. */
   reviewEjections(nowMs: number): void {
     this.#outliers.review(nowMs);
   }
@@ -344,7 +344,7 @@ export class UpstreamService {
     return this.#byId.get(id);
   }
 
-  /** Whether sessions stay on this endpoint. Failed requests do not move sessions, as one client may cause them all. */
+  /** Whether sticky sessions stay on this endpoint. Failed requests do not move them: one client may be the cause. */
   takesSessions(load: EndpointLoad): boolean {
     const { endpoint, isUnreachable, keepsSessions } = load;
     const { state } = endpoint;

@@ -152,7 +152,7 @@ describe("expiry", () => {
     expect(guard.freezeCount).toBe(1);
   });
 
-  test("frozen expiry resumes when the silent instances renew, and they become healthy immediately", () => {
+  test("self-preservation ends when the silent instances renew their leases", () => {
     fleet(100, 50);
     run(0, 60_000, 16);
     run(61_000, 63_000, 0);
@@ -167,7 +167,7 @@ describe("expiry", () => {
     expect(removed).toHaveLength(3);
   });
 
-  test("expiry freezes only for a service that would lose more than half of its instances", () => {
+  test("self-preservation starts only for a service that would lose more than half of its instances", () => {
     fleet(60, 4);
     run(0, 30_000, 3);
     expect(removed).toEqual([]);
@@ -184,7 +184,7 @@ describe("expiry", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("after ten minutes of frozen expiry, one silent instance is removed every ten seconds", () => {
+  test("after ten minutes of self-preservation, one silent instance expires every ten seconds", () => {
     fleet(100, 50);
     const thawMs = 15_000 + DEFAULT_PRESERVATION_LIMITS.thawAfterMs;
     run(0, thawMs - 2_000, 30);
@@ -217,7 +217,7 @@ describe("a pause of this process", () => {
 });
 
 describe("a silent instance", () => {
-  test("a silent instance expires when another process registers its address, even as its service's last", () => {
+  test("even the last instance of a service expires if it is silent and another process registers its address", () => {
     fleet(2, 1);
     run(1_000, 20_000, 1);
     expect(stateOf(0)).toBe("suspect");
@@ -234,7 +234,7 @@ describe("a silent instance", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("frozen expiry in one service does not keep a silent instance of another service", () => {
+  test("self-preservation in one service does not stop expiry in another service", () => {
     fleet(40, 20);
     // Twelve instances of the first service and one of the second are silent.
     for (let nowMs = 1_000; nowMs <= 20_000; nowMs += 1_000) {

@@ -50,8 +50,8 @@ export function restartAllLeases(registry: Registry, nowMs: number): void {
 }
 
 /**
- * Runs one expiry round. Within the limits of self-preservation, removes registrations whose lease ran out, and unowned
- * registrations whose port is closed or unreachable. Also removes those whose address was taken over.
+ * Runs one expiry round. Within the limits of self-preservation, removes registrations whose lease ran out, and those
+ * without a client whose port is closed or unreachable. Also removes registrations whose address was reused.
  * @param hold if given, silent registrations are kept unless there is evidence that they are dead
  */
 export function expireDue(

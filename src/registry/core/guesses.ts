@@ -27,7 +27,7 @@ export function findGuess(
   if (newest?.registrationId !== process.registrationId) return undefined;
   const { attachment, end } = newest;
   const { instance, owner } = process.attachment;
-  // Only the same generation can be a guess. A higher generation means that the client itself has moved.
+  // A guess never raises the generation. A higher generation means that the client itself has reconnected.
   if (attachment === undefined) return end?.generation === instance.generation ? newest : undefined;
   const isTaken =
     attachment.instance.generation === instance.generation &&

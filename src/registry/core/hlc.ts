@@ -28,7 +28,7 @@ export class HybridClock {
     this.#last = Math.max(this.#last, hlc);
   }
 
-  /** Resets the clock if it is far ahead of wall time. A successor is still dated after the process that it replaces. */
+  /** Resets the clock if it is far ahead of wall time. A new process still gets a later time than the one it replaces. */
   rewind(wallMs: number): void {
     if (hlcWallMs(this.#last) > wallMs + MAX_AHEAD_MS) this.#last = hlcAt(wallMs);
   }

@@ -102,7 +102,7 @@ describe("two processes with the same instance id", () => {
     expect(servedProcessOf(supersedeOlderProcesses(joinStates([old], over)))).toBeUndefined();
   });
 
-  test("a process that registered twice after a lost response is ordered by its first registration", () => {
+  test("a process that registers twice after a lost response keeps its first registration time", () => {
     const again = { ...old, firstHlc: 3 };
     expect(servedProcessOf(joinStates([again], [next]))).toBe(again);
     expect(servedProcessOf(joinStates(joinStates([again], [next]), [old]))).toBe(next);

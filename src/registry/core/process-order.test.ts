@@ -60,7 +60,7 @@ function at(second: number) {
 test.each([
   ["a lease token", { firstRegisteredHlc: 1_024 * at(1).wallMs }],
   ["the age of its first attempt", { unansweredMs: 2_000 }],
-])("a process that moves to another replica with %s stays older than its successor", (_, claim) => {
+])("a process that moves to another replica and presents %s does not displace a newer process", (_, claim) => {
   const [one, two] = [new Replica("one"), new Replica("two")];
   two.register(2, 2);
   one.register(1, 3, claim);
@@ -93,7 +93,7 @@ test.each([
   },
 );
 
-test("a superseded process that this replica never knew can register once its successor has ended", () => {
+test("an older process that is new to this replica can register only after the newer process has ended", () => {
   const one = new Replica("one");
   one.register(2, 2);
   const claim = { firstRegisteredHlc: 1_024 * at(1).wallMs };
@@ -119,7 +119,7 @@ test.each([
   ["after", 3, 1],
   ["before", 1.5, undefined],
 ])(
-  "replicas converge when a manual registration is repeated %s its deregistration elsewhere",
+  "replicas agree when one repeats a manual registration %s the other deregisters it",
   (_, second, version) => {
     const [one, two] = [new Replica("one"), new Replica("two")];
     one.register(1, 1, {}, "");
@@ -133,7 +133,7 @@ test.each([
 );
 
 test.each([true, false])(
-  "an older process replaces a successor known only from a journaled drain only if all replicas are reachable (%s)",
+  "an older process takes the instance id from a drained, disconnected one only if all replicas are reachable (%s)",
   (hearsAll) => {
     const drained = aProcessState(
       { registrationId: "later" as RegistrationId },

@@ -96,7 +96,7 @@ describe("registering", () => {
     expect(registry.find(aLeaseKey("a"))?.instance.registrationId).toBe("new");
   });
 
-  test("a manual registration gets a new id each time, even if its earlier ids were all superseded at the same moment", () => {
+  test("a manual registration that was superseded several times at once still gets a new id each time", () => {
     const byHand = anInstance({ registrationId: named(""), generation: 0 });
     const end = {
       generation: FINAL_GENERATION,
@@ -131,7 +131,7 @@ describe("registering", () => {
     expect(ids.size).toBe(30);
   });
 
-  test("a lease token's timestamp from the far future is replaced", () => {
+  test("a registration time far in the future is not accepted from a lease token", () => {
     const future = (WALL_MS + 3_600_000) * 1024;
     const record = registered(anInstance(), { firstRegisteredHlc: future });
     expect(record.firstRegisteredHlc).toBeLessThan(future);
@@ -194,7 +194,7 @@ describe("ended registrations", () => {
 });
 
 describe("operator decisions", () => {
-  test("a drain survives a re-attach, and does not carry over to a new process", () => {
+  test("a drain still applies after the process reconnects, but not to a new process", () => {
     const record = registered(anInstance());
     expect(registry.setDraining(record, true)).toBe(1);
     registered(anInstance({ generation: 2, weight: 5 }));
@@ -206,7 +206,7 @@ describe("operator decisions", () => {
     });
   });
 
-  test("draining twice counts as one revision", () => {
+  test("draining an instance that is already draining does not raise the revision", () => {
     const record = registered(anInstance());
     registry.setDraining(record, true);
     expect(registry.setDraining(record, true)).toBe(1);
@@ -296,7 +296,7 @@ describe("merging another replica's state", () => {
     expect(register(anInstance({ generation: 2 })).kind).toBe("ended");
   });
 
-  test("a client that attached to another replica moves its lease there", () => {
+  test("a lease moves to the replica to which its client reconnects", () => {
     const record = registered(anInstance());
     const { firstHlc } = record.process;
     merge(aProcessState({ generation: 2 }, { firstHlc }));
@@ -328,7 +328,7 @@ describe("merging another replica's state", () => {
 describe("a process that was superseded", () => {
   const old = () => anInstance({ registrationId: named("old"), generation: 2 });
 
-  test("a superseded process returns under a new registration id once the instance id is free", () => {
+  test("a replaced process can register again under a new registration id once the newer process has gone", () => {
     const first = registered(anInstance({ registrationId: named("old") }));
     const next = registered(anInstance({ registrationId: named("new") }));
     expect(register(old()).kind).toBe("superseded");

@@ -62,7 +62,7 @@ export class SelfPreservation {
     for (const scope of [...this.#frozen.keys()]) {
       if (scope !== "fleet" && !services.has(scope as ServiceKey)) this.#frozen.delete(scope);
     }
-    // Exclude frozen and single-instance services from the fleet count: their silence says little about other services.
+    // Exclude frozen and single-instance services from the mesh-wide count: they say little about other services.
     let elsewhere = 0;
     for (const [key, count] of services) {
       this.#judge(key, this.#serviceBreach(key, count), nowMs);

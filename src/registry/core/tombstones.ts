@@ -29,7 +29,7 @@ export class Tombstones {
   /** Oldest first: a Map keeps the order of insertion. */
   readonly #ended = new Map<string, Tombstone>();
   readonly #unseen = new Map<string, Tombstone>();
-  /** Monotonic expiry times for tombstones that seem long expired, which only a wrong wall clock can cause. */
+  /** Monotonic expiry times for tombstones that look far too old, which happens only if the wall clock is wrong. */
   readonly #keptUntilMs = new WeakMap<Tombstone, number>();
   /** The lowest offsets of the wall clock from the monotonic clock, in this retention period and the one before. */
   #offsetMs = Number.POSITIVE_INFINITY;

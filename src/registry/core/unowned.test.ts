@@ -76,7 +76,7 @@ describe("an unowned registration", () => {
     expect(guard.frozenScopes()).not.toEqual([]);
   });
 
-  test("a registration without a connected client expires when its port is closed, even if it is the service's last", () => {
+  test("even a service's last instance expires when it has no connected client and its port is closed", () => {
     const [only] = adopted(1) as [InstanceRecord];
     rounds(0, 60_000);
     expect(removed).toEqual([]);
@@ -129,7 +129,7 @@ test.each([
   { client: "comes back", isBack: true, expected: [] },
   { client: "stays away", isBack: false, expected: ["i0 expired"] },
 ])(
-  "after a restart, a registration that shares a port with a newer service is kept for one lease (its client $client)",
+  "after a restart, a registration whose port another service now uses waits one lease for its client, which $client",
   ({ isBack, expected }) => {
     const [{ instance }] = adopted(1) as [InstanceRecord];
     const younger = anInstance({ service: "metrics", address: instance.address });
@@ -146,7 +146,7 @@ test.each([
   },
 );
 
-test("after a restart, an instance sharing an address with a newer instance of its service is kept for one lease", () => {
+test("after a restart, an instance whose address a newer instance now uses expires after one lease", () => {
   adopted(1);
   const group = new LeaseGroup<InstanceRecord>(15_000, "", 0);
   const input = { instance: anInstance({ id: "younger" }), defaults: undefined };

@@ -158,7 +158,7 @@ test.each([
   { what: "a truncated", damage: (bytes: Buffer) => bytes.subarray(0, bytes.length / 2) },
   { what: "a foreign", damage: () => Buffer.from("hello\n") },
 ])(
-  "$what snapshot is set aside and reported, and the journal is still loaded",
+  "loading $what snapshot moves the file aside, and still reads the journal",
   async ({ damage }) => {
     const folder = scratchFolder();
     let store = openRegistryStore(folder);

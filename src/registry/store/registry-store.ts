@@ -3,7 +3,7 @@ import type { Instance, ServiceDefaults } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
 import type { DrainDecision } from "../core/instance-state.ts";
 
-/** An instance in a snapshot: the client's part and the operator's part of its record. */
+/** An instance in a snapshot: the client's registration and the operator's drain decision. */
 export interface SnapshotRecord {
   readonly instance: Instance;
   readonly defaults?: ServiceDefaults;

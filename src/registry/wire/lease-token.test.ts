@@ -23,6 +23,6 @@ test.each([
   { what: "an id that is none", bytes: Uint8Array.of(...issued, 0x2f) },
   { what: "10 KiB", bytes: new Uint8Array(10_240).fill(1) },
   { what: "a time beyond counting", bytes: Uint8Array.of(1, 255, ...issued.subarray(2)) },
-])("decoding $what fails with an error that names lease_token", ({ bytes }) => {
+])("a lease token that consists of $what is rejected as an invalid lease_token", ({ bytes }) => {
   expect(() => decodeLeaseToken(bytes)).toThrow(/^lease_token: /);
 });

@@ -70,7 +70,7 @@ test("decoded instances share equal ports, localities and metadata in memory", (
   expect(changed.metadata).toEqual(new Map([["version", "2.15.0"]]));
 });
 
-test("the first registration time is read from a lease token only if the token belongs to the same process", () => {
+test("a registration ignores the timestamp in a lease token that belongs to another process", () => {
   expect(read(aRegistration({}, aLeaseToken("4a1c-4f6e", 77))).firstRegisteredHlc).toBe(77);
   expect(read(aRegistration({}, aLeaseToken("other-process", 77)))).not.toHaveProperty(
     "firstRegisteredHlc",

@@ -208,7 +208,7 @@ export class NatsBus implements Bus {
   }
 
   #deniedByStatus(operation: "publish" | "subscribe", subject: string): void {
-    // Our own subscriptions report their denials themselves, so only the reply inbox's denial is handled here.
+    // Each subscription reports its own denial, so handle only denials of publishes and of the reply inbox here.
     if (operation === "subscribe" && this.#subscriptions.has(subject)) return;
     const waitMs = this.#denials.add(operation, subject);
     this.#denied(operation, subject);
