@@ -51,7 +51,7 @@ export interface Gateway {
   readonly name: string;
   readonly address: string;
   readonly port: number;
-  /** File paths on the proxy's machine. The proxy selects a certificate by SNI. Empty for plaintext. */
+  /** The certificate and key files on the proxy's machine, selected by SNI. Empty for plaintext. */
   readonly certificates: readonly { readonly certificate: string; readonly key: string }[];
   readonly underscoresInHeaders: GatewayDocument["underscores_in_headers"];
   readonly escapedSlashes: GatewayDocument["escaped_slashes"];
@@ -69,7 +69,7 @@ function clusterOf(service: string, field: string, violations: FieldViolation[])
   return typeof parsed === "string" ? "" : clusterName(parsed);
 }
 
-/** In a gateway file, the path takes precedence over the host. */
+/** Sorts the routes by path precedence only. In a gateway file, the path matters more than the host. */
 function byPath(routes: readonly GatewayRoute[]): GatewayRoute[] {
   return sortByPrecedence(routes.map((one) => prefixMatch(one, one.path))).map(
     ({ target }) => target,

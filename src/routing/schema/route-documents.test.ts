@@ -100,7 +100,7 @@ describe("rule precedence does not depend on the order of the rules", () => {
     ["/a/b/1", { host: "shop.example.com" }, "wildcard"],
     ["/shop/1", { host: "SHOP.example.com.:8080" }, "host"],
     ["/shop/1", { host: "example.com" }, "all"],
-  ])("a request for %s with %o matches the rule %s", (path, asked, name) => {
+  ])("a request for %s with %o selects the most specific rule, %s", (path, asked, name) => {
     for (const order of [rules, rules.toReversed()])
       expect(ask(rulesOf({ rules: order }), path, asked).rule.name).toBe(name);
   });
@@ -142,7 +142,7 @@ test("the rule index finds the same rule as a linear scan of all matches", () =>
   fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
-test("with 1,000 rules that differ in one header, a request reads that header only twice", () => {
+test("finding one of 1,000 header rules reads the request's header only twice", () => {
   const { index } = rulesOf({
     rules: Array.from({ length: 1_000 }, (_, i) => ({
       matches: [{ headers: { tenant: `t${i}` } }],
@@ -156,7 +156,7 @@ test("with 1,000 rules that differ in one header, a request reads that header on
   expect(looks).toBe(2);
 });
 
-test("raising a sticky split's percentage moves users only to the new version, deterministically", () => {
+test("raising a sticky split's percentage never moves a user back to the old version", () => {
   const at = (percent: number) => [
     rulesOf({ sticky: "cookie:user", backends: [v("v2", percent), v("v1", 100 - percent)] }),
     rulesOf({}, { to: { version: "v2" }, percent, sticky: "cookie:user" }),
@@ -195,7 +195,7 @@ describe("a new visitor in a cookie-sticky split", () => {
       rulesOf({ rules: [{ backends: [{ service: "orders" }] }] }, undefined, "edge"),
       {},
     ],
-  ])("a new visitor stays on the first assigned backend with %s", (_, rules, first) => {
+  ])("a sticky split keeps a new visitor on the same backend, with %s", (_, rules, first) => {
     const others = [at(50)];
     for (let user = 0; user < 100; user++) {
       const { name, cookie } = visit(rules, { others, ...first });
@@ -204,7 +204,7 @@ describe("a new visitor in a cookie-sticky split", () => {
     }
   });
 
-  test("a new visitor is assigned by weight, and gets a cookie only if there is a choice to remember", () => {
+  test("a sticky split sets a cookie only for a new visitor who could get different backends", () => {
     expect(percents(at(10))).toEqual({ "version=v2": 10, "not version=v2": 90 });
     expect(visit(at(10)).cookie).toMatch(/^weir-split\.user\.default\.orders=\w+$/);
     expect(visit(at(100)).cookie).toBeUndefined();
@@ -273,12 +273,12 @@ describe("traffic shares", () => {
       {},
       { "version=v2": 100 },
     ],
-  ])("traffic shares %s", (_, route, rollout, asked, expected) => {
+  ])("the backends' shares of traffic %s", (_, route, rollout, asked, expected) => {
     expect(percents(rulesOf(route, rollout), asked)).toEqual(expected);
   });
 });
 
-test("a backend service's rules are applied once, and their settings are merged with the calling rule's settings", () => {
+test("a rule that forwards to another service is combined with that service's rule, without further hops", () => {
   const to = (service: string, more: object) => ({ rules: [{ backends: [{ service }], ...more }] });
   const first = rulesOf(
     to("carts", {
@@ -309,12 +309,12 @@ test.each([
   expect(ask(rules, "/old/7?q", { host }).redirect).toEqual({ status: 302, location });
 });
 
-test("a fixed-status backend keeps its share, and gets none of an empty backend's share", () => {
+test("the share of a backend without instances does not go to a backend that returns a fixed status", () => {
   const rules = rulesOf({ rules: [{ backends: [{ status: 500 }, v("v1"), v("v4", 2)] }] });
   expect(percents(rules)).toEqual({ "status 500": 25, "version=v1": 75 });
 });
 
-test("a backend's port is kept when the backend's own rules apply, unless they name another port or service", () => {
+test("the port that a rule selects is kept unless the target service's rule selects another port or service", () => {
   const edge = rulesOf(
     { rules: [{ backends: [{ service: "orders", port: "admin" }] }] },
     undefined,
@@ -363,19 +363,19 @@ describe("a rollout within a subset that is chosen outside the service's rules",
   const edge = rulesOf({ rules: [{ backends }] }, undefined, "edge");
   const aborted = rulesOf({}, { to, retired: [to] });
 
-  test("a rollout splits traffic within the subset that another service's rule selects", () => {
+  test("a rollout also splits the traffic that another service's rule sends to a subset of instances", () => {
     expect(percents(edge, { others: [rulesOf({}, { to, percent: 10 })] })).toEqual({
       "pool= not version=v2": 90,
       "pool=,version=v2": 10,
     });
   });
 
-  test("a rollout within a subset falls back to a retired version, but never to instances outside the subset", () => {
+  test("a rollout falls back to its retired version if the selected subset has no other instances", () => {
     expect(percents(edge, { others: [aborted] })).toEqual({ "pool= not version=v2": 100 });
     expect(percents(edge, { others: [aborted], versions: ["v2"] })).toEqual({ "pool=": 100 });
   });
 
-  test("mirrored requests avoid a rollout's retired version", () => {
+  test("shadow traffic is not sent to the version that a rollout has retired", () => {
     const facts = {
       random,
       caller: () => "",

@@ -54,7 +54,7 @@ export function readRules(
     return form && routeSchema.safeParse(JSON.parse(form.spec)).data;
   };
   try {
-    // If a variant of the Route uses an unknown filter, use the downgraded variant, in which that rule fails closed.
+    // Use the richest form of the Route that this release can parse. In simpler forms, unsupported rules fail closed.
     const whole = ifReadable(GUARDED_ROUTE_KIND) ?? ifReadable(FILTERED_ROUTE_KIND);
     const route = whole ?? specOf(ROUTE_KIND, routeSchema);
     const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);

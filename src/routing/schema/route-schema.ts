@@ -69,7 +69,7 @@ export const stickyField = z
 
 const regex = textField.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
   try {
-    // Compile without the wrapping anchors, which would make `a)(b` valid. Proxies and gRPC lack lookaround.
+    // Compile without the usual `^(?:…)$` wrapper, which would make `a)(b` valid. Proxies and gRPC lack lookaround.
     linearRegExp(source);
     if (/\(\?<?[=!]/.test(source.replace(/\\./g, ""))) throw new SyntaxError("it looks around");
   } catch (error) {
@@ -223,7 +223,7 @@ function* conflictsOf(spec: RuleSpec): Generator<[field: string, message: string
   }
   if (mirror !== undefined && (mirror.service ?? mirror.subset) === undefined)
     yield ["mirror", "needs a service or a subset"];
-  // Reject foreign regex syntax only in guarded rules. Others get a warning, as such Routes may already be stored.
+  // Reject other regex dialects only in rules with mandatory filters. Stored Routes may use them in other rules.
   for (const why of mandatoryFiltersOf(spec).length > 0 ? findForeignRegexSyntax(matches) : [])
     yield ["matches", why];
 }

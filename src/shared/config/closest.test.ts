@@ -10,6 +10,6 @@ test.each([
   { typed: "polices", meant: "policy", because: "two letters differ" },
   { typed: "timeout", meant: undefined, because: "no setting is close" },
   { typed: "xy", meant: undefined, because: "replacing every letter of id is no typing error" },
-])("the suggestion for $typed is $meant, because $because", ({ typed, meant }) => {
+])("the mistyped word $typed gets the suggestion $meant, because $because", ({ typed, meant }) => {
   expect(closestWord(typed, KNOWN)).toBe(meant);
 });

@@ -20,7 +20,7 @@ function boundText(ms: number): string {
   return ms < DAY_MS ? durationText(ms) : `${Math.floor(ms / DAY_MS)}d`;
 }
 
-/** `127.0.0.1:7400`, `[::1]:7400` or `host:7400`. */
+/** A schema for `host:port`, such as `127.0.0.1:7400` or `[::1]:7400`. */
 export const addressField = z.string().refine((text) => parseHostPort(text) !== undefined, {
   error: ({ input }) => `${input} is not an address; write HOST:PORT, for example 127.0.0.1:7400`,
 });

@@ -79,7 +79,7 @@ describe("settings", () => {
     ]);
   });
 
-  test("a scalar in place of a nested setting is an error, even if a variable sets one of its fields", () => {
+  test("a plain value for a group of settings is rejected, even if a variable sets a field of the group", () => {
     const group = z.object({ retry: z.strictObject({ count: z.number() }) });
     const file = { path: "weir.yaml", text: "retry: 3" };
     const parsing = () => parseSettings(group, { flags: {}, env: { WEIR_RETRY_COUNT: "4" }, file });

@@ -32,7 +32,7 @@ export interface SettingSource {
   readonly value: unknown;
   /** The readable form of a duration, such as `15s`. `value` holds the milliseconds. */
   readonly text?: string;
-  /** `--state-dir`, `WEIR_STATE_DIR`, `FILE:LINE`, or `default`. */
+  /** Where the value came from, such as `--state-dir`, `WEIR_STATE_DIR`, `FILE:LINE` or `default`. */
   readonly source: string;
 }
 
@@ -43,7 +43,7 @@ export interface ParsedSettings<T> {
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 
-/** Variables that replace a setting's default. Anything that overrides a default, such as a join token, still wins. */
+/** Variables that only change a setting's default. Any other source, such as a join token, takes precedence. */
 const DEFAULT_OVERRIDE_VARIABLES: Readonly<Record<string, string>> = {
   controlPlane: "WEIR_SERVER",
 };

@@ -2,7 +2,7 @@ import { z } from "zod";
 
 export interface SettingLeaf {
   readonly path: readonly string[];
-  /** `whole` is a list of mappings, or a mapping with arbitrary keys. Only a settings file can set it. */
+  /** The value's type. `whole` means a list of mappings or a free-form mapping, which only a settings file can set. */
   readonly kind: "text" | "number" | "switch" | "list" | "whole";
   /** The schema of each step of `path`. */
   readonly fields: readonly z.ZodType[];

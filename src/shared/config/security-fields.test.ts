@@ -19,7 +19,7 @@ describe("listener port security", () => {
     expect(wrong({}, { listen: "[::]:1", admin: "10.0.0.1:2" })).toEqual(["listen", "admin"]);
   });
 
-  test("a port may use any address with TLS, or if plaintext is explicitly allowed", () => {
+  test("a port may listen outside loopback if TLS is configured or plaintext is explicitly allowed", () => {
     expect(wrong({ tls: PAIR }, FAR)).toEqual([]);
     expect(wrong({ insecure: true }, FAR)).toEqual([]);
   });
@@ -28,7 +28,7 @@ describe("listener port security", () => {
     expect(wrong({ tokenFile: "tokens" }, FAR)).toEqual(["admin"]);
   });
 
-  test("a port whose protocol has no security needs --insecure outside loopback, even if TLS is configured", () => {
+  test("a DNS port outside loopback needs --insecure, because TLS cannot protect it", () => {
     const wrongOpen = (settings: z.input<typeof schema>, dns: string | undefined) =>
       openPortViolations(schema.parse(settings), { dns }).map(({ path }) => path.join("."));
     expect(wrongOpen({ tls: PAIR, tokenFile: "tokens" }, "0.0.0.0:53")).toEqual(["dns"]);
@@ -44,6 +44,6 @@ test.each([
   [{ clientCa: "ca.crt" }, ["tls.clientCa"]],
   [{ cert: "a.crt", clientCa: "ca.crt" }, ["tls.cert", "tls.clientCa"]],
   [{ ...PAIR, clientCa: "ca.crt" }, []],
-])("the TLS settings %j are checked for a complete certificate and key pair", (tls, expected) => {
+])("the TLS settings %j are valid only if the certificate and the key are both given", (tls, expected) => {
   expect(wrong({ tls })).toEqual(expected);
 });

@@ -19,7 +19,7 @@ export function textWithoutSecrets(text: string): string {
     .replace(URL_SECRET, `$1${HIDDEN}`);
 }
 
-/** Users paste `weir config` output into reports, and an agent's admin port shows its settings to every caller. */
+/** Masks secrets, because users paste `weir config` output into reports, and an agent's admin port shows settings. */
 export function withoutSecrets(value: unknown): unknown {
   if (typeof value === "string") return textWithoutSecrets(value);
   if (Array.isArray(value)) return value.map(withoutSecrets);

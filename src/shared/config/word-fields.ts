@@ -12,7 +12,7 @@ export const idField = z.string().refine(isInstanceId, {
     `${quote(input)} is not a valid id; use 1 to 128 letters, digits and . _ : @ -, a letter or digit at both ends`,
 });
 
-/** `SERVICE` or `NAMESPACE/SERVICE`. */
+/** A schema for `SERVICE` or `NAMESPACE/SERVICE`. */
 export const serviceField = z.string().refine(isServiceName, {
   error: ({ input }) => `${quote(input)} is not a service name; write SERVICE or NAMESPACE/SERVICE`,
 });

@@ -9,7 +9,7 @@ export interface DocumentKind<Content> {
   /** The kind's name in error messages, such as `a policy`. */
   readonly name: string;
   readonly schema: z.ZodType<Content>;
-  /** A schema that determines the types of scalars, for cases where `schema` does not. */
+  /** The schema by which YAML scalars are converted to numbers, booleans or strings. Default: `schema`. */
   readonly types?: z.ZodType;
   /** The known field names, used to suggest corrections for typos. */
   readonly fields: readonly string[];

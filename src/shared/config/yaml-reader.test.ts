@@ -47,7 +47,7 @@ test("each use of a YAML anchor gets the type expected at its position, and mapp
   expect(entries).toEqual([80, 81].map((port) => ({ port, metadata: { p: "80" } })));
 });
 
-test.each(["\r", "\r\n", "\n"])("lines may end in %j", (end) => {
+test.each(["\r", "\r\n", "\n"])("a YAML file may use the line ending %j", (end) => {
   expect(parse(["\ufeff# first", "id: a", "on: true", ""].join(end))).toMatchObject({
     id: "a",
     on: true,
@@ -55,7 +55,7 @@ test.each(["\r", "\r\n", "\n"])("lines may end in %j", (end) => {
   expect(() => parse(["# first", "id: a", "of: true"].join(end))).toThrow("a.yaml:3: of");
 });
 
-test("each document of a union schema is typed according to its own kind", () => {
+test("each YAML document's values are converted to the types of that document's kind", () => {
   const kinds = z.discriminatedUnion("kind", [
     z.object({ kind: z.literal("a"), value: z.number() }),
     z.object({ kind: z.literal("b"), value: z.string() }),

@@ -103,7 +103,7 @@ class YamlSource {
         if (token.type === "error") this.#fail(token.offset, `is not YAML: ${token.message}`);
         yield token;
       }
-      // Indicators without values, such as a row of commas, also use memory.
+      // Count colons and commas too, because they use memory even if no values follow them.
       count += VALUE_TOKENS.test(CST.tokenType(lexeme) ?? "") ? 1 : 0;
       if (lexeme === ":" || lexeme === ",") indicators++;
       // Subtract 2 for the document and a scalar, which are also on the parser's stack.

@@ -42,13 +42,13 @@ function aQueue(policy: AdmissionPolicy = POLICY, more: Partial<AdmissionLoop> =
   return { queue, turns, started, rejected, arrive, run, pause };
 }
 
-test("light traffic never waits", () => {
+test("the admission queue starts work immediately under light load", () => {
   const { run, started } = aQueue();
   run(100, 3);
   expect(started.filter(({ waitedMs }) => waitedMs === 0)).toHaveLength(300);
 });
 
-test("the admission queue starts a burst in order, a limited number per turn, and then goes idle", () => {
+test("the admission queue starts a burst of work in arrival order, spread over several event loop turns", () => {
   const { queue, arrive, run, started, turns } = aQueue();
   arrive(30);
   run(1);
@@ -58,7 +58,7 @@ test("the admission queue starts a burst in order, a limited number per turn, an
   expect(turns).toEqual([]);
 });
 
-test("at three times its capacity, the admission queue mostly starts work that has barely waited", () => {
+test("an overloaded admission queue starts the newest work first, so most started work has barely waited", () => {
   const { queue, run, started, rejected } = aQueue();
   run(1_000, 24);
   expect(started.filter(({ waitedMs }) => waitedMs <= 10).length).toBeGreaterThan(0.85 * 8_000);
@@ -84,7 +84,7 @@ test.each([
   { requestsPerTurn: 50, connections: 10 },
   { requestsPerTurn: 10, connections: 160 },
 ])(
-  "with $requestsPerTurn higher-priority requests per turn, the queue admits $connections connections in 20 turns",
+  "$requestsPerTurn requests per event loop turn leave room for $connections new connections in 20 turns",
   (row) => {
     const requests = aQueue({ ...POLICY, perTurn: 100 });
     const connections = aQueue(POLICY, { yieldsTo: () => requests.queue });
@@ -108,7 +108,7 @@ test("the admission queue reports an overload for a lasting backlog, but not for
   expect(overloaded).toHaveBeenCalled();
 });
 
-test("the queue returns to first-in, first-out order after a pause of the process", () => {
+test("the admission queue clears the backlog that a process pause has caused", () => {
   const { arrive, run, pause, started } = aQueue();
   arrive(56);
   run(5, 8);
@@ -117,7 +117,7 @@ test("the queue returns to first-in, first-out order after a pause of the proces
   expect(Math.max(...started.slice(-400).map(({ waitedMs }) => waitedMs))).toBeLessThan(100);
 });
 
-test("rejections that enqueue further work do not recurse", () => {
+test("the admission queue does not overflow the stack if each rejection enqueues more work", () => {
   const { queue } = aQueue({ ...POLICY, maxWaiting: 1 });
   let left = 50_000;
   const work = { start: () => true, reject: (): void => void (--left > 0 && queue.enqueue(work)) };
@@ -148,7 +148,7 @@ test("the admission queue sheds work during a lasting overload, but not after a 
   expect([rejected, queue.stats.waiting]).toEqual([[], 0]);
 });
 
-test("slow turns reduce the quota to about a quarter, and fast turns restore it", () => {
+test("the admission queue starts less work per turn while event loop turns are slow", () => {
   const { arrive, run, pause, started } = aQueue({
     ...POLICY,
     perTurn: 64,

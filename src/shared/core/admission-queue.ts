@@ -2,18 +2,18 @@
 export interface WaitingWork {
   /** Returns false if the work has become unnecessary, so that it uses none of the turn's quota. */
   start(waitedMs: number): boolean;
-  /** Must be much cheaper than `start`. */
+  /** Rejects the work. Must be much cheaper than `start`. */
   reject(): void;
 }
 
 export interface AdmissionPolicy {
-  /** How much work starts in one turn of the event loop. */
+  /** The maximum number of work items that start in one turn of the event loop. */
   readonly perTurn: number;
-  /** Turns longer than this reduce the per-turn quota, because a request needs several turns within its deadline. */
+  /** If event loop turns take longer, fewer items start per turn, so that requests still meet their deadlines. */
   readonly maxTurnMs?: number;
-  /** When the backlog is this long, the newest work goes first, because its client is still waiting. */
+  /** Above this backlog, the newest work starts first, because its clients are the most likely to still be waiting. */
   readonly newestFirstAfterMs: number;
-  /** While the newest work goes first, every nth start still goes to the oldest work, so that a short backlog drains. */
+  /** In newest-first order, every nth item is still taken from the oldest end, so that a short backlog drains. */
   readonly oldestEvery: number;
   readonly maxWaitMs: number;
   readonly maxWaiting: number;
@@ -27,7 +27,7 @@ export interface AdmissionLoop {
   readonly nextTurn: (task: () => void) => void;
   /** Called repeatedly while the process is overloaded. */
   readonly overloaded?: (() => void) | undefined;
-  /** A further condition for starting work. */
+  /** Work starts only while this function returns true. */
   readonly hasRoom?: () => boolean;
   /**
    * Returns a queue that currently has priority. While that queue is busy, this queue starts only one item for every
@@ -46,9 +46,9 @@ export interface AdmissionStats {
 const OVERLOADED_WAIT_MS = 500;
 
 /**
- * Load shedding: after a long backlog, the queue holds only one turn's work, because queued work makes garbage
- * collection expensive. Shedding ends after `forMs` even if work is still rejected, or retrying clients would prolong
- * it forever. It also ends when the queue has stayed empty for `drainedMs`.
+ * Load shedding: after a long backlog, the queue keeps only one turn's work, because queued work makes garbage
+ * collection expensive. Shedding ends when the queue has been empty for `drainedMs`. It ends after `forMs` in any case,
+ * because retrying clients would otherwise prolong it forever.
  */
 const SHEDDING = { backlogMs: 1_000, forMs: 10_000, displaced: 3, drainedMs: 250 };
 
@@ -64,7 +64,7 @@ export class AdmissionQueue {
   #quota: number;
   #started = 0;
   #total = 0;
-  /** Readings of the `yieldsTo` queue's `#total`: at the last two turns, and when this queue last started work. */
+  /** How many items the `yieldsTo` queue had started one and two turns ago, and when this queue last started work. */
   readonly #preferred = { oneTurnAgo: 0, twoTurnsAgo: 0, atLastStart: 0, isBusy: false };
   #rejected = 0;
   #isTurnAwaited = false;
@@ -86,8 +86,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Estimates how long the waiting work will take. The estimate is capped at twice the oldest item's wait, so that a
-   * new burst is not a backlog. That wait alone would mislead, because it stays long while the newest work goes first.
+   * Estimates how long the waiting work will take. The estimate is at most twice the oldest item's wait, so that a new
+   * burst does not count as a backlog. The oldest wait alone would overestimate the backlog in newest-first order.
    */
   get backlogMs(): number {
     const standingMs = Math.max(0, this.#oldestWaitMs(this.#turnAtMs));

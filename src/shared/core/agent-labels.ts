@@ -13,7 +13,7 @@ export const PORTS_LABEL = "weir-ports";
 export const SOURCE_LABEL = "weir-source";
 export const SOURCE_LOOPBACK = "loopback";
 
-/** Names a port that is registered as HTTP but uses another protocol, and how the agent detected this. */
+/** The label for a port that is registered as HTTP but uses another protocol. Its value includes the evidence. */
 export const NOT_HTTP_LABEL = "weir-not-http";
 
 /** Adds the labels that have a value and fit, so that an instance at the metadata limit still registers. */

@@ -22,7 +22,7 @@ function aPort() {
   return { run, lengths, turns };
 }
 
-test("a connection flood shortens the accept queue to 200 ms of work until the port mostly keeps up", () => {
+test("the accept queue is shortened during a connection flood, and restored afterwards", () => {
   const { run, lengths, turns } = aPort();
   run(50, 8);
   run(25, 8, 20);
@@ -36,7 +36,7 @@ test("a connection flood shortens the accept queue to 200 ms of work until the p
   expect(turns).toEqual([]);
 });
 
-test("steady arrivals, short bursts and pauses of the process leave the queue unchanged", () => {
+test("the accept queue is not shortened by steady load, a short burst or a process pause", () => {
   const { run, lengths } = aPort();
   for (let i = 0; i < 5; i++) {
     run(49, 8);

@@ -31,7 +31,7 @@ export class BacklogLimit {
   #acceptedBeforeTurn = 0;
   #isLimited = false;
   #turnAtMs = 0;
-  /** The total time since the last review during which connections arrived faster than they were accepted. */
+  /** The total time since the last periodic check during which connections arrived faster than they were accepted. */
   #behindMs = 0;
 
   /** @param resize sets the length of the queue. `Infinity` restores its full length. */
@@ -70,8 +70,8 @@ export class BacklogLimit {
   };
 
   /**
-   * Keeps the accept queue short until a periodic check finds that the flood has ended. Restoring its length whenever
-   * it runs empty would admit seconds of retransmitted connection requests.
+   * Keeps the accept queue short until a periodic check finds that the flood has ended. Restoring the full length as
+   * soon as the queue is empty would let in seconds of retransmitted connection requests.
    */
   #keepLimited(): void {
     this.#isLimited = true;

@@ -14,7 +14,7 @@ test.each([
   { attempt: 5, boundMs: 6_400 },
   { attempt: 6, boundMs: 10_000 },
   { attempt: 5_000, boundMs: 10_000 },
-])("attempt $attempt waits up to $boundMs ms", ({ attempt, boundMs }) => {
+])("the backoff before attempt $attempt is at most $boundMs ms", ({ attempt, boundMs }) => {
   expect(waitAfter(attempt, () => 0)).toBe(0);
   expect(waitAfter(attempt, () => 0.5)).toBe(boundMs / 2);
 });
@@ -28,7 +28,7 @@ test("the backoff delay is never negative, infinite or above the cap", () => {
   );
 });
 
-test("a reset restarts the backoff at the first delay, and every delay includes the minimum", () => {
+test("resetting a backoff returns to its first delay", () => {
   const backoff = new Backoff(NO_JITTER, { minMs: 10, baseMs: 100, capMs: 1_000 });
   expect([backoff.nextMs(), backoff.nextMs(), backoff.failures]).toEqual([110, 210, 2]);
   backoff.reset();

@@ -5,7 +5,7 @@ export interface BackoffOptions {
   readonly baseMs: number;
   /** Upper bound of every wait. */
   readonly capMs: number;
-  /** Added to every wait, where an immediate retry would fail again. Default: 0. */
+  /** A fixed time that is added to every wait, for cases in which an immediate retry would fail again. Default: 0. */
   readonly minMs?: number;
 }
 

@@ -31,7 +31,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
  * `limits`: applies the kind `Limits`.
  * `routes`: applies the kinds `Route` and `Rollout`.
  * `route-backends`: reads `managedBy` in a `Route`, and a backend's `port` and `status`.
- * `route-filters`: reads the kind `FilteredRoute`, fills in groups, and reads a rate for each claim.
+ * `route-filters`: supports the kind `FilteredRoute`, regex groups in paths, and rate limits per JWT claim.
  * `route-guards`: reads the kind `GuardedRoute`.
  * `tap`, which only `weir agent` and `weir gateway` add: responds to tap requests.
  */

@@ -8,7 +8,7 @@ test.each([
   ["abcd", "acbd", "bc", "cb"],
   ["aa", "a", "a", ""],
   ["", "ab", "", "ab"],
-])("changedPart finds that %j becomes %j by replacing %j with %j", (former, next, left, came) => {
+])("the difference between %j and %j is found to be %j replaced by %j", (former, next, left, came) => {
   const { start, formerEnd, nextEnd } = changedPart([...former], [...next]);
   expect([former.slice(start, formerEnd), next.slice(start, nextEnd)]).toEqual([left, came]);
 });

@@ -13,7 +13,7 @@ const TAGS = "consul-tags";
 /** Metadata keys for the name and id as registered in Consul, set if Weir's name or id differs. */
 export const CONSUL_NAME_KEY = "consul-name";
 export const CONSUL_ID_KEY = "consul-id";
-/** The value names the replica that runs the instance's checks. */
+/** The metadata key for the replica that runs the instance's Consul checks. */
 export const CONSUL_AGENT_KEY = "consul-agent";
 /** The metadata key for the comma-separated check states, set if they add detail to the instance's health. */
 export const CONSUL_CHECKS_KEY = "consul-checks";

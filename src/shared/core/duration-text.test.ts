@@ -10,7 +10,7 @@ test.each([
   ["2h", 7_200_000],
   ["1d12h", 129_600_000],
   ["0s", 0],
-])("%s is %i ms", (text, ms) => {
+])("the duration %s is parsed as %i ms", (text, ms) => {
   expect(parseDuration(text)).toBe(ms);
 });
 

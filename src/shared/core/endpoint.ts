@@ -1,7 +1,7 @@
 import type { Address, Locality, Metadata, Port } from "./instance.ts";
 import type { InstanceId, RegistrationId } from "./names.ts";
 
-/** An endpoint's routing state. A `suspect` endpoint is still picked: its lease ran out while expiry was frozen. */
+/** An endpoint's routing state. `suspect` means that its lease ran out during self-preservation; it is still picked. */
 export type EndpointState = "healthy" | "unhealthy" | "suspect" | "draining";
 
 export type RemovalReason = "deregistered" | "expired" | "superseded" | "evicted";

@@ -22,14 +22,14 @@ test.each([
   expect(hasCondition(new MeshError(code, message), condition)).toBe(true);
 });
 
-test("an error's condition takes precedence over its message", () => {
+test("an error's explicit condition is used even if its message suggests another condition", () => {
   const detail = conditionDetail("ROOT_WITHDRAWN");
   const error = new MeshError("UNAUTHENTICATED", "holder a1 was revoked", detail);
   expect(hasCondition(error, "ROOT_WITHDRAWN")).toBe(true);
   expect(hasCondition(error, "HOLDER_REVOKED")).toBe(false);
 });
 
-test("a revoked replica's error does not mean that the caller was revoked", () => {
+test("an error about a revoked replica is not mistaken for a revocation of the caller", () => {
   const error = new MeshError("STORAGE_FAILED", "this replica was revoked");
   expect(hasCondition(error, "HOLDER_REVOKED")).toBe(false);
 });

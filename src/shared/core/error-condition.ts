@@ -16,7 +16,7 @@ export type ErrorCondition =
   | "SERVER_DISTRUSTED"
   /** The TLS handshake failed because the client's certificate was missing or invalid. */
   | "CLIENT_CERTIFICATE_REJECTED"
-  /** The message lists invalid settings, each on an indented line. */
+  /** The settings are invalid. The error message lists each invalid setting on an indented line. */
   | "INVALID_SETTINGS";
 
 /** The error texts of older replicas, which send no condition. Do not update them when current messages change. */

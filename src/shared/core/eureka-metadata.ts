@@ -13,9 +13,9 @@ const MAX_PLAIN_PAIRS = MAX_METADATA_PAIRS / 2;
 type Pairs = Readonly<Record<string, string>>;
 
 /**
- * Encodes a Eureka client's metadata and extra fields as Weir metadata. Pairs stay unchanged where possible, so that
- * people and agents can use them.
- * @param kept the Eureka fields to preserve; pairs that cannot stay plain are added to them as `metadata`
+ * Encodes a Eureka client's metadata and extra fields as Weir metadata. Metadata pairs stay unchanged where possible,
+ * so that people and agents can use them.
+ * @param kept the Eureka fields to store as JSON, together with any pairs that cannot stay unchanged
  */
 export function joinMetadata(pairs: Pairs, kept: object): Metadata {
   const metadata = new Map<string, string>();

@@ -7,7 +7,7 @@ import type { Random } from "./random.ts";
  * Source: Chris Doty-Humphrey, PractRand, sfc32.
  */
 export function newFastRandom(seed: number): Random {
-  // A typed array keeps the state unboxed whatever its bits are.
+  // A typed array holds any 32-bit value without a heap allocation.
   const state = Int32Array.of(seed, 0x9e3779b9 ^ seed, 0x243f6a88, 1);
   const next = (): number => {
     const a = state[0] ?? 0;

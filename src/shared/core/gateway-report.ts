@@ -1,6 +1,6 @@
 /** A certificate that a gateway has, or should have. */
 export interface CertificateState {
-  /** `file:PATH` or `acme:HOST`. */
+  /** The certificate's source: `file:PATH` or `acme:HOST`. */
   readonly name: string;
   /** The validity period in milliseconds since 1970; both times are 0 while the certificate is missing. */
   readonly validFromMs: number;
@@ -9,7 +9,7 @@ export interface CertificateState {
   readonly problem: string;
 }
 
-/** `weir.v1.ReportGatewayRequest`. */
+/** A gateway's status report. Corresponds to `weir.v1.ReportGatewayRequest`. */
 export interface GatewayReport {
   readonly runId: string;
   readonly namespace: string;
@@ -18,7 +18,7 @@ export interface GatewayReport {
   readonly note: string;
 }
 
-/** `weir.v1.ReportGatewayResponse`. */
+/** The reply to a gateway's status report. Corresponds to `weir.v1.ReportGatewayResponse`. */
 export interface GatewayNotes {
   readonly notes: readonly { readonly runId: string; readonly note: string }[];
   readonly complete: boolean;

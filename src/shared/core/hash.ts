@@ -22,7 +22,7 @@ export function hash64(text: string): bigint {
  * is hashed with it, so that ("a", "bc") and ("ab", "c") differ. Reusable: `start` resets it.
  */
 export class SequenceHash {
-  /** The low and high 32-bit lanes. A typed array keeps them unboxed. */
+  /** The low and high 32 bits of the hash state. A typed array holds them without heap allocations. */
   readonly #lanes = new Int32Array(2);
 
   start(): void {

@@ -6,7 +6,7 @@ test.each([
   ["[::1]:65535", "::1", 65_535],
   ["[fe80::1%eth0]:80", "fe80::1%eth0", 80],
   ["shop_db_1.example.:5432", "shop_db_1.example.", 5_432],
-])("%s is parsed, split and joined consistently", (text, host, port) => {
+])("the address %s is split into host and port, and joined back unchanged", (text, host, port) => {
   expect(parseHostPort(text)).toEqual({ host, port });
   expect(splitHostPort(text)).toEqual({ host, port });
   expect(joinHostPort(host, port)).toBe(text);
@@ -38,6 +38,6 @@ test.each([
   ["[::]:80", "10.0.0.1:80", true],
   ["127.0.0.1:80", "127.0.0.2:80", false],
   ["0.0.0.0:80", "0.0.0.0:81", false],
-])("%s overlaps %s: %s", (one, other, expected) => {
+])("addressesOverlap(%s, %s) is %s", (one, other, expected) => {
   expect(addressesOverlap(one, other)).toBe(expected);
 });

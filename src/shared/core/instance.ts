@@ -36,7 +36,7 @@ export const NO_METADATA: Metadata = new Map();
 /** A default of 100 allows adjustments in steps of 5 % in both directions. */
 export const DEFAULT_WEIGHT = 100;
 
-/** One running copy of a service, as it registered itself: the client's part of a record. */
+/** One running copy of a service, with the fields that its client provided at registration. */
 export interface Instance {
   readonly namespace: string;
   readonly service: string;
@@ -46,7 +46,7 @@ export interface Instance {
   readonly ports: readonly Port[];
   /** 0..10000. An instance with weight 0 gets no new requests. */
   readonly weight: number;
-  /** 0 for a master. Higher numbers are backups, which serve when lower numbers cannot. */
+  /** 0 for a primary. Instances with higher numbers are backups, which serve when those with lower numbers cannot. */
   readonly priority: number;
   readonly locality: Locality;
   readonly metadata: Metadata;

@@ -8,6 +8,6 @@ test.each([
   ["2001::2:3:4:192.0.2.1", "2001:0:0:2::/64"],
   ["::ffff:c000:201", "::ffff:c000:201"],
   ["64:ff9b::192.0.2.1", "64:ff9b::192.0.2.1"],
-])("the subscriber network of %s is %s", (address, network) => {
+])("the IPv6 address %s is attributed to the client network %s", (address, network) => {
   expect(subscriberNetwork(address)).toBe(network);
 });

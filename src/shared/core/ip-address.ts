@@ -17,7 +17,7 @@ export function ipv6Groups(address: string): string[] {
   return [...front, ...Array.from({ length }, () => "0"), ...back];
 }
 
-/** Identifies a subscriber on the internet. One subscriber can choose any address in a /64 network. @param address a valid IPv6 address */
+/** Returns the /64 network of a valid IPv6 address, because one internet subscriber can use any address in it. */
 export function subscriberNetwork(address: string): string {
   const groups = ipv6Groups(address).slice(0, 4);
   const network = groups.map((group) => Number.parseInt(group, 16).toString(16)).join(":");

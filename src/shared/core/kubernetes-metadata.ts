@@ -1,11 +1,11 @@
-/** Set by both the controller and the pod's agent. */
+/** The metadata key for the pod's name. Both the controller and the pod's agent set it. */
 export const POD_KEY = "kubernetes.pod";
 
-/** Set on instances that a controller registered. */
+/** The metadata key for the cluster's name. Set on instances that a Kubernetes controller registered. */
 export const CLUSTER_KEY = "kubernetes.cluster";
 
 /** The metadata key for the pod's Kubernetes condition. Unlike the instance's state, a drain does not hide it. */
 export const CONDITION_KEY = "kubernetes.condition";
 
-/** The condition and readiness value of a pod that its Service no longer selects. */
+/** The value that marks a pod that its Service no longer selects. Used as the condition and as the readiness. */
 export const UNSELECTED_CONDITION = "unselected";

@@ -11,7 +11,7 @@ test.each([
   ["127.0.0.1", "b2", "", false],
   ["127.0.0.1", "of-a-user", "a1", false],
 ])(
-  "the address %s of machine '%s' is a foreign loopback address on machine '%s': %s",
+  "a loopback address is foreign only on another machine (%s from '%s', seen on '%s': %s)",
   (value, theirs, ours, isForeign) => {
     const registrationId = withMachineTag("p1", theirs) as RegistrationId;
     expect(isForeignLoopback({ address: { kind: "ip", value }, registrationId }, ours)).toBe(

@@ -57,7 +57,7 @@ export interface MeshErrorDetail {
   readonly retryAfterMs?: number;
   /** Machine-readable details, sent as `ErrorInfo.metadata`. */
   readonly info?: Readonly<Record<string, string>>;
-  /** A program that fails to start with this error fails again until an operator acts. Not sent to clients. */
+  /** Whether restarting the program would fail with the same error until an operator acts. Not sent to clients. */
   readonly isPermanent?: boolean;
   readonly cause?: unknown;
 }

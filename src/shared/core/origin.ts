@@ -1,4 +1,4 @@
-/** One run of a replica. It is the only writer of its numbered changes and of the attachments that it owns. */
+/** One run of a replica. Only that run numbers its changes and writes its clients' attachments. */
 export interface Origin {
   readonly replicaId: string;
   /** Increases at each start. A safe integer, in practice the wall-clock time in milliseconds. */

@@ -16,7 +16,7 @@ describe("probe state of an instance that is up", () => {
     { probes: "xxx.", healthy: false, because: "one success is not yet two" },
     { probes: "xxx.x.", healthy: false, because: "a failure resets the count of successes" },
     { probes: "xxx..", healthy: true, because: "the second success in a row restores" },
-  ])("the health of a healthy instance after the probe results $probes ($because)", ({ probes, healthy }) => {
+  ])("an instance's health changes only after several equal probe results in a row ($probes: $because)", ({ probes, healthy }) => {
     expect(healthAfter(probes, UP)).toBe(healthy);
   });
 });
@@ -28,7 +28,7 @@ describe("probe state of an instance that starts", () => {
     { probes: "xxxxxx", healthy: false, because: "it is still starting" },
     { probes: "xxxxxx.", healthy: true, because: "failures while starting are forgotten" },
     { probes: ".xx", healthy: true, because: "afterwards the thresholds apply" },
-  ])("the health of a starting instance after the probe results $probes ($because)", ({ probes, healthy }) => {
+  ])("a starting instance is healthy from its first successful probe ($probes: $because)", ({ probes, healthy }) => {
     expect(healthAfter(probes, UNPROVEN_PROBE_STATE)).toBe(healthy);
   });
 });

@@ -1,11 +1,11 @@
 // The API reports these problems only as text, and the rules of `weir check` choose a remedy by the phrase.
 // Older agents and replicas use the same phrases, so do not reword them.
 
-/** The end of the problem text for a host whose certificate the gateway never orders itself. */
+/** The phrase that ends a gateway's problem report if a host's certificate must come from a file. */
 export const NEEDS_FILE_PHRASE = "add a file for it to certificates";
 
 /** The start of the reason that a gateway gives when it is not ready because its Route does not exist. */
 export const NO_ROUTE_PHRASE = "there is no Route";
 
-/** Marks a problem as a damaged file that was renamed, in contrast to a failed write. */
+/** The phrase that shows that a problem concerns a corrupt file that was renamed, rather than a failed write. */
 export const SET_ASIDE_PHRASE = "it was set aside as";

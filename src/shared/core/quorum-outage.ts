@@ -1,6 +1,6 @@
 import { MeshError, type MeshErrorDetail } from "./mesh-error.ts";
 
-/** Builds error details for a write that failed without a JetStream leader. @param mayBeStored it may still commit */
+/** Builds error details for a write without a JetStream leader. @param mayBeStored whether the write may commit */
 export function outageInfo(mayBeStored: boolean): Pick<MeshErrorDetail, "info"> {
   return { info: { noQuorum: mayBeStored ? "unconfirmed" : "unsent" } };
 }

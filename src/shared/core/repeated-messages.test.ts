@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RepeatedMessages } from "./repeated-messages.ts";
 
-test("each log message is due once a minute, even when interleaved with other messages", () => {
+test("a repeated log message is allowed once a minute, even if other messages come in between", () => {
   const messages = new RepeatedMessages();
   const due = (nowMs: number): boolean[] =>
     ["a", "b", "c"].map((text) => messages.isDue(text, nowMs));

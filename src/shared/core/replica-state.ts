@@ -1,7 +1,7 @@
-/** The state of a peer replica. `dead` and `left` replicas stay listed for operators; their records have no live owner. */
+/** A peer replica's state. `dead` and `left` replicas stay listed for operators, and their instances have no owner. */
 export type ReplicaState = "alive" | "suspect" | "dead" | "left";
 
-/** Whether a replica is presumed to be serving, which includes `suspect`. `unheard`: only other replicas hear from it. */
+/** Whether a replica is presumed to be serving. An `unheard` replica, which only other replicas can hear, is not. */
 export function isLive(state: ReplicaState | "unheard" | "unknown" | undefined): boolean {
   return state === "alive" || state === "suspect";
 }

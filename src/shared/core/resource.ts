@@ -13,7 +13,7 @@ export interface ResourceName {
 /** A resource as an agent receives it, in the record of its service. */
 export interface DeliveredResource {
   readonly kind: string;
-  /** JSON. */
+  /** The resource's spec as JSON. */
   readonly spec: string;
   readonly revision: number;
 }

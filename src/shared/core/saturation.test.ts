@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Saturation } from "./saturation.ts";
 
-test("only five seconds with hardly any idle time count as saturation", () => {
+test("the event loop counts as saturated after five seconds with almost no idle time", () => {
   let idleMs = 0;
   const saturation = new Saturation(() => idleMs);
   expect(saturation.observe(60_000)).toBe(false);

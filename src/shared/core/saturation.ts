@@ -1,4 +1,4 @@
-/** A shorter period without idle time is a burst. */
+/** The event loop must be busy for this long to count as saturated. A shorter busy period is only a burst. */
 const PERIOD_MS = 5_000;
 
 const MAX_IDLE_SHARE = 0.1;

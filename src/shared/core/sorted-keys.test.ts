@@ -3,7 +3,7 @@ import { seededRandom } from "../../../test/support/determinism/seeded-random.ts
 import { IdMap } from "./id-map.ts";
 import { SortedMap } from "./sorted-keys.ts";
 
-test("IdMap and SortedMap iterate in order from any key, after any number of changes", () => {
+test("IdMap and SortedMap list the entries after a given key in sorted order", () => {
   const random = seededRandom(1);
   const key = () => String(Math.floor(random() * 300));
   const [byId, byKey] = [new IdMap<{ id: string }>(), new SortedMap<string, { id: string }>()];

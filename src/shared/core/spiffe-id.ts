@@ -6,11 +6,11 @@ export type Role = (typeof ROLES)[number];
 export interface SpiffeIdParts {
   readonly trustDomain: string;
   readonly role: Role;
-  /** `namespace/service` for a service. */
+  /** The name within the role. For a service, it has the form `namespace/service`. */
   readonly name: string;
 }
 
-/** Source: SPIFFE ID, 2.1 and 2.2. */
+/** The valid characters of a trust domain and of a path segment. Source: SPIFFE ID, 2.1 and 2.2. */
 const TRUST_DOMAIN = /^[a-z0-9._-]{1,255}$/;
 const SEGMENT = /^(?!\.\.?$)[A-Za-z0-9._-]{1,128}$/;
 
@@ -25,7 +25,7 @@ export function isIdSegment(text: string): boolean {
   return SEGMENT.test(text);
 }
 
-/** `spiffe://DOMAIN/ns/NAMESPACE/svc/SERVICE` */
+/** Formats a service's SPIFFE ID: `spiffe://DOMAIN/ns/NAMESPACE/svc/SERVICE`. */
 export function serviceId(trustDomain: string, key: ServiceKey): string {
   const { namespace, service } = splitServiceKey(key);
   return `spiffe://${trustDomain}/ns/${namespace}/svc/${service}`;

@@ -10,7 +10,7 @@ test.each([
   { text: "\ud83d", bytes: 3 },
   { text: "\ude00\ud83d", bytes: 6 },
   { text: "a😀é€", bytes: 10 },
-])("$text has $bytes bytes as UTF-8", ({ text, bytes }) => {
+])("utf8Length counts $bytes bytes for $text", ({ text, bytes }) => {
   expect(utf8Length(text)).toBe(bytes);
   expect(utf8Length(text)).toBe(new TextEncoder().encode(text).length);
 });
@@ -20,6 +20,6 @@ test.each([
   { text: 'a"\\b', shown: '"a\\"\\\\b"' },
   { text: "a\nb\u202e\ud800", shown: '"a\\u000ab\\u202e\\ud800"' },
   { text: "x".repeat(10_240), shown: `"${"x".repeat(40)}..." (10240 characters)` },
-])("echo quotes untrusted text as $shown", ({ text, shown }) => {
+])("untrusted text is quoted and escaped as $shown", ({ text, shown }) => {
   expect(quoteUntrusted(text)).toBe(shown);
 });

@@ -13,7 +13,7 @@ export function isTransient(error: unknown): error is MeshError {
   return error instanceof MeshError && TRANSIENT.has(error.code);
 }
 
-/** Combines the failures at all replicas into one error. Repeated advice is kept only once, at its last position. */
+/** Combines the failures at all replicas into one error. Of repeated message parts, only the last copy is kept. */
 export function combineReplicaFailures(failures: readonly MeshError[]): MeshError {
   const { code = "UNREACHABLE" } = failures.find((one) => one.code !== "UNREACHABLE") ?? {};
   const clauses = failures.flatMap(({ message }) => message.split("; "));

@@ -6,7 +6,7 @@ function trust(version: number, receipt: string): MemberTrust {
   return { ...same, revoked: [], version, receipt };
 }
 
-test("a member ignores a response if its revocation list has changed since it sent the request", () => {
+test("a member ignores a trust update that was requested before its revocation list last changed", () => {
   const [asked, learned, late] = [trust(1, "first"), trust(2, "second"), trust(3, "third")];
   expect(mergeTrust(learned, late, asked)).toBe(learned);
   expect(mergeTrust(learned, late, learned)).toEqual(late);

@@ -15,7 +15,7 @@ export interface Trust {
   readonly revoked: readonly string[];
 }
 
-/** @param holder `TOKEN_ID.KEY_ID` */
+/** @param holder the id of a certificate's holder, in the form `TOKEN_ID.KEY_ID` */
 export function isRevoked({ revoked }: Pick<Trust, "revoked">, holder: string): boolean {
   return revoked.includes(holder) || revoked.includes(holder.split(".")[0] ?? "");
 }
@@ -30,15 +30,15 @@ export const BACKDATE_MS = 600_000;
 export interface MemberTrust extends Trust {
   /** The pin of the active root CA. */
   readonly pin: string;
-  /** Certificates of a lower generation are renewed immediately. */
+  /** The minimum certificate generation. A member immediately renews any certificate of a lower generation. */
   readonly generation: number;
-  /** The signed revocation list. Members only store it, so that a restored replica can recover lost revocations. */
+  /** The signed revocation list. Members store a copy, from which a replica restored from a backup can recover it. */
   readonly receipt?: string | undefined;
 }
 
 /**
- * Returns the trust data that a member keeps after a replica's response.
- * @param asked the member's trust data when it sent the request; the response may lack later changes
+ * Merges the trust data in a replica's response into a member's own trust data.
+ * @param asked the member's trust data at the time of the request; the response may lack later changes
  * @returns `former` itself if the response contains nothing new
  */
 export function mergeTrust(former: MemberTrust, sent: MemberTrust, asked = former): MemberTrust {
@@ -50,7 +50,7 @@ export function mergeTrust(former: MemberTrust, sent: MemberTrust, asked = forme
 }
 
 export interface RootCertificateLink {
-  /** The CA that signs the issuers. */
+  /** The CA certificate that signs the issuing certificates. */
   readonly cert: string;
   /** The TLS trust anchor: `cert` itself, or the root above a team's own CA. */
   readonly anchor: string;

@@ -6,7 +6,7 @@ export const NO_ADDRESS: Address = Object.freeze({ kind: "ip", value: "" });
 
 /** The size of `sockaddr_un.sun_path` on Linux, minus the terminating null byte. */
 const MAX_UNIX_PATH_BYTES = 107;
-/** Source: RFC 1035, 2.3.4. */
+/** The length limit of a DNS name. Source: RFC 1035, 2.3.4. */
 const MAX_HOSTNAME_CHARACTERS = 253;
 
 /** A host name label as in RFC 1123, 2.1, plus underscores, which occur in real DNS zones. */

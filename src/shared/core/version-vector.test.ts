@@ -35,7 +35,7 @@ test("a version vector has a bounded size, and keeps the most recently added ori
   expect(seen.at(-1)).toEqual(at("r99", 1, 1));
 });
 
-test("a future epoch is replaced by a current epoch, but not by a lower future epoch", () => {
+test("a version vector replaces an epoch from a wrong future clock only with an epoch that is not in the future", () => {
   const seen = new VersionVector();
   seen.merge([at("r1", 9e9, 1), at("r2", 9e9, 1)], 1_000);
   seen.merge([at("r1", 900, 4), at("r2", 8e9, 4)], 1_000);

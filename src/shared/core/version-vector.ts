@@ -1,4 +1,4 @@
-/** The latest change that a replica has received from one origin. Its responses include all changes up to it. */
+/** The latest change that a replica has received from one origin. The replica has all earlier changes too. */
 export interface OriginPosition {
   readonly replicaId: string;
   /** Identifies one run of the origin's replica. */
@@ -6,7 +6,7 @@ export interface OriginPosition {
   readonly sequence: number;
 }
 
-/** The pseudo replica id for the origin of resources, such as weights. Its epoch is the store's identity. */
+/** The replica id under which a version vector tracks resources. Its epoch identifies the resource store. */
 export const RESOURCES_ORIGIN = "/resources";
 
 /** The maximum number of origins, above the size of any cluster. The oldest entry is dropped first. */
@@ -28,8 +28,8 @@ export class VersionVector {
   }
 
   /**
-   * Merges the positions of a response. A current epoch replaces a future epoch that a wrong clock caused. Otherwise,
-   * once the cluster had forgotten that run, every replica would seem to lag until the future date.
+   * Merges the positions of a response. A current epoch replaces a future epoch that a wrong clock caused. Without this
+   * rule, every replica would seem to lag until that future date, once the cluster had forgotten the faulty run.
    */
   merge(positions: readonly OriginPosition[], wallMs = Number.POSITIVE_INFINITY): void {
     const isFuture = ({ epoch }: OriginPosition): boolean => epoch > wallMs + MAX_SKEW_MS;

@@ -124,7 +124,7 @@ function startOf(pid: number): string {
   }
 }
 
-/** Removes a stale lock. If another process has replaced it meanwhile, its lock is put back. */
+/** Removes a stale lock file. If the file turns out to be another process's new lock, restores the file. */
 function removeStale(path: string, stale: Holder | undefined): void {
   const aside = `${path}.${TOKEN}`;
   try {

@@ -5,7 +5,7 @@ import { storageFailed } from "./storage-error.ts";
 
 /** Every file begins with `MAGIC VERSION`, in all releases, so that `head -1` and older releases identify it. */
 export interface FileFormat {
-  /** For example `weir-snapshot`. */
+  /** The text that identifies the file's format, such as `weir-snapshot`. */
   readonly magic: string;
   /**
    * The latest version. It increases when older releases cannot read the body. A new version is written only once a
@@ -15,12 +15,12 @@ export interface FileFormat {
 }
 
 export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
-/** The instances of other replicas: the time of writing, then messages of the replication protocol, each with its length. */
+/** Other replicas' instances. Holds the time of writing, then length-prefixed replication messages. */
 export const PEER_COPIES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
 export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
 /**
- * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies; 3 adds guarded rules, and 4
- * `route-guards`.
+ * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies. Version 3 adds rules with
+ * mandatory filters, and version 4 adds the fields of the `route-guards` capability.
  */
 export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 4 };
 export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };

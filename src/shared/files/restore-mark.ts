@@ -18,7 +18,7 @@ export function findRestoreMark(stateDir: string): { remove(): void } | undefine
     try {
       rmSync(path, { force: true });
     } catch {
-      // If the marker remains, the next start only repeats the comparison with the cluster's state.
+      // Ignore the failure. A leftover marker only makes the next start compare its state with the cluster's again.
     }
   };
   return existsSync(path) ? { remove } : undefined;

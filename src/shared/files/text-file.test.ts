@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 
 test("readTextFile reads standard input to the end, even if the writer is slow", async () => {
   const module = JSON.stringify(new URL("text-file.ts", import.meta.url).href);
-  // Touching `process.stdin` makes it non-blocking, as the commands do.
+  // Access `process.stdin`, as the CLI commands do, because that makes standard input non-blocking.
   const code = `const { readTextFile } = await import(${module}); process.stdin.isTTY; console.error("reading"); console.log(readTextFile(0));`;
   const child = spawn(process.execPath, ["--input-type=module", "--eval", code]);
   await once(child.stderr, "data");

@@ -30,7 +30,7 @@ test("calls after a long pause succeed although the server has closed the connec
   expect(state.sent).toEqual(["first", "second", "probe", "a", "b"]);
 });
 
-test("if the server froze during a pause, a call fails after one timeout and its request is not sent", async () => {
+test("a call after a long idle period is not sent if the connection probe times out", async () => {
   const { clock, state, call } = stage();
   await call("first");
   clock.advance(20_000);
@@ -39,7 +39,7 @@ test("if the server froze during a pause, a call fails after one timeout and its
   expect(state.sent).toEqual(["first", "probe"]);
 });
 
-test("a listing returns the items of all its pages as one response", async () => {
+test("a paginated API call returns the items of all pages in one response", async () => {
   const pages = [
     { resources: ["a", "b"], nextPageToken: "b" },
     { resources: ["c"], nextPageToken: "" },

@@ -185,7 +185,7 @@ function resultOf(socket: TLSSocket): Promise<HandshakeResult> {
       const wasRefused = /ALERT|TLSV1|SSLV3/.test(errorCode);
       resolve({
         errorCode,
-        // An alert proves that the server speaks TLS, as a certificate does.
+        // A TLS alert also proves that the server uses TLS.
         isTls: wasSecured || wasRefused,
         distrust: wasSecured ? distrustOf(socket) : "",
         certificate: wasSecured ? socket.getPeerCertificate() : undefined,

@@ -1,5 +1,5 @@
 export interface Destination {
-  /** `host:port` as configured or received from a server; used to verify certificates and in messages. */
+  /** The server's `host:port` before name resolution. Used to verify certificates, and in messages. */
   readonly name: string;
   /** One of the addresses of `name`; `name` itself when it was not resolved, and for `unix:/path`. */
   readonly address: string;
@@ -7,6 +7,6 @@ export interface Destination {
 
 export interface ReplicaAddress {
   readonly replicaId: string;
-  /** `host:port` */
+  /** The replica's `host:port`. */
   readonly address: string;
 }
