@@ -58,7 +58,7 @@ export async function withInboundAddress(
   return { ...placed, instance: { ...placed.instance, metadata } };
 }
 
-/** Returns labels for what an inbound listener hides: the application's ports, and the source address that it sees. */
+/** Returns labels with the application's own ports, and with the source address that the application sees. */
 export function inboundLabels({
   inbound,
   instance: { ports },

@@ -3,7 +3,7 @@ import type { ExchangeHandler } from "./exchange.ts";
 
 /** Describes a listener through which callers reach one port of a local application. */
 export interface InboundListenerSpec {
-  /** `10.0.0.7:18081`; port 0 lets the system choose. */
+  /** The listen address, such as `10.0.0.7:18081`. With port 0, the system chooses the port. */
   readonly listen: string;
   /** Whether to fall back to any free port if the configured port is in use. */
   readonly mayMove?: boolean;

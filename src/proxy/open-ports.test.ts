@@ -14,7 +14,7 @@ test.each([
   [["0.0.0.0", "::"], "127.0.0.1", ["o at 0.0.0.0:80", "o at [::]:80"]],
   [[], "app", ["o at app:80"]],
 ])(
-  "findExposedPorts reports the exposed ports of an application that listens on %j and has the host %s",
+  "findExposedPorts lists the externally reachable ports of an application (bound to: %j, host: %s)",
   async (addresses, host, open) => {
     const network = { ...systemNetwork, listeningAt: async () => addresses };
     expect(await findExposedPorts(at(80, host), network)).toEqual(open);

@@ -18,7 +18,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 
 const PROTOCOLS = ["http1", "http2", "grpc", "tcp"] as const;
 
-/** Such as `adaptive` or `adaptive?session=cookie:cart`. */
+/** A balancing policy with optional parameters, such as `adaptive` or `adaptive?session=cookie:cart`. */
 const policy = z.string().superRefine((text, { addIssue }) => {
   const balancing = parseBalancing(text);
   if ("policy" in balancing) return;
@@ -38,7 +38,7 @@ const socketPath = z.string().regex(/^\//, {
   error: "must be the path of a socket, like /run/app.sock, or of a folder, like /run/apps/",
 });
 
-/** `200`, `200-299,401` or a list of such entries. */
+/** A list of HTTP statuses or ranges, such as `200` or `200-299,401`. */
 export const statusesField = z
   .union([z.string(), z.number(), z.array(z.union([z.string(), z.number()]))])
   .transform(String)
@@ -119,7 +119,7 @@ const locality = z.strictObject({
 /** @param requestMs the default of `timeouts.request` */
 export function timeoutsSetting(requestMs: number) {
   const timeouts = z.strictObject({
-    // Connecting within a data centre takes a millisecond. A lost SYN is sent again after 1 s.
+    // Connecting within a data centre takes a millisecond, but a lost SYN is resent only after 1 s.
     connect: setting(timeout.default(1_000), "<duration> timeout for connecting to an instance"),
     request: setting(
       timeout.default(requestMs),
@@ -190,7 +190,7 @@ export const dataPlaneShape = {
     "retry limits",
     RELOADABLE,
   ),
-  // Source: Envoy's default route timeout.
+  // The default request timeout equals Envoy's default route timeout.
   timeouts: timeoutsSetting(15_000),
   pool: setting(
     z
@@ -200,7 +200,7 @@ export const dataPlaneShape = {
           wholeNumber(1, 65_535).default(10_000),
           "<n> maximum number of connections to each instance; further requests wait",
         ),
-        // The limit is per priority. With fewer than 12, one failure has too much impact. Source: Finagle, minimum
+        // The limit applies to each priority. Below 12, one failure has too much impact. Source: Finagle's minimum
         // aperture.
         maxEndpoints: setting(
           wholeNumber(12, 65_535).optional(),

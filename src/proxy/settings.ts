@@ -17,9 +17,9 @@ export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> 
   WatchPlan & {
     /** Set in a pod without `timeouts.request`, so that calls to cluster DNS names have no timeout, as without an agent. */
     readonly sparesUndeclared?: boolean;
-    /** Set if `timeouts.connect` is not the default. See `ServiceSettings`. */
+    /** Whether the connect timeout also limits the wait for a pooled connection. Set if `timeouts.connect` is changed. */
     readonly limitsPoolWait?: boolean;
-    /** See `AttemptLimits`. */
+    /** The number of processes that share `maxConnectionsPerEndpoint`. */
     readonly poolSharers?: number;
   };
 

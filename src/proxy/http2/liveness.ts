@@ -41,13 +41,13 @@ export class ClientKeepalive {
     return this.#leftMs > 0;
   }
 
-  /** @param sentBytes data sent to the client so far. A ping that follows data only measures the bandwidth. */
+  /** Records a client's ping. A ping after new data only measures bandwidth. @param sentBytes the total sent so far */
   pinged(sentBytes: number): void {
     if (sentBytes === this.#sentBytes) this.#leftMs = Number.POSITIVE_INFINITY;
     this.#sentBytes = sentBytes;
   }
 
-  /** Called when the client sends a probe. Such a client is an agent that probes on behalf of its own clients. */
+  /** Records a liveness probe from the client. Only agents send probes, on behalf of their own clients. */
   probed(): void {
     this.#leftMs = Math.max(this.#leftMs, PROBED_FOR_MS);
   }

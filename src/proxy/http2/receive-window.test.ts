@@ -65,7 +65,7 @@ test("the window of a stream that becomes slow shrinks to the default", () => {
   expect(budget.usedBytes).toBe(0);
 });
 
-test("after small responses, streams start with the default window again", () => {
+test("after several small responses, HTTP/2 streams start with the default window again", () => {
   const link = new FakeLink();
   const budget = new WindowBudget(MAX_CLIENT_BUDGET);
   link.initialWindow = 4 * MB;
@@ -73,7 +73,7 @@ test("after small responses, streams start with the default window again", () =>
   expect(new ReceiveWindow(link, budget).open()).toBe(0);
 });
 
-test("windows stay within the budgets of their client and of the agent", () => {
+test("HTTP/2 receive windows stay within the memory budgets of their client and of the agent", () => {
   const link = new FakeLink();
   link.initialWindow = MAX_STREAM_WINDOW;
   const agent = new WindowBudget(25 * MB);

@@ -4,7 +4,7 @@ import { MAX_STREAM_WINDOW, type WindowBudget } from "./window-budget.ts";
 /** The window grows if half of it is used within this many round trips. Source: QUIC in Chromium. */
 const GROW_BELOW_ROUND_TRIPS = 2;
 
-/** The window shrinks if using half of it takes more round trips. The gap to the growth threshold prevents flapping. */
+/** The window shrinks if half of it lasts longer than this many round trips. The value is high to prevent flapping. */
 const SHRINK_ABOVE_ROUND_TRIPS = 16;
 
 /** The minimum assumed round trip time. On loopback, an event loop turn takes longer than the network. */
@@ -53,7 +53,7 @@ export class ReceiveWindow {
     this.#budget = budget;
   }
 
-  /** Called when the stream opens. @returns the increment for the peer; 0 for none. */
+  /** Called when the stream opens. @returns the WINDOW_UPDATE increment to send, or 0 for none */
   open(): number {
     const { initialWindow } = this.#link;
     if (initialWindow === DEFAULT_WINDOW) return 0;
@@ -71,7 +71,7 @@ export class ReceiveWindow {
     return this.#left >= 0;
   }
 
-  /** Counts forwarded data. @returns the increment for the peer, for half a window at a time; 0 for none. */
+  /** Counts forwarded bytes. @returns the WINDOW_UPDATE increment, or 0 until half of the window is used */
   credit(byteCount: number): number {
     this.#uncredited += byteCount;
     const forwarded = this.#uncredited;
@@ -98,7 +98,7 @@ export class ReceiveWindow {
     const { roundTripMs } = this.#link;
     if (elapsedMs < roundTripMs * GROW_BELOW_ROUND_TRIPS) return this.size * 2;
     if (elapsedMs <= roundTripMs * SHRINK_ABOVE_ROUND_TRIPS) return this.size;
-    // Shrink by at most half, because a window shrinks only by withholding the credit for the half just used.
+    // Shrink by at most half, because the window can shrink only by withholding credit for the data just forwarded.
     return Math.max(DEFAULT_WINDOW, this.size - (this.size >> 1));
   }
 

@@ -31,7 +31,7 @@ function newBlocks() {
 
 const NEWEST = Buffer.from([0xbe]);
 
-test("a repeated block is decoded once", () => {
+test("an identical HTTP/2 header block is decoded only once", () => {
   const read = newBlocks();
   const first = read(encodeLiteralField(":path", "/a"));
   expect(first?.target).toBe("/a");
@@ -40,7 +40,7 @@ test("a repeated block is decoded once", () => {
   expect(read(encodeLiteralField(":path", "/a"))?.target).toBe("/a");
 });
 
-test("identical header bytes are decoded again after the dynamic table changes", () => {
+test("identical header bytes are decoded again after the HPACK dynamic table changes", () => {
   const read = newBlocks();
   read(remembered(":path", "/a"));
   expect(read(NEWEST)?.target).toBe("/a");
@@ -49,7 +49,7 @@ test("identical header bytes are decoded again after the dynamic table changes",
   expect(read(NEWEST)?.target).toBe("/b");
 });
 
-test("a block that adds to the dynamic table is decoded each time", () => {
+test("a header block that adds to the HPACK dynamic table is never served from the cache", () => {
   const read = newBlocks();
   for (let count = 0; count < 3; count++) read(remembered(":path", `/${count}`));
   read(remembered(":path", "/same"));
@@ -58,7 +58,7 @@ test("a block that adds to the dynamic table is decoded each time", () => {
   expect(read(Buffer.from([0xbe + 2]))?.target).toBe("/2");
 });
 
-test("an undecodable block is not answered from the cache of the previous block", () => {
+test("an undecodable header block is rejected again when it is repeated", () => {
   const read = newBlocks();
   expect(read(encodeLiteralField(":path", "/a"))).toBeDefined();
   expect(read(NEWEST)).toBeUndefined();

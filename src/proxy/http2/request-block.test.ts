@@ -36,7 +36,7 @@ const ADDED: readonly Field[] = [
   ["x-forwarded-host", "orders.weir"],
 ];
 
-test("a service gets the fields in order, followed by the X-Forwarded headers", () => {
+test("request headers are forwarded in order, followed by the X-Forwarded headers", () => {
   const more: readonly Field[] = [
     ["cookie", "a=1"],
     ["te", "trailers"],
@@ -172,7 +172,7 @@ test.each<{ what: string; fields: readonly Field[]; because: string; status?: nu
     because: "too large",
     status: 431,
   },
-])("a request with $what is refused", ({ fields, because, status = 400 }) => {
+])("an HTTP/2 request with $what is rejected", ({ fields, because, status = 400 }) => {
   const { fault } = read(fields);
   expect(fault).toMatchObject({ status, message: expect.stringContaining(because) });
 });
@@ -183,7 +183,7 @@ test.each([
   { type: "application/grpc;a=b", isGrpc: true },
   { type: "application/grpc-web", isGrpc: false },
   { type: "application/json", isGrpc: false },
-])("the content type $type is detected as gRPC: $isGrpc", ({ type, isGrpc }) => {
+])("gRPC calls are detected by their content type: $type (gRPC: $isGrpc)", ({ type, isGrpc }) => {
   const block = read([...HEAD, ["content-type", type], ["grpc-timeout", "2S"]]);
   expect(block).toMatchObject({ isGrpc, timeoutMs: 2_000 });
 });
@@ -201,7 +201,7 @@ test("a prefix that a route strips from the path is sent to the service in a hea
   );
 });
 
-test("fields from the dynamic table are forwarded as literal fields", () => {
+test("headers from the HPACK dynamic table are forwarded as literals", () => {
   const reader = new HeaderReader();
   const remembered = HEAD.map(([name, value]) => {
     const field = encodeLiteralField(name, value);
@@ -209,7 +209,7 @@ test("fields from the dynamic table are forwarded as literal fields", () => {
     return field;
   });
   readBytes(Buffer.concat(remembered), reader);
-  // The latest entry has index 62.
+  // Refer to the four new dynamic table entries. The newest has index 62 (0xbe).
   const block = readBytes(Buffer.from([0xc1, 0xc0, 0xbf, 0xbe]), reader);
   expect([...block.fields()]).toEqual([...HEAD, ...ADDED]);
   const changed = readBytes(block.forRoute({ path: "/c", strippedPrefix: "" }));

@@ -75,6 +75,6 @@ test.each<{ what: string; fields: readonly Field[]; because: string }>([
     fields: [OK, ["a", "b".repeat(66_000)]],
     because: "too large",
   },
-])("a response with $what is not forwarded", ({ fields, because }) => {
+])("an HTTP/2 response with $what is not forwarded to the client", ({ fields, because }) => {
   expect(read(fields).fault).toContain(because);
 });

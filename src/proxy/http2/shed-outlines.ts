@@ -8,7 +8,7 @@ import type { RequestOrigin } from "./request-origin.ts";
 const MAX_OUTLINES = 16;
 const MAX_PREFIX_BYTES = 512;
 
-/** The regular headers that decide whether and how a request is rejected. */
+/** The headers, besides pseudo-headers, that decide whether and how a request is rejected. */
 const KEPT = new Set(["content-type", "grpc-timeout", "proxy-authorization"]);
 
 /** The first byte of a literal field whose name is `:path`, which has the static indexes 4 and 5. Source: RFC 7541, 6.2. */
@@ -35,7 +35,7 @@ export class ShedRequestCache {
   readonly #streams: AdmissionQueue;
   readonly #known: Pattern[] = [];
 
-  /** @param reader the connection's reader. Blocks are skipped only while its dynamic table is disabled. */
+  /** @param reader the connection's HPACK reader. Parsing is skipped only while the dynamic table is disabled. */
   constructor(reader: HeaderReader, origin: RequestOrigin, streams: AdmissionQueue) {
     this.#reader = reader;
     this.#origin = origin;
@@ -56,7 +56,7 @@ export class ShedRequestCache {
     return undefined;
   }
 
-  /** Caches the key headers of a shed request. The block must be valid, and the last one that the connection read. */
+  /** Caches the headers that identify a shed request. The block must be valid, and the connection's most recent one. */
   remember(bytes: Buffer, from: number, to: number): void {
     if (this.#known.length >= MAX_OUTLINES || this.#reader.hasTable) return;
     if (this.#known.some(({ all }) => startsWithBytes(bytes, from, to, all))) return;

@@ -14,7 +14,7 @@ import { CANCEL, ENHANCE_YOUR_CALM, INADEQUATE_SECURITY } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { encodeResponseBlock } from "./response-block.ts";
 
-/** Limits messages, because parts of them come from the client. gRPC clients accept 8 KiB of trailers. */
+/** The length limit of error messages, which can include client input. gRPC clients accept 8 KiB of trailers. */
 const MAX_MESSAGE_LENGTH = 1_000;
 
 /** The gRPC code for an error of the agent itself. Most are UNAVAILABLE, because the call may succeed later. */

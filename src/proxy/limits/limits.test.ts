@@ -58,7 +58,7 @@ test.each([
   ["/x/../%6Cogin", false],
   ["/x/..;/login", false],
   ["/logins", true],
-])("when the rate limit of /login is exhausted, a request to %s is allowed: %s", (path, is) => {
+])("an exhausted rate limit on /login also covers other spellings of the path: %s (allowed: %s)", (path, is) => {
   const matches = [{ path: { prefix: "/login" } }];
   const limits = limitsOf({ rates: [{ name: "login", perSecond: 1, matches }] });
   passes(limits, { path: "/login" });
@@ -99,7 +99,7 @@ function aListener(spec: LimitsSpec) {
   return { clock, seen, admit, end };
 }
 
-test("requests beyond the concurrency limit are queued in order, with a bounded wait and queue length", () => {
+test("requests above the concurrency limit wait in a bounded queue and start in order", () => {
   const { clock, seen, admit, end } = aListener({ concurrency: { max: 1, queue: 2, wait: "1s" } });
   for (const path of "abcd") admit(path);
   end();
@@ -109,7 +109,7 @@ test("requests beyond the concurrency limit are queued in order, with a bounded 
   expect(seen).toEqual(["a", "refused d", "b", "refused c", "e"]);
 });
 
-test("an inbound listener limits each verified caller, and does not apply caller-side limits", () => {
+test("an inbound listener applies a per-caller rate limit to each verified caller separately", () => {
   const each = { name: "each", perSecond: 1, per: "caller", at: "instances" } as const;
   const { seen, admit } = aListener({ rates: [each, { name: "all", perSecond: 1 }] });
   for (const name of ["web", "web", "cart"]) admit(name, `spiffe://weir/ns/default/svc/${name}`);

@@ -84,7 +84,7 @@ export class ServiceLimits {
     }
     const refusing = asked.filter(({ waitMs }) => waitMs > 0).sort((a, b) => b.waitMs - a.waitMs);
     const [worst] = refusing;
-    // A rejected request counts as demand only at the limits that rejected it. Shares of other limits would go unused.
+    // Count a rejected request as demand only for the limits that rejected it, so that no other share is wasted.
     for (const { allowance } of worst ? refusing : asked) allowance.count++;
     if (worst === undefined) {
       for (const { limiter, allowance } of asked) limiter.take(allowance, nowMs);

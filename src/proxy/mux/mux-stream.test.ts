@@ -6,7 +6,7 @@ import { FIRST_WINDOW_BYTES, MAX_PAYLOAD_BYTES } from "./frames.ts";
 import { MuxStream } from "./mux-stream.ts";
 
 test.each(["lends", "copies"])(
-  "a paused mux stream that %s its bytes delivers them in order, and delays credit and `end` until they are read",
+  "a paused mux stream that %s its bytes grants no flow-control credit until the bytes are read",
   async (way) => {
     const credits: number[] = [];
     const output = { number: (_: number, __: number, count: number) => credits.push(count) };

@@ -47,7 +47,7 @@ export class MuxStream extends Duplex {
   readonly #home: MuxStreamParent;
   #sendable = FIRST_WINDOW_BYTES;
   #window = FIRST_WINDOW_BYTES;
-  /** `#uncredited`: bytes received since the last credit. `#runBytes`: since the last write; many mean a large body. */
+  /** The bytes received since the last credit, and (`#runBytes`, which detects large bodies) since the last write. */
   #uncredited = 0;
   #runBytes = 0;
   #waiting: { readonly bytes: Buffer; readonly done: () => void } | undefined;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { StreamOpenThrottle } from "./stream-pace.ts";
 
 test.each([1, 150])(
-  "at a round trip of %d ms, a late confirmation throttles new streams only if many streams are open",
+  "when many mux streams are open, a slow confirmation throttles new streams (round trip: %d ms)",
   (ms) => {
     const pace = new StreamOpenThrottle();
     for (let i = 0; i < 99; i++) pace.confirmed(ms);

@@ -4,7 +4,7 @@ import { ByteQueue } from "../http2/held-bytes.ts";
 import { WindowBudget } from "../http2/window-budget.ts";
 import { BLOCK_BYTES, BlockPool } from "./block-pool.ts";
 
-test("a released block is not reused until the current callback has returned", async () => {
+test("a released buffer is not reused until the current event loop callback has returned", async () => {
   const pool = new BlockPool();
   const block = pool.take();
   pool.release(block);
@@ -13,7 +13,7 @@ test("a released block is not reused until the current callback has returned", a
   expect(pool.take()).toBe(block);
 });
 
-test("idle blocks are freed, and a block in use is kept", async () => {
+test("the buffer pool frees idle buffers, and keeps a buffer that is in use", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const pool = new BlockPool();

@@ -9,7 +9,7 @@ const ANY_PEER = { certificateName: undefined };
 /** Checks the tokens of a proxy's clients. Removing a token closes the connections and tunnels that presented it. */
 export class ClientTokens {
   readonly #authenticator: Authenticator;
-  /** Grants by connection and token, because a downstream proxy may send several clients' requests on one connection. */
+  /** The accepted tokens of each connection. A downstream proxy may send several clients' tokens on one connection. */
   readonly #grants = new WeakMap<Socket, Map<string | undefined, RevocableActivity>>();
 
   constructor(tokens: BearerTokens) {

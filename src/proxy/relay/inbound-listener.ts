@@ -85,7 +85,7 @@ function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
   return {
     socket,
     address: socket.remoteAddress ?? "",
-    // The callback does nothing, because a tunnel cannot move to a new connection. Its caller renews the certificate.
+    // A tunnel cannot move to a new connection, so the callback does nothing. The caller renews its certificate.
     caller: mesh?.identifyCaller(socket, () => undefined),
     preamble: NOTHING,
     status: 0,

@@ -20,7 +20,7 @@ const NOTHING = Buffer.alloc(0);
 /** Fields that describe the response's framing, and are omitted from the result's headers. */
 const FRAMING: ReadonlySet<string> = new Set([":status", "content-length", "trailer"]);
 
-/** See `FilterDependencies.exchangeFor`. */
+/** Creates the exchange for a request that a filter sends. See `FilterDependencies.exchangeFor`. */
 export function createInternalExchange(
   pools: EndpointPools,
   call: FilterHttpRequest,

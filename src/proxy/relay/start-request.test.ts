@@ -10,7 +10,7 @@ test.each([
   [{ timeoutMs: 1_000 }, 400, { isDelayed: true }],
   [{ timeoutMs: 1_000 }, 600, { isShed: true }],
 ])(
-  "a queued request %o that has waited for %d ms gets the flags %o",
+  "a queued request is marked as delayed or shed by its wait (request: %o, wait: %d ms, marks: %o)",
   (request, waitedMs, marks) => {
     const { requests } = new ProgramAdmission();
     vi.spyOn(requests, "tryStart").mockReturnValue(false);
@@ -30,7 +30,7 @@ test.each([
   [1_000, 200, false],
   [1_000, 300, true],
 ])(
-  "with a timeout of %d ms and a backlog of %d ms, isShedOnArrival returns %s",
+  "a new stream with a timeout of %d ms meets a queue delay of %d ms (rejected at once: %s)",
   (timeoutMs, backlogMs, isShed) => {
     const { streams } = new ProgramAdmission();
     streams.enqueue({ start: () => true, reject() {} });

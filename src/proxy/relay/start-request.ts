@@ -1,7 +1,7 @@
 import type { AdmissionQueue } from "../../shared/core/admission-queue.ts";
 import type { Exchange, ExchangeHandler } from "../exchange.ts";
 
-/** Requests that waited less than this are not shed, because a half-closed client may still expect a response. */
+/** The minimum wait before a request may be shed, because a half-closed client may still expect a response. */
 const BURST_MS = 100;
 
 export function startRequest(

@@ -32,7 +32,7 @@ const MAX_CALLERS = 1_000;
 /** The most requests that may wait for the access rules. Each holds a caller's connection or stream. */
 const MAX_WAITING = 10_000;
 
-/** The minimum time between logged refusals. The log is needed because TCP callers and audited callers see no reason. */
+/** The minimum interval between logged rejections. TCP callers and audited callers see no reason, so it is logged. */
 const WARNING_INTERVAL_MS = 10_000;
 
 export interface AccessGateDependencies {

@@ -4,8 +4,8 @@ import type { ReasonFlag } from "../exchange.ts";
 import { upstreamAdvice } from "./refusals.ts";
 
 /**
- * Limits the failed connect attempts of one request. The limit only bounds the work, because each failure ejects an
- * endpoint, and backups and fallbacks are tried only after all other endpoints.
+ * The limit on failed connect attempts per request. It is high, because backups and fallbacks are tried only after all
+ * other endpoints, and each failure ejects an endpoint.
  */
 export const MAX_CONNECT_ATTEMPTS = 100;
 

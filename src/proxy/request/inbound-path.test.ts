@@ -57,7 +57,7 @@ test.each<{ end: AttemptEnd; rejection: unknown[] | undefined }>([
   { end: "client-gone", rejection: undefined },
   { end: "truncated", rejection: undefined },
 ])(
-  "an inbound attempt that ends with $end is rejected with $rejection and is not retried",
+  "an inbound request is not retried after $end, and its caller gets the error $rejection",
   ({ end, rejection }) => {
     const { send } = anInboundPath();
     const request = send();
@@ -66,7 +66,7 @@ test.each<{ end: AttemptEnd; rejection: unknown[] | undefined }>([
   },
 );
 
-test("the inbound path sets no timeout, and counts each request as in flight until it ends", () => {
+test("an inbound listener counts a request as in flight until the request ends", () => {
   const { clock, lines, path, send } = anInboundPath();
   const requests = [send(), send(), send()];
   expect(requests[0]?.asked.timeoutMs).toBe(Number.POSITIVE_INFINITY);
@@ -102,7 +102,7 @@ test("the cause of repeated invalid responses is logged once", () => {
   ]);
 });
 
-test("a shed inbound request is not reported as a connection failure, so callers do not eject the instance", () => {
+test("an inbound request that is rejected for overload is not reported as a connection failure", () => {
   const { asked, rejections } = anInboundPath().send(true);
   expect([asked, rejections]).toEqual([{}, [[503, "UO", undefined]]]);
 });

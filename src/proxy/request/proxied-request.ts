@@ -95,7 +95,7 @@ export class ProxiedRequest implements AttemptListener {
   /** Set if the endpoint's agent refused the current attempt. */
   #refusal: RequestResult | undefined;
   #connection: MeteredConnection | undefined;
-  /** Whether the still open attempt was already counted as an endpoint failure, because the endpoint was silent. */
+  /** Whether the open attempt was already counted as a failure, because the endpoint did not reply. */
   #wasSilent = false;
   #attempts = 0;
   #tried: EndpointLoad[] | undefined;

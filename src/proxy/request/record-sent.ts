@@ -48,7 +48,7 @@ export function recordSentRequest(
     operationOf(exchange.traffic, exchange.method, (decision ?? route ?? exchange).path);
   if (called !== undefined)
     countRequest({ called, chosen, decision, operation, endpointId, result, latencyMs });
-  // Count unrouted requests, except those on public ports (anyone can send an unknown host) and to outside hosts.
+  // Count the request as unrouted, unless it left the mesh or named an unknown host on a public port.
   else if (chosen === undefined && (route !== undefined || !sent.isPublic))
     context.accessLog.unroutedCount += 1;
   const reason = sent.reason ?? flagOfRefusal(result);

@@ -126,7 +126,7 @@ test.each<{ ends: AttemptEnd[]; method: string; attempts: number; status: number
   { ends: ["client-gone"], method: "GET", attempts: 1, status: undefined },
   { ends: ["truncated"], method: "GET", attempts: 1, status: undefined },
 ])(
-  "a $method request with attempt results $ends makes $attempts attempts and gets error status $status",
+  "a $method request whose attempts end with $ends is sent $attempts times (error status: $status)",
   (expected) => {
     const { path, service } = pathTo(4);
     const exchange = new ScriptedExchange(expected.ends, expected.method);
@@ -166,12 +166,12 @@ test("retries stop when the retry budget is exhausted", () => {
   const retryBudget = { percent: 50, minPerSecond: 0, ttlMs: 10_000 };
   const { path, service } = pathTo(4, { retryBudget });
   for (let i = 0; i < 10; i++) path.handle(new ScriptedExchange(["reset"]));
-  // Each of the ten requests adds half a retry.
+  // Each of the ten requests adds half a retry to the budget.
   expect(service.stats.retries).toBe(5);
   expect(service.stats.retriesRefused).toBeGreaterThan(0);
 });
 
-test("a retry after a failed connect costs no budget", () => {
+test("a retry after a failed connect does not use the retry budget", () => {
   const retryBudget = { percent: 0, minPerSecond: 0, ttlMs: 10_000 };
   const { path, service } = pathTo(4, { retryBudget });
   path.handle(new ScriptedExchange(["connect-failed", "responded"]));
@@ -213,7 +213,7 @@ test.each([
   { hashOn: "cookie:session", trusted: [], differs: true },
   { hashOn: "cookie:other", trusted: [], differs: true },
 ])(
-  "source_hash on $hashOn (trusted proxies: $trusted) sends different clients to different endpoints: $differs",
+  "source_hash on $hashOn spreads clients only if it can tell them apart (trusted proxies: $trusted, spread: $differs)",
   (expected) => {
     const { build } = pathTo(16, { policy: "source_hash", hashOn: expected.hashOn });
     const path = build({ trustedProxies: new TrustedProxies(expected.trusted) });
@@ -251,7 +251,7 @@ class HangingExchange extends ScriptedExchange {
   }
 }
 
-test("a hanging service uses at most half of the in-flight limit, so other services stay reachable", () => {
+test("a hanging service uses at most half of the agent's in-flight limit", () => {
   const hanging = new UpstreamService(serviceKey("default", "hangs"), SETTINGS);
   const healthy = new UpstreamService(serviceKey("default", "orders"), SETTINGS);
   for (const service of [hanging, healthy]) service.update([endpointAt("o-1", 80)]);
@@ -307,7 +307,7 @@ test.each([
     isPassedOn: false,
   },
 ])(
-  "the agent forwards a request from $client to a host outside the mesh: $isPassedOn",
+  "a request from $client to a host outside the mesh is forwarded only if allowed (forwarded: $isPassedOn)",
   ({ isPassedOn, ...client }) => {
     const path = pathTo(1).build({ outside: new OutsideHosts() });
     const exchange = new ScriptedExchange(["responded"]);
@@ -319,7 +319,7 @@ test.each([
   },
 );
 
-test("a shed request is rejected, and reaches no endpoint", () => {
+test("an overloaded agent rejects a request without contacting an endpoint", () => {
   const { path } = pathTo(2);
   const exchange = Object.assign(new ScriptedExchange(["responded"]), { isShed: true });
   path.handle(exchange);
@@ -332,7 +332,7 @@ test.each([
   { afterMs: 100, responds: false, ejections: 1 },
   { afterMs: 1, responds: true, ejections: 1 },
 ])(
-  "a connect that fails after $afterMs ms causes $ejections ejections (endpoint answers other requests: $responds)",
+  "a connect failure after $afterMs ms causes $ejections ejections (the endpoint still answers other requests: $responds)",
   (expected) => {
     const { path, service, clock } = pathTo(2);
     const exchange = new ScriptedExchange(["connect-failed", "responded"]);
@@ -346,7 +346,7 @@ test.each([
   },
 );
 
-test("a timeout caused by an overloaded caller does not count against the instance, but counts as a failure for rollouts", () => {
+test("a timeout after a long wait in the caller's own queue is not counted as a failure of the instance", () => {
   const { path, service } = pathTo(1);
   path.handle(Object.assign(new ScriptedExchange(["timed-out"]), { isDelayed: true }));
   expect(service.stats).toMatchObject({ failed: 0, cancelled: 1 });
@@ -355,7 +355,7 @@ test("a timeout caused by an overloaded caller does not count against the instan
   ]);
 });
 
-test("a gateway rejects a shed request instead of redirecting it to HTTPS", () => {
+test("an overloaded gateway responds with 503 instead of redirecting to HTTPS", () => {
   const handler = createGatewayEdge(pathTo(1).path).handler(
     { namespace: "default", service: "orders" },
     443,

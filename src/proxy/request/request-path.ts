@@ -66,7 +66,7 @@ export interface RequestPathOptions {
   readonly caller?: () => string;
   /** Limit for the whole agent, including requests that wait. Default: 10,000. */
   readonly maxInFlight?: number;
-  /** Default: none. */
+  /** The proxies whose X-Forwarded-For header is trusted. Default: none. */
   readonly trustedProxies?: TrustedProxies;
   /** Default: policies balance without sessions. */
   readonly sessions?: Sessions | undefined;
@@ -193,7 +193,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     return this.#table.lookup(namespace, service)?.rules;
   }
 
-  /** Handles a request on a public port, which forwards only by a Route's rules. @param route may be a direct response */
+  /** Handles a request on a gateway's public port. @param route the matched route, or a response to send instead */
   handleAtEdge(exchange: Exchange, route: RouteMatch | OwnResponse): void {
     const nowMs = this.clock.nowMs();
     this.#inFlight += 1;
@@ -269,7 +269,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const found =
       this.#table.lookup(namespace, service) ??
       (await this.#table.waitFor(namespace, service, SERVICE_WAIT_MS));
-    // Unknown services default to HTTP, because clients show an HTTP error, but most hide why a tunnel was refused.
+    // Unknown services default to HTTP, because clients display HTTP errors, but rarely the reason for a failed tunnel.
     return (found && portForNewConnection(found, route.destination)?.protocol) ?? fallback;
   }
 
@@ -277,7 +277,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     return matchHost(this.#routes, host) === undefined && this.#undeclared?.hasLeft(host) === true;
   }
 
-  /** Whether a request may leave the mesh. Checked before path prefixes, which do not apply to forward-proxy requests. */
+  /** Whether a request may be forwarded outside the mesh. Only local programs may, and only to hosts without a route. */
   #mayLeave({ host, clientAddress }: Exchange): boolean {
     if (this.#outside === undefined || matchHost(this.#routes, host) !== undefined) return false;
     return THIS_MACHINE.trusts(clientAddress);

@@ -20,7 +20,7 @@ export class RequestRouting<Request extends RouteRequest> {
   readonly #target: RoutedTarget | undefined;
   #ofFilters: MessageChanges | undefined;
 
-  /** @param target `undefined` for a connection */
+  /** @param target `undefined` for a TCP connection, which has no path */
   constructor(
     router: Router<Request>,
     called: UpstreamService,
@@ -75,7 +75,7 @@ export class RequestRouting<Request extends RouteRequest> {
     return next?.service.choiceOf(next.decision.backend.subset).canServe(tried) === true;
   }
 
-  /** Sets `service.fallback`, so that the service may eject all its endpoints. Call before recording a failure. */
+  /** Gives the service a fallback backend, so that it may eject all its endpoints. Call before recording a failure. */
   offerFallback(service: UpstreamService, nowMs: number): void {
     const next = this.#alternative([], nowMs, service);
     if (next === undefined || next.service === service) return;
@@ -106,7 +106,7 @@ export class RequestRouting<Request extends RouteRequest> {
     return hasSameFilters(this.decision, next) ? { decision: next, service } : undefined;
   }
 
-  /** Whether a session may keep its endpoint: true if a backend of the rule contains it, or its sessions are draining. */
+  /** Whether a session may keep its endpoint, because the rule includes the endpoint or its sessions are draining. */
   keepsSessionEndpoint({ endpoint }: EndpointLoad, nowMs: number): boolean {
     const { backend: chosen, rule, rules } = this.decision;
     const own = [chosen, ...rule.split.backends].filter(
@@ -118,7 +118,7 @@ export class RequestRouting<Request extends RouteRequest> {
       this.service?.replacedSessions?.keepsSessions(endpoint.id, nowMs)
     ) {
       const successor = own.find((one) => isSelectedByRoute(one, endpoint.metadata));
-      // Retries use the new version's backend. It is renamed so that this request does not count for the new version.
+      // Retries go to the new version. The backend is renamed, so that the new version's statistics omit this request.
       backend = successor && { ...successor, name: rules.whole.name };
     }
     if (backend !== undefined) this.decision = { ...this.decision, backend };

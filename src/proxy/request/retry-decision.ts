@@ -41,7 +41,7 @@ export function tryAcquireRetry(
   return true;
 }
 
-/** Whether a request keeps waiting for a connection. It moves only to an untried candidate, never to a backup. */
+/** Whether a request keeps waiting for a connection, rather than moving to an untried endpoint that is no backup. */
 export function staysInQueue(situation: RetrySituation, load: EndpointLoad): boolean {
   const { exchange, service, routing, attempts, tried, isPinned } = situation;
   if (service.settings.limitsPoolWait) return false;

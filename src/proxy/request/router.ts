@@ -36,7 +36,7 @@ export interface RouterOptions<Request> {
 /** A request that a program sends directly, without a proxy. */
 export interface InProcessRequest extends RouteRequest {
   readonly path: string;
-  /** If set, overrides every sticky key. */
+  /** If set, this key replaces the header, cookie, path or address by which sticky splits identify a client. */
   readonly key?: string | undefined;
 }
 
@@ -61,7 +61,7 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   readonly appliesFilters: RoutingFacts<Request>["appliesFilters"];
   readonly takesCookies: RoutingFacts<Request>["takesCookies"];
   readonly #table: RoutedServices;
-  /** The called service of the decision in progress. */
+  /** The service that the request being routed has addressed. */
   #called: UpstreamService | undefined;
   #tried = NOTHING_TRIED;
   #avoided: UpstreamService | undefined;

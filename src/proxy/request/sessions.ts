@@ -7,7 +7,7 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 /** Computes a keyed hash that is safe in cookies and headers. Agents with the same key get the same result. */
 export type Signer = (text: string) => string;
 
-/** Only request values in this format are copied into a response. */
+/** The format of a session token. Only values in this format are copied from a request into a response. */
 const TOKEN = /^[\w-]{16}$/;
 
 /** The name of the backup cookie that keeps a token when the shared cookie is overwritten. */
@@ -16,7 +16,7 @@ const displaced = (name: string): string => `${name}.previous`;
 interface Tokens {
   readonly byId: Map<string, string>;
   readonly ids: Map<string, string>;
-  /** The candidates array for which all tokens were computed. The service replaces the array on every change. */
+  /** The endpoint list for which the tokens were computed. The service creates a new list at every change. */
   knownAsOf: readonly EndpointLoad[] | undefined;
 }
 

@@ -44,7 +44,7 @@ test.each([
   { where: "in a pod", host: "example.com", isService: false },
   { where: "in a pod", host: "web-0.web.edge.svc", isService: false },
 ])(
-  "$where, the undeclared host $host is treated as a mesh service: $isService",
+  "$where, the host $host is detected as a mesh service or not (mesh service: $isService)",
   async ({ where, host, isService }) => {
     const { names, warnings } = namesOf(where === "in a pod", ["web.edge.svc"], SERVICES);
     expect([await names.isService(host), warnings]).toEqual([isService, []]);
@@ -57,7 +57,7 @@ test.each([
   { conditions: [], hasRoute: false, isService: false },
   { conditions: [], hasRoute: true, isService: true },
 ])(
-  "in a pod, a Service (instance conditions: $conditions, has a Route: $hasRoute) counts as a mesh service: $isService",
+  "a Kubernetes Service is in the mesh if it has mesh pods or a Route (pods: $conditions, Route: $hasRoute, in mesh: $isService)",
   async ({ conditions, hasRoute, isService }) => {
     const loads = conditions.map((one) => ({
       endpoint: { metadata: new Map([["kubernetes.condition", one]]) },
@@ -71,7 +71,7 @@ test.each([
   },
 );
 
-test("a service name that also resolves in DNS bypasses the mesh, with one warning that suggests --upstream", async () => {
+test("a short name that resolves in DNS bypasses the mesh, with a warning that suggests --upstream", async () => {
   const { names, clock, warnings } = namesOf(false, ["orders"], SERVICES);
   expect(await names.isService("orders:9100")).toBe(false);
   clock.advance(5_000);
@@ -80,7 +80,7 @@ test("a service name that also resolves in DNS bypasses the mesh, with one warni
   expect(warnings).toEqual([expect.stringContaining("--upstream orders:9100")]);
 });
 
-test("without a control plane, a pod keeps its earlier name decisions and warns about calls that bypass the mesh", async () => {
+test("while the control plane is down, a pod remembers which host names are mesh services", async () => {
   const services = new Map<string, boolean | undefined>(SERVICES);
   const { names, clock, warnings } = namesOf(true, [], services);
   await names.isService("orders");

@@ -79,7 +79,7 @@ export class UndeclaredNames {
     return named !== undefined && this.#isVacated(named);
   }
 
-  /** Whether a Service has no mesh pods left. Not cached, so requests use the mesh as soon as an instance appears. */
+  /** Whether a Kubernetes Service has no mesh pods left. Not cached, so that a new instance is used immediately. */
   #isVacated(named: NamedService): boolean {
     const service = this.#options.isInPod ? this.#options.known(named) : undefined;
     if (service === undefined || service.rules !== undefined) return false;

@@ -66,7 +66,7 @@ export class ByteRelay implements ConnectionUser {
   endpointEnded(): void {
     this.meter.closing("instance");
     this.#client.end();
-    // Polls for a full close: a client's pool may keep its idle socket open, which blocks drains and uses up the limit.
+    // Poll for a full close, because a client's idle pooled socket would block drains and use up a connection slot.
     this.#halfClosedCheck ??= setInterval(() => {
       if (!isDisconnected(this.#connection.socket)) return;
       this.#connection.destroy();
@@ -96,7 +96,7 @@ export class ByteRelay implements ConnectionUser {
     const { readableEnded, writableFinished } = this.#client;
     if (hasFailed || !readableEnded || !writableFinished) {
       this.#connection.reset();
-      // A client may close at once after its last bytes, without waiting for the endpoint's.
+      // A client that closes right after its last bytes, without awaiting a reply, has not failed.
       if (readableEnded) this.#end("responded", "");
       else this.#end("client-gone", "the client cut the connection");
       return;

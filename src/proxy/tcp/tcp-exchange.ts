@@ -165,7 +165,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
       this.#ended(end, end === "responded" ? status : 0, detail);
     });
     if (this.#client.isPreambleFromClient) this.#relay.meter.sent(preamble);
-    // This listener runs after the relay's, which records the event in the meter.
+    // Register this listener after the relay's, so that the meter has already recorded the close.
     socket.once("end", () => this.#listener?.clientEnded?.());
     this.#relay.meter.onReply = () => this.#listener?.replied?.();
     this.#listener?.connectionOpened?.(this.#relay.meter);

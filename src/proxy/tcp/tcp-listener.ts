@@ -11,9 +11,9 @@ import { type ProxiedAddresses, proxyHeader } from "./proxy-protocol.ts";
 import { TcpExchange } from "./tcp-exchange.ts";
 
 export interface TcpListenerSpec {
-  /** `127.0.0.1:5432`; port 0 lets the system choose. */
+  /** The listen address, such as `127.0.0.1:5432`. With port 0, the system chooses the port. */
   readonly listen: string;
-  /** The service by its name in the mesh: `postgres.default.weir`. */
+  /** The service's host name in the mesh, such as `postgres.default.weir`. */
   readonly host: string;
   /** Clients connect through a proxy that sends a PROXY header. Connections without one are refused. */
   readonly acceptProxyProtocol: boolean;

@@ -25,7 +25,7 @@ export interface Tunnel {
   readonly host: string;
   /** Hands the connection over to the HTTP relay, as if it had just been accepted. */
   readonly speakHttp: () => void;
-  /** Receives the rejection reason. Set only at an upstream port, where there is no CONNECT to send an error for. */
+  /** Receives the reason for a rejection. Set only at an upstream port, whose clients cannot be sent an HTTP error. */
   readonly refused?: ((why: string) => void) | undefined;
 }
 
@@ -37,7 +37,7 @@ export class TunnelConnection implements ClientRelay {
   readonly #context: RelayContext;
   readonly #socket: Socket;
   readonly #tunnel: Tunnel;
-  /** `passive` while another object uses the connection, `listening` for the client's first bytes. */
+  /** `listening` while waiting for the client's first bytes; `passive` while another object uses the connection. */
   #phase: "passive" | "listening" | "refused" = "passive";
   #heard: Buffer = NOTHING;
   #waitedMs = 0;
@@ -76,7 +76,7 @@ export class TunnelConnection implements ClientRelay {
     return this.#phase === "listening" && this.#heard.length === 0;
   }
 
-  /** Looks up the protocol again, as it is unknown until an instance exists. A TCP client may be awaiting a greeting. */
+  /** Looks up the protocol again, in case the first instance has appeared and a TCP client awaits its greeting. */
   #askAgain(): void {
     const fallback = this.#waitedMs < FIRST_INSTANCE_TIMEOUT_MS ? "http1" : "tcp";
     this.#context.handler.protocolOf(this.#tunnel.host, fallback).then(
@@ -123,7 +123,7 @@ export class TunnelConnection implements ClientRelay {
     socket.resume();
   }
 
-  /** @param wasTold whether the 200 response was already sent, so that the client would read an error as service data. */
+  /** @param wasTold whether the client already got its 200 response, and would take an error for the service's data */
   #connect(wasTold: boolean): void {
     const { handler, pools } = this.#context;
     const { host, refused } = this.#tunnel;

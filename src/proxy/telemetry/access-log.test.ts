@@ -34,7 +34,7 @@ test.each([
   { mode: "errors", status: 0, reason: "DC", wants: true },
   { mode: "all", status: 200, reason: undefined, wants: true },
 ] as const)(
-  "access log mode $mode records status $status with flag $reason: $wants",
+  "the access log mode $mode filters a request with status $status and flag $reason (logged: $wants)",
   ({ mode, status, reason, wants }) => {
     const log = new AccessLog({ debug() {}, info() {}, warn() {}, error() {} }, mode);
     expect(log.wants(status, reason)).toBe(wants);

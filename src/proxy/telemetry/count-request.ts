@@ -18,7 +18,7 @@ export interface EndedRequest {
 export function countRequest(request: EndedRequest): void {
   const { called, chosen = called, decision, result, latencyMs } = request;
   chosen.stats.requests.add(request.operation, request.endpointId, result, latencyMs);
-  // Also count for the called service, or a service that only forwards would show only its refused requests.
+  // Also count the request for the called service, which would otherwise show only its rejected requests.
   if (decision !== undefined && chosen !== called)
     called.stats.requests.add(firstRuleOf(decision), "", result, latencyMs);
 }

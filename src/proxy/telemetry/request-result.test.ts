@@ -18,7 +18,7 @@ test.each([
   [{ halfClosedForMs: 4_000 }, 504, "UT", "abandoned "],
   [{ halfClosedForMs: 4_990 }, 200, undefined, "success "],
 ] as const)(
-  "the result of exchange %j with status %i and flag %s after 5 s is %s",
+  "a request with %j, status %i and reason flag %s is classified after 5 s as %s",
   (more, status, reason, result) => {
     const exchange = { traffic: "http", bytesRelayed: 0, ...more } as Exchange;
     const { outcome, cause } = classifyRequestResult(exchange, status, reason, 5_000);

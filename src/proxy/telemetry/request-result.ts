@@ -55,7 +55,7 @@ function resultOfResponse(exchange: Exchange, status: number): RequestResult {
 
 function resultOfLeaving(exchange: Exchange, status: number, durationMs: number): RequestResult {
   const { timeoutMs = Number.POSITIVE_INFINITY, bytesRelayed, hasLength, traffic } = exchange;
-  // gRPC clients cancel at their deadline.
+  // A cancellation near the deadline is a timeout, because gRPC clients cancel a call at its deadline.
   if (durationMs >= DEADLINE_SHARE * timeoutMs) return TIMED_OUT;
   if (bytesRelayed === 0 || hasLength === true) return ABANDONED;
   // Disconnecting is the normal way for a caller to end an event stream.

@@ -60,7 +60,7 @@ test("a tap returns the requests since the previous poll, without query strings"
   expect(tap.poll(ALL, second.sequence).requests).toEqual([]);
 });
 
-test("a tap keeps failed requests when successful ones overflow, and counts the omitted requests", () => {
+test("a tap keeps failed requests when successful requests overflow its buffer", () => {
   tap.poll(ALL, undefined);
   passes(500);
   for (let i = 0; i < 1_000; i++) passes();
@@ -82,7 +82,7 @@ test("several clients can tap one service, each from its own sequence number", (
   expect(tap.poll(FAILED, 0)).toMatchObject({ sequence: 1, requests: [{ status: 500 }] });
 });
 
-test("a tap stops recording when no client polls, and does not affect the access log", () => {
+test("a tap stops recording requests when no client polls it", () => {
   tap.poll(ALL, undefined);
   passes();
   passes(500);
@@ -104,7 +104,7 @@ test("a tap on more than 20 services at once is rejected", () => {
   poll(20);
 });
 
-test("a tap reports another agent's refusal as failed with its cause, unlike the service's own 403", () => {
+test("a tap counts a 403 from another agent as failed, but not a 403 from the service itself", () => {
   const { sequence } = tap.poll(FAILED, undefined);
   passes(403, { outcome: "client_error" });
   passes(403, { outcome: "refused", refusedBy: "access", grpcCode: "PERMISSION_DENIED" });

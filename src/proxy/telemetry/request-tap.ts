@@ -11,13 +11,13 @@ import {
 } from "../../telemetry/core/tap/tapped-requests.ts";
 import { type AccessRecord, accessLogFlags, hasFailed } from "./access-record.ts";
 
-/** The size of each of the two buffers (failed and other requests). More than a person can read between two polls. */
+/** The number of failed, and of other, requests that a tap buffers: more than a person can read between two polls. */
 const MAX_KEPT = 100;
 
 /** Longer paths are truncated, so that a poll response stays below half a megabyte. */
 const MAX_PATH_LENGTH = 2_000;
 
-/** Each active filter costs one comparison per request. */
+/** The limit on concurrent tap filters, because each filter costs one comparison per request. */
 const MAX_WATCHED = 20;
 
 export interface TapFilter {

@@ -51,7 +51,7 @@ export type Tracer = Pick<Tracing, "begin">;
 
 interface Parent {
   readonly traceId: string;
-  /** `""` for the first span of a trace. */
+  /** The parent span's id; `""` for the first span of a trace. */
   readonly spanId: string;
   readonly flags: string;
 }

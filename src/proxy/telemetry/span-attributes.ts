@@ -11,7 +11,7 @@ export interface SpanFacts {
   readonly exchange: Exchange;
   /** The code that ended a gRPC call; `undefined` without one. */
   readonly grpcStatus: number | undefined;
-  /** 0 without a response. */
+  /** The HTTP status; 0 if there was no response. */
   readonly status: number;
   /** `undefined` if no attempt was made. */
   readonly end: AttemptEnd | undefined;
@@ -39,7 +39,7 @@ const METHODS: ReadonlySet<string> = new Set([
 
 const OTHER_METHOD = "_OTHER";
 
-/** `GET`, or `shop.Orders/Get` for a gRPC call. Source: OpenTelemetry's semantic conventions. */
+/** Returns the span's name: `GET`, or `shop.Orders/Get` for gRPC. Source: OpenTelemetry's semantic conventions. */
 export function spanName({ traffic, method, path }: Exchange): string {
   if (traffic === "grpc") return withoutQuery(path).slice(1);
   return METHODS.has(method) ? method : "HTTP";

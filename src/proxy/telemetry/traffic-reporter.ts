@@ -102,7 +102,7 @@ export function servedTraffic(
   return [{ ...EMPTY_INBOUND, namespace, service, endpoints: served ? [served] : [], requests }];
 }
 
-/** Used when the `operations` setting is off. */
+/** Merges the request counts of all operations, for use when the `operations` setting is off. */
 export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
   const rows = new RequestRows();
   for (const row of traffic.requests) rows.add({ ...row, operation: "" });

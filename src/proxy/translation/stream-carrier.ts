@@ -155,7 +155,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
       this.#stream?.headers(encodeResponseBlock(parseEndToEndHeaders(body.trailers)), true);
   }
 
-  /** Closes the carrier and returns `false` if the latest response part has a protocol error. @param fault `""` if none */
+  /** Checks a part of the response, and closes this carrier on a protocol error. @param fault the error, or `""` */
   #accepts(fault: string, isEnd: boolean): boolean {
     if (fault === "") this.#hasEnded = isEnd;
     else this.#close(new Error(fault));
@@ -175,7 +175,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
     this.#pass(bytes);
   }
 
-  /** @returns `false` to pause. */
+  /** Passes response bytes to the HTTP/1.1 relay. @returns `false` if the sender should pause */
   #pass(bytes: Buffer): boolean {
     this.#halfClose?.refresh();
     if (this.#hasEnded || !this.#order.isWhole || !this.#backlog.isEmpty)
@@ -187,7 +187,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
   #finish(trailers: Buffer | undefined): void {
     if (this.#lastPiece !== undefined) this.#pass(this.#lastPiece);
     if (this.#isChunked) this.#pass(lastChunk(trailers));
-    // Only a WebSocket closes the connection here. Other connections stay open for the rest of the request body.
+    // Only a WebSocket ends with its response. Other connections stay open for the rest of the request body.
     if (!this.#isWebSocket) return;
     this.user?.endpointEnded();
     // Deferred, because if the client has already ended its side, the stream closes only after this call returns.

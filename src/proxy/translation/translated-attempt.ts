@@ -170,7 +170,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
     if (this.#isChunked) this.#backlog.end(() => this.#send(lastChunk(trailers)));
   }
 
-  /** @returns `false` to pause. */
+  /** Passes request bytes to the HTTP/1.1 relay. @returns `false` if the sender should pause */
   #send(bytes: Buffer): boolean {
     this.#inner?.take(bytes, 0);
     return this.#inner?.isFull !== true;

@@ -17,13 +17,13 @@ test.each([
   { settings: ["/run/apps/"], path: "/run/apps/.hidden.sock", isAllowed: true },
   { settings: ["/"], path: "/any.sock", isAllowed: true },
 ])(
-  "with the allowlist $settings, the socket $path is allowed: $isAllowed",
+  "the Unix socket allowlist $settings is applied to the path $path (allowed: $isAllowed)",
   ({ settings, path, isAllowed }) => {
     expect(new AllowedSockets(settings).allows(unix(path))).toBe(isAllowed);
   },
 );
 
-test("network addresses are always allowed, and a process's own sockets are allowed once added", () => {
+test("the Unix socket allowlist accepts a local instance's socket once the socket is added", () => {
   const sockets = new AllowedSockets();
   expect(sockets.allows({ kind: "ip", value: "10.0.0.1" })).toBe(true);
   expect(sockets.add({ kind: "hostname", value: "db.local" })).toBe(false);

@@ -18,7 +18,7 @@ test.each([
   ["timed-out", 1_000, { succeededAtMs: -100, respondedAtMs: 100 }, undefined],
   ["reset", 1_000, { succeededAtMs: 100, respondedAtMs: 100, shedAtMs: 100 }, undefined],
 ] as const)(
-  "an attempt that ends with %s after %d ms, on an endpoint with %o, has the verdict %s",
+  "an attempt that ends with %s after %d ms (endpoint's history: %o) is classified as %s",
   (end, nowMs, times, verdict) => {
     const load = Object.assign(new EndpointLoad(endpointNamed("a")), times);
     const attempt = { end, status: 0, refusedBy: undefined, beganAtMs: 0, nowMs };
@@ -31,7 +31,7 @@ test.each([
   [2_000, 500, undefined],
   [500, -1, undefined],
 ] as const)(
-  "a request abandoned after %d ms, on an endpoint that last responded at %d, has the verdict %s",
+  "a request that its client abandons after %d ms (endpoint's last response: at %d ms) is classified as %s",
   (ms, respondedAtMs, verdict) => {
     const load = Object.assign(new EndpointLoad(endpointNamed("a")), { respondedAtMs });
     expect(verdictOnAbandoned(load, 0, ms)).toBe(verdict);
@@ -50,7 +50,7 @@ test.each([
   ["one-way traffic that the client ends", "asked", "client", 60_000, false, "serving"],
   ["one-way traffic that the instance ends", "asked", "instance", 5, false, undefined],
 ] as const)(
-  "verdictOnConnection classifies %s",
+  "a closed TCP connection is judged as evidence of the endpoint's health: %s",
   (_, events, closeEvent, durationMs, hasReplies, verdict) => {
     const [isAsked, isAnswered] = [events.includes("asked"), events.includes("answered")];
     const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test("requests abandoned at the same time do not complete a run of consecutive failures", () => {
+test("requests that clients abandon at the same moment count as one endpoint failure", () => {
   const row = { failuresInARow: 4, failedAtMs: 2_000 };
   const load = Object.assign(new EndpointLoad(endpointNamed("a")), row);
   expect([2_010, 2_200].map((ms) => verdictOnAbandoned(load, 0, ms))).toEqual([

@@ -55,7 +55,7 @@ export function scoredOutcome(
   return verdict === "serving" && outcome === "failure" ? "client_error" : outcome;
 }
 
-/** Judges a fully sent request whose client left before the response. Many clients leave before the timeout. */
+/** Judges the endpoint of a request whose client left before the response, as many clients do before a timeout. */
 export function verdictOnAbandoned(
   { respondedAtMs, failedAtMs, failuresInARow }: EndpointLoad,
   beganAtMs: number,
@@ -63,7 +63,7 @@ export function verdictOnAbandoned(
 ): AttemptVerdict | undefined {
   const isSilent =
     nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
-  // Requests abandoned together must not complete a run of consecutive failures.
+  // Requests abandoned together count as one failure, so that they cannot eject an endpoint by themselves.
   const isSameEvent = failuresInARow >= OUTLIER_FAILURES - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
   return isSilent && !isSameEvent ? "silent" : undefined;
 }
@@ -74,7 +74,7 @@ export function verdictOnConnection(
   durationMs: number,
   hasReplies: boolean,
 ): AttemptVerdict | undefined {
-  // A database may reset all connections of a pool at once, which must not move its clients to a standby.
+  // A later reset is ignored: a database may reset a whole pool, which must not move its clients to a standby.
   if (connection.isAnswered) return "serving";
   const { isAsked, closeEvent } = connection;
   const reason = closeReasonOf(connection, durationMs);
@@ -98,11 +98,11 @@ export function verdictOnFailure(
   }
   if (!mayBeDeadlineMiss(end, status)) {
     if (foundNoRoom(attempt, load, timeouts)) return "serving";
-    // A full pool proves nothing, because a slow service also fills it. If the endpoint hangs, open requests time out.
+    // A full pool is no evidence, because a slow service also fills it. A hung endpoint is detected by timeouts.
     return end === "pool-full" ? "unknown" : undefined;
   }
   const { shedAtMs, succeededAtMs, endpoint } = load;
-  // An endpoint's agent may pause when overload begins, before it sheds requests, so a recent success also counts.
+  // A recent success also counts, because an overloaded agent may stall briefly before it starts to shed requests.
   const workedAtMs = isBehindAgent(endpoint) ? Math.max(shedAtMs, succeededAtMs) : shedAtMs;
   return succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS ? "slow" : undefined;
 }

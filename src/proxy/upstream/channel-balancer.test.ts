@@ -31,7 +31,7 @@ function only(service: ChannelService): ChannelEndpoint {
 
 const DRAINING = { state: "draining", revision: 1 } as const;
 
-test("a channel's service is waiting at first, overdue after 5 s, and known once its endpoints arrive", () => {
+test("a gRPC channel's service state becomes overdue if no endpoints arrive within 5 s", () => {
   const { clock, mesh, service, changeCount } = opened();
   expect(mesh.asked).toEqual(["default/orders"]);
   expect(service.state).toBe("waiting");
@@ -44,7 +44,7 @@ test("a channel's service is waiting at first, overdue after 5 s, and known once
   expect(ids(service.endpoints())).toEqual(["a"]);
 });
 
-test("a service that another channel uses is known immediately, and starts no timer", () => {
+test("a second gRPC channel to the same service knows the endpoints immediately", () => {
   const { clock, mesh } = opened();
   mesh.setEndpoints([anEndpoint("a")]);
   const second = mesh.services.open("default", "orders");
@@ -58,11 +58,11 @@ test("a service that another channel uses is known immediately, and starts no ti
   expect(changes).toBe(0);
 });
 
-test("opening a channel service with an invalid name returns undefined", () => {
+test("the gRPC balancer returns undefined for an invalid service name", () => {
   expect(opened().mesh.services.open(undefined, "Orders")).toBeUndefined();
 });
 
-test("a channel endpoint object is reused while its process and address stay the same", () => {
+test("the gRPC balancer keeps an endpoint's object until the endpoint's process or address changes", () => {
   const { mesh, service } = opened();
   mesh.setEndpoints([anEndpoint("a")]);
   const first = only(service);
@@ -102,7 +102,7 @@ test("an unreachable endpoint is picked only when there is no other", () => {
   expect(service.pick([...service.endpoints()])).toBeDefined();
 });
 
-test("a hashing policy sends all channels of a process to one endpoint", () => {
+test("a hashing policy sends the calls of all gRPC channels in a process to the same endpoint", () => {
   const { mesh, service } = opened("source_hash");
   mesh.setEndpoints(["a", "b", "c", "d"].map((id) => anEndpoint(id)));
   const other = mesh.services.open(undefined, "orders");
@@ -110,7 +110,7 @@ test("a hashing policy sends all channels of a process to one endpoint", () => {
   expect(new Set(picked).size).toBe(1);
 });
 
-test("source_hash on a header follows the call's metadata, and spreads calls without it", () => {
+test("source_hash picks the endpoint by the value of the configured gRPC header", () => {
   const { mesh, service } = opened("source_hash");
   mesh.setEndpoints(["a", "b", "c", "d"].map((id) => anEndpoint(id)));
   for (const upstream of mesh.table.upstreams())
@@ -149,7 +149,7 @@ test.each([
     observedMs: 0,
   },
 ] as const)(
-  "the latency recorded for $what is $observedMs ms",
+  "the gRPC balancer records a latency of $observedMs ms for $what",
   ({ respondsMs, endsMs, outcome, observedMs }) => {
     const { clock, mesh, service } = opened("peak_ewma");
     mesh.setEndpoints([anEndpoint("a")]);
@@ -165,7 +165,7 @@ test.each([
   },
 );
 
-test("a closed channel gets no updates, but its open calls can still finish", () => {
+test("a closed gRPC channel gets no endpoint updates, but its open calls can still finish", () => {
   const { clock, mesh, service, changeCount } = opened();
   mesh.setEndpoints([anEndpoint("a")]);
   const a = only(service);
@@ -182,7 +182,7 @@ test.each([
   [undefined, ["b"]],
   ["overload", ["a", "b"]],
 ])(
-  "after repeated call failures with the cause %s, the endpoints %o are not ejected",
+  "repeated gRPC call failures eject an endpoint unless the cause is overload (cause: %s, remaining: %o)",
   (cause, inUse) => {
     const { mesh, service } = opened();
     mesh.setEndpoints([anEndpoint("a"), anEndpoint("b")]);

@@ -40,7 +40,7 @@ export interface ChannelBalancerOptions {
 
 export class ChannelBalancer implements ChannelServices {
   readonly #options: ChannelBalancerOptions;
-  /** The hash key that stands in for a client address. All channels of a process share it, and use the same endpoint. */
+  /** The hash key that replaces a client address. All channels of a process share it, and so pick the same endpoint. */
   readonly #clientKey: number;
 
   constructor(options: ChannelBalancerOptions) {
@@ -179,7 +179,7 @@ class BalancedService implements ChannelService, RoutedCallContext {
     this.#tell();
   }
 
-  /** Reuses objects whose address is unchanged, because connections are tied to them. */
+  /** Rebuilds the endpoint list. Reuses the objects of unchanged addresses, because connections are tied to them. */
   #refresh(): void {
     const former = this.#byLoad;
     this.#byLoad = new Map();

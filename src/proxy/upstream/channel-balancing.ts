@@ -117,7 +117,7 @@ export interface ChannelService {
   /** @returns `undefined` if the service has no routing rules; use `pick` in that case */
   route(request: RouteRequest, path: string): CallRoute | undefined;
 
-  /** Call after the last attempt. */
+  /** Records a call's result. Call it after the last attempt. */
   callEnded(call: EndedCall, route: CallRoute | undefined): void;
 
   whyEmpty(): string;

@@ -3,7 +3,7 @@ import { choosePort, type Destination, portNameFor } from "../../routing/core/po
 import type { Port } from "../../shared/core/instance.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** Returns an instance regardless of weight and priority. Excludes unhealthy ones, and draining ones unless in use. */
+/** Returns the instance with this id, unless it is unhealthy, or draining while other instances take the traffic. */
 export function usableInstance(service: UpstreamService, id: string): EndpointLoad | undefined {
   const load = service.loadOf(id);
   if (load === undefined || !service.allows(load.endpoint)) return undefined;
@@ -21,7 +21,7 @@ export function canReach(service: UpstreamService, { instance, targetPort }: Des
   );
 }
 
-/** Returns the port for a connection of unknown protocol, even from an unusable instance; `undefined` without instances. */
+/** Returns the port for a connection of unknown protocol; `undefined` if the service has no instances at all. */
 export function portForNewConnection(
   service: UpstreamService,
   destination: Destination = {},

@@ -68,7 +68,7 @@ function loadOf(service: UpstreamService, id: string): EndpointLoad {
   return load;
 }
 
-test.each(POLICY_NAMES)("%s avoids an endpoint after one failed connect", (policy) => {
+test.each(POLICY_NAMES)("the policy %s avoids an endpoint after one failed connect", (policy) => {
   const { ejections, suspect, pickedIds, service } = serviceOf("abc", policy);
   expect(pickedIds()).toBe("abc");
   ejections.connectFailed(suspect("b"), "refused");
@@ -95,7 +95,7 @@ test("an ejected endpoint is probed with exponential backoff, and restored when 
   expect(retired).toEqual(["default/orders/b/b-run-1"]);
 });
 
-test("if all endpoints are ejected, all get requests, and the first response triggers the recovery of the others", async () => {
+test("if all endpoints are ejected, all of them still get requests", async () => {
   const { ejections, suspect, pickedIds, pass, alive, clock } = serviceOf("abc");
   for (const id of "abc") ejections.connectFailed(suspect(id), "unreachable");
   expect(pickedIds()).toBe("abc");
@@ -115,7 +115,7 @@ test("a response to a request that began before the ejection does not restore th
   expect(pickedIds()).toBe("a");
 });
 
-test("a suspected endpoint is probed at most once in 5 s", async () => {
+test("an endpoint that may be down is probed at most once in 5 s", async () => {
   const { ejections, suspect, pickedIds, pass, alive, probed } = serviceOf("ab");
   alive.set(1, 0);
   for (const id of "aabb") ejections.suspected(suspect(id));
@@ -125,7 +125,7 @@ test("a suspected endpoint is probed at most once in 5 s", async () => {
   expect(pickedIds()).toBe("a");
 });
 
-test("an endpoint gets a quarter of the connect timeout, unless it is distant or the only one left", async () => {
+test("a nearby endpoint gets only a quarter of the connect timeout if another endpoint is available", async () => {
   const { ejections, suspect, service, pass, alive } = serviceOf("ab");
   const { load } = suspect("b");
   expect(service.limitsFor(load).handshakeTimeoutMs).toBe(250);
@@ -149,7 +149,7 @@ test("an ejected endpoint that turns unhealthy and then healthy is restored imme
   expect(pickedIds()).toBe("ab");
 });
 
-test("a service's only endpoint is never ejected, and no probes run after stop()", async () => {
+test("a service's only endpoint is never ejected", async () => {
   const alone = serviceOf("a");
   alone.ejections.connectFailed(alone.suspect("a"), "refused");
   expect(alone.suspect("a").load.ejection).toBeUndefined();
@@ -174,7 +174,7 @@ test("an unanswered probe does not eject an endpoint that responds to requests m
 test.each([
   [undefined, 1],
   ["slow", 0],
-] as const)("six failures with the verdict %s cause %d ejections", (excuse, ejections) => {
+] as const)("six consecutive failures that are classified as %s cause %d ejections", (excuse, ejections) => {
   const { service, load } = serviceOf("ab").suspect("a");
   for (let i = 0; i < 6; i++) {
     service.begin(load, 0);
@@ -183,7 +183,7 @@ test.each([
   expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
 });
 
-test("without a trial request, a passing health check restores an endpoint, once per outage", async () => {
+test("an ejected endpoint that gets no trial request is restored by passing health checks, but only once per outage", async () => {
   const { service, ejections, suspect, alive, pass, clock } = serviceOf("ab");
   const metadata = new Map([[SOURCE_LABEL, "loopback"]]);
   service.update([{ ...endpointAtPort("a", 1), metadata }, endpointAtPort("b", 2)]);
