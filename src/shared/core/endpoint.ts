@@ -1,7 +1,7 @@
 import type { Address, Locality, Metadata, Port } from "./instance.ts";
 import type { InstanceId, RegistrationId } from "./names.ts";
 
-/** An endpoint's routing state. `suspect` means that its lease ran out during self-preservation; it is still picked. */
+/** An endpoint's routing state. `suspect`: the lease ran out while expiry was suspended. It still gets requests. */
 export type EndpointState = "healthy" | "unhealthy" | "suspect" | "draining";
 
 export type RemovalReason = "deregistered" | "expired" | "superseded" | "evicted";
