@@ -52,7 +52,7 @@ function started(disk: { saved: SavedAgentSnapshot | undefined }) {
   return { clock, watchSource, plane, log };
 }
 
-test("the positions that an agent has seen are saved with its endpoints, and sent to the next server", async () => {
+test("after a restart, an agent tells the server which replication positions it had already seen", async () => {
   const disk: { saved: SavedAgentSnapshot | undefined } = { saved: undefined };
   const { clock, watchSource } = started(disk);
   expect(watchSource.hellos).toMatchObject([{ seen: [] }]);
@@ -65,7 +65,7 @@ test("the positions that an agent has seen are saved with its endpoints, and sen
   expect(started(disk).watchSource.hellos).toMatchObject([{ seen: positions }]);
 });
 
-test("a unix socket endpoint is skipped with one warning until this process registers an instance on it", () => {
+test("a unix socket endpoint is used only after this process has registered an instance on that socket", () => {
   const { watchSource, plane, log } = started({ saved: undefined });
   watchSource.last.welcome();
   const address = { kind: "unix", value: "/run/orders.sock" } as const;

@@ -64,7 +64,7 @@ export interface DataPlaneDependencies extends StreamDependencies {
   readonly lastKnownGood: LastKnownGood;
   /** Signs session tokens. Default: sessions are disabled. */
   readonly signer?: Signer;
-  /** Default: no filters are applied, and guarded rules fail. */
+  /** Without these dependencies, no filters run, and rules that restrict access reject all requests. */
   readonly filters?: FilterDependencies;
   /** Closes the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
@@ -82,7 +82,7 @@ const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "
 export class DataPlane {
   readonly table: ServiceTable;
   readonly path: RequestPath;
-  /** `undefined` without an identity. */
+  /** `undefined` if this process has no mesh identity. */
   readonly security: MeshSecurity | undefined;
   #options: DataPlaneOptions;
   #configured: ReadonlySet<ServiceKey> = new Set();
@@ -210,7 +210,7 @@ export class DataPlane {
     this.security?.start();
     this.#watch.start();
     this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
-      // Reset the counts even while disconnected, because old counts cannot be matched with callers' reports.
+      // Reset the counts even while disconnected, because old counts would not match the callers' current reports.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
       const sent = () =>
@@ -248,7 +248,7 @@ export class DataPlane {
     if (this.#sockets.add(address)) this.table.socketsChanged();
   }
 
-  /** Replaces an instance's existing health check. The registration is kept, and so is an operator's drain. */
+  /** Replaces an instance's health check. The registration and any drain by an operator are kept. */
   changeProbe(key: string, probe: ProbePlan): void {
     this.#probes.set(key, probe);
     const local = this.#located.get(key);
@@ -338,7 +338,7 @@ export class DataPlane {
 
   #findMachineAddress(network: LocalNetwork): void {
     const { keys } = this.path;
-    // Requests may arrive while the name of the control plane is being resolved.
+    // Use a preliminary address, because requests may arrive while the control plane's name is being resolved.
     keys.machineAddress = network.firstAddress?.() ?? keys.machineAddress;
     void machineAddress(this.#options.config.controlPlane, network).then((address) => {
       keys.machineAddress = address;
@@ -363,7 +363,7 @@ export class DataPlane {
     if (probe === undefined) this.#monitor.remove(key);
     else if (changed === undefined) this.#monitor.add(key, probe, state);
     else {
-      // Keep the original probe's host, where the application was found.
+      // Keep the host of the original probe, because the application was found at that host.
       const target = { ...changed.target, host: probe.target.host };
       this.#monitor.add(key, { ...probe, ...changed, target }, state);
     }

@@ -43,8 +43,9 @@ export interface AttemptListener {
   responseBegan(): void;
 
   /**
-   * Called, possibly repeatedly, on the headers of a response whose latency is measured until its end. Balancing uses
-   * the time to first byte, because the duration of a download or WebSocket does not reflect the endpoint's speed.
+   * Called, possibly repeatedly, when the headers of a response arrive whose total duration is measured. Balancing uses
+   * the time to first byte instead, because the duration of a download or WebSocket does not reflect the endpoint's
+   * speed.
    */
   headReceived?(): void;
 
@@ -94,7 +95,7 @@ export type ReasonFlag =
   | "UT"
   /** An endpoint's response is not valid HTTP. */
   | "UP"
-  /** A guard cannot authorise the request, because its keys or its authorisation service are unavailable. */
+  /** A filter cannot authorise the request, because its keys or its authorisation service are unavailable. */
   | "UA"
   /** Too many requests in flight. */
   | "UO"
@@ -131,7 +132,7 @@ export interface OwnResponse {
   readonly reason: ReasonFlag;
   readonly message: string;
   readonly headers: HeaderList;
-  /** Replaces `message` and the default headers, except for gRPC calls, which still receive `message`. */
+  /** A custom body that replaces `message` and the default headers. gRPC calls still receive `message`. */
   readonly body?: Uint8Array;
   /** The rule or limit that rejected the request, in the format of `RequestResult.cause`. */
   readonly by?: string;
@@ -170,10 +171,7 @@ export interface Exchange {
   readonly webStatus?: number | undefined;
   /** Whether the response declares its length, and is therefore not a stream. */
   readonly hasLength: boolean;
-  /**
-   * The time since an HTTP/1.1 client half-closed before the response. It may have disconnected or just finished
-   * sending.
-   */
+  /** How long ago an HTTP/1.1 client half-closed. The client may have disconnected, or only finished sending. */
   readonly halfClosedForMs?: number | undefined;
   readonly grpcStatus?: number | undefined;
   /** Whether a filter in this process sent the request. Default: `false`. */
@@ -186,7 +184,7 @@ export interface Exchange {
   readonly seemsAbandoned?: boolean;
   /** Headers that `reject` and `respond` add, unless the response already has headers with the same names. */
   ownHeaders?: HeaderList | undefined;
-  /** Sent by `reject` and `respond` in place of their message, except to gRPC clients. */
+  /** A custom error page that `reject` and `respond` send instead of their message. gRPC clients do not get it. */
   errorPage?: ErrorPage | undefined;
   /** The request id that a filter has set, which overrides the client's request id. */
   requestId?: string;

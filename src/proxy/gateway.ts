@@ -10,7 +10,7 @@ export interface ExposedRouteRef {
 export interface PublicCertificateFiles {
   readonly cert: string;
   readonly key: string;
-  /** A name or `*.example.com`. Clients that request it get this certificate, regardless of the names it contains. */
+  /** A host name or wildcard. Clients that request this host get the certificate, even if it lists other names. */
   readonly host?: string | undefined;
 }
 

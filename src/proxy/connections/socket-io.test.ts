@@ -28,7 +28,7 @@ test.each(
     { headBytes: 0, partBytes: 100_001 },
   ].flatMap((size) => [0, 37, 250].map((from) => ({ ...size, from }))),
 )(
-  "$headBytes header bytes and $partBytes body bytes from offset $from arrive intact when the kernel's buffer is full",
+  "writeBorrowedBytes delivers all data through a full socket (head $headBytes, body $partBytes, offset $from)",
   async (size) => {
     const { client, accepted } = await connected();
     const lent = Buffer.alloc(size.from + size.partBytes);
@@ -44,7 +44,7 @@ test.each(
   },
 );
 
-test("writes to an idle socket bypass its stream, but errors are still emitted", async () => {
+test("a direct write to a socket's file descriptor still emits an error if the peer has reset the connection", async () => {
   const { client, accepted } = await connected();
   expect(writeReusableBytes(accepted, Buffer.from("hello"))).toBe(true);
   expect(String(await once(client, "data"))).toBe("hello");
@@ -56,7 +56,7 @@ test("writes to an idle socket bypass its stream, but errors are still emitted",
   ]);
 });
 
-test("this Node version lets accepted sockets read into one shared buffer", async () => {
+test("readBorrowedBytes reuses one buffer for all reads on this Node version", async () => {
   const { client, accepted } = await connected();
   const buffers: ArrayBufferLike[] = [];
   readBorrowedBytes(accepted, (bytes) => buffers.push(bytes.buffer));
@@ -67,7 +67,7 @@ test("this Node version lets accepted sockets read into one shared buffer", asyn
   expect(buffers[0]).toBe(buffers[1]);
 });
 
-test("a socket reader keeps bytes in order across a pause and a handover, and detects a reset while paused", async () => {
+test("a socket reader keeps bytes in order when it is paused, resumed and stopped", async () => {
   const { client, accepted } = await connected();
   let text = "";
   const stop = readBorrowedBytes(accepted, (bytes) => {

@@ -60,6 +60,6 @@ function useSharedBuffer(socket: Internals, direct: (bytes: Buffer) => boolean):
   if (socket[BUFFER] === null) socket._handle.useUserBuffer(READ_BUFFER.whole);
   socket[BUFFER] = READ_BUFFER.whole;
   socket[CALLBACK] = (length: number) => direct(READ_BUFFER.first(length));
-  // Use the stream's `pause`. With `onread`, the socket's `pause` stops all reads and would miss a disconnect.
+  // Use Duplex's `pause`. With `onread`, the socket's own `pause` stops all reads and would miss a disconnect.
   (socket as Duplex).pause = Duplex.prototype.pause;
 }

@@ -4,7 +4,7 @@ import { writeLatin1 } from "../http1-parser/latin1.ts";
 import { BlockPool, sharedBlockPool } from "../relay/block-pool.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
-/** The size up to which head and body are joined before writing. Equals Node's own stack buffer. */
+/** The size up to which head and body are joined before writing. Node's own write buffer has the same size. */
 const MAX_TEXT_BYTES = 16 * 1024;
 
 /** Large enough for the bytes of one read plus HTTP headers. */
@@ -12,7 +12,7 @@ const BUFFER_BYTES = 128 * 1024;
 
 const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
 
-/** Caches `fd`, a slow native getter. This is safe because a handle keeps its descriptor until the socket drops it. */
+/** The key for caching a handle's `fd`, which is a slow native getter. A handle in use never changes its `fd`. */
 const DESCRIPTOR = Symbol("descriptor");
 
 interface Handle {
@@ -20,7 +20,7 @@ interface Handle {
   [DESCRIPTOR]?: number;
 }
 
-/** Buffer pools by ascending size. `spare` is reused once the kernel has copied its bytes, usually at once. */
+/** Buffer pools, smallest first. `spare` is a buffer that can be reused, because the kernel has copied its bytes. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
   { pool: sharedBlockPool },
   { pool: new BlockPool(BUFFER_BYTES) },
@@ -76,7 +76,7 @@ function sendNow(socket: Socket, head: string, part: Buffer, from: number): numb
   }
 }
 
-/** Joins `head` and `part` in `JOINED`, from offset `from`. `head` overwrites the skipped bytes. @returns the length */
+/** Copies `head`, then `part` from offset `from`, into `JOINED` at offset `from`. @returns the combined length */
 function join(head: string, part: Buffer, from: number): number {
   if (part.length > 0) JOINED.whole.set(part, head.length);
   writeLatin1(JOINED.whole, head, from);

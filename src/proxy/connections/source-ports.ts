@@ -3,8 +3,8 @@ import { errorParts } from "../../shared/network/error-text.ts";
 
 /**
  * Chooses local ports for connections with a source address. Node binds such a socket before connecting, so Linux
- * reserves the port until a minute after the close. A socket that binds the port explicitly can reuse it at once, so
- * port usage depends on the number of open connections, not on the rate of new ones.
+ * reserves the port for a minute after the socket closes. Binding the port explicitly reuses it at once. Port usage
+ * then depends on the number of open connections, not on the rate of new connections.
  */
 export class SourcePorts {
   /** Free ports by source address. The oldest is reused first, because its peer has had the most time to close. */
@@ -18,7 +18,7 @@ export class SourcePorts {
     return port;
   }
 
-  /** Frees the socket's port when the socket closes. A port that failed to connect is not used again. */
+  /** Makes the socket's local port reusable once the socket closes, unless the connection attempt failed. */
   follow(address: string, socket: Socket): void {
     socket.once("connect", () => {
       const { localPort } = socket;

@@ -2,7 +2,7 @@ import { setImmediate as endOfTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { WriteBatch } from "./write-batch.ts";
 
-test("writes are batched only while each event loop turn has several, and every write is flushed once", async () => {
+test("WriteBatch defers writes only while an event loop turn has several writes", async () => {
   const batch = new WriteBatch();
   const deferredOf = async (count: number) => {
     let left = count;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 
-test("the concurrency limit falls when requests are shed, grows while it is reached, and is lifted when unused", () => {
+test("the concurrency limit falls after overload rejections, and recovers afterwards", () => {
   const limit = new ConcurrencyLimit();
   expect(limit.allows(5_000)).toBe(true);
   for (let inFlight = 300; inFlight > 200; inFlight--) limit.requestShed(inFlight);
@@ -14,7 +14,7 @@ test("the concurrency limit falls when requests are shed, grows while it is reac
   expect(limit.isActive).toBe(false);
 });
 
-test("shedding never lowers the concurrency limit below its minimum", () => {
+test("overload rejections never lower the concurrency limit below its minimum", () => {
   const limit = new ConcurrencyLimit();
   limit.requestShed(1);
   expect(limit.allows(31)).toBe(true);

@@ -18,7 +18,7 @@ export class ConcurrencyLimit {
     return inFlight < this.#limit;
   }
 
-  /** Lowers the limit so that no new request replaces the shed one. @param inFlight includes the shed request */
+  /** Lowers the limit, so that no new request replaces a shed request. @param inFlight includes the shed request */
   requestShed(inFlight: number): void {
     this.#limit = Math.max(MIN_LIMIT, Math.min(this.#limit, inFlight) - 1);
     this.#wasReached = true;
@@ -28,7 +28,7 @@ export class ConcurrencyLimit {
     this.#limit = Number.POSITIVE_INFINITY;
   }
 
-  /** Probes for more capacity, or ends the limit after a second in which it was not needed. */
+  /** Raises the limit if it was reached during the last second, and otherwise removes the limit. */
   secondPassed(): void {
     this.#limit *= this.#wasReached ? GROWTH_PER_SECOND : Number.POSITIVE_INFINITY;
     this.#wasReached = false;

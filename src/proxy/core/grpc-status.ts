@@ -54,7 +54,7 @@ const NAMES = [
   "UNAUTHENTICATED",
 ];
 
-/** Such as `UNAVAILABLE` for 14. Unrecognized codes give `UNKNOWN`. */
+/** Returns the name of a gRPC code, such as `UNAVAILABLE` for 14. Unrecognized codes give `UNKNOWN`. */
 export function grpcStatusName(code: number): string {
   return NAMES[code] ?? "UNKNOWN";
 }

@@ -36,7 +36,7 @@ test.each([
   { timeoutMs: 10_000, elapsedMs: 9_800, outcome: "cancelled" },
   { timeoutMs: 10_000, elapsedMs: 12_000, outcome: "failure" },
 ] as const)(
-  "a client with a $timeoutMs ms timeout that disconnects after $elapsedMs ms counts as $outcome",
+  "a client that disconnects after waiting $elapsedMs ms of its $timeoutMs ms timeout counts as $outcome",
   ({ timeoutMs, elapsedMs, outcome }) => {
     expect(outcomeOfAttempt("client-gone", 0, timeoutMs, elapsedMs)).toBe(outcome);
   },

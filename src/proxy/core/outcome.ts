@@ -86,7 +86,7 @@ export function outcomeOfAttempt(
     case "responded":
       return outcomeOfStatus(status);
     case "client-gone":
-      // gRPC clients cancel at their deadline instead of waiting for the agent to report it.
+      // A disconnect at the deadline is a failure, because gRPC clients cancel instead of waiting for an error.
       return isDeadlineOver(timeoutMs, elapsedMs) ? "failure" : "cancelled";
     case "no-socket":
     case "client-slow":
@@ -99,10 +99,10 @@ export function outcomeOfAttempt(
   }
 }
 
-/** The client's timer may fire this much earlier than the agent's, because of network latency. */
+/** A client's deadline may expire this much earlier than the agent's copy of it, because of network latency. */
 const DEADLINE_JITTER_MS = 5;
 
-/** gRPC's C core (Python, C++) sends a timeout of up to 1 % more than it waits. Source: its timeout_encoding.cc. */
+/** gRPC's C core (Python, C++) announces a timeout up to 1 % longer than it waits. Source: timeout_encoding.cc. */
 const DEADLINE_ROUNDING = 0.01;
 
 export function isDeadlineOver(timeoutMs: number, elapsedMs: number): boolean {

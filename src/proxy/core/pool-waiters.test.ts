@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { PoolWaiters } from "./pool-waiters.ts";
 
-test("late calls are sent after fresh ones, unless they were cancelled", () => {
+test("a call that has waited too long is sent after newer calls", () => {
   const waiters = new PoolWaiters<{ id: number; yieldsToNewer(): boolean }>(() => 0);
   const cancelled = { id: 0, yieldsToNewer: () => true };
   waiters.add(cancelled);

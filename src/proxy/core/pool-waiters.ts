@@ -6,14 +6,14 @@ export interface Waiter {
 const LONG_WAIT_MS = 250;
 
 /**
- * HTTP requests carry no deadline, so long waits count as late only after several waiting requests were cancelled. This
- * congestion mode expires by itself, because reordering causes failures that FIFO order might avoid.
+ * After `losses` waiting requests were cancelled within `withinMs`, long-waiting HTTP requests go last, although they
+ * have no deadline. This lasts only `forMs`, because reordering causes failures that FIFO order might avoid.
  */
 const CONGESTION = { losses: 8, withinMs: 1_000, forMs: 5_000 };
 
 /**
- * The requests that wait in a pool. In strict order of arrival, a pool under lasting overload would send each request just before
- * its client gives up, and none would succeed. Late requests are therefore sent only when no other request waits.
+ * The queue of requests that wait for a pool's connection. Under lasting overload, FIFO order would send each request
+ * just before its client gives up. Requests that have waited long are therefore sent only when no newer request waits.
  */
 export class PoolWaiters<Item extends Waiter> {
   readonly #nowMs: () => number;

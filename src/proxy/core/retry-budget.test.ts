@@ -9,7 +9,7 @@ function withdrawAll(budget: RetryBudget, nowMs: number): number {
 }
 
 describe("retry budget", () => {
-  test("the retry budget of an idle service allows ten retries per second of its window", () => {
+  test("without any requests, the default retry budget allows 100 retries", () => {
     expect(withdrawAll(new RetryBudget(), 0)).toBe(100);
   });
 
@@ -30,20 +30,20 @@ describe("retry budget", () => {
     expect(withdrawAll(budget, 30_000)).toBe(10);
   });
 
-  test("a retry budget of 0 percent without a reserve allows no retries", () => {
+  test("a retry budget of 0 percent with no minimum allows no retries", () => {
     const budget = new RetryBudget({ percent: 0, minPerSecond: 0, ttlMs: 10_000 });
     for (let i = 0; i < 1_000; i++) budget.deposit(i);
     expect(budget.tryWithdraw(1_000)).toBe(false);
   });
 
-  test("the retry budget works with a large start time, and refills after the clock jumps ahead", () => {
+  test("the retry budget refills after the clock jumps far ahead", () => {
     const budget = new RetryBudget({ percent: 20, minPerSecond: 10, ttlMs: 10_000 });
     budget.deposit(5e9);
     expect(withdrawAll(budget, 5e9)).toBe(100);
     expect(withdrawAll(budget, 9e9)).toBe(100);
   });
 
-  test("retries never exceed a fifth of the requests plus the reserve", () => {
+  test("retries never exceed 20 % of the requests plus the minimum per second", () => {
     const steps = fc.array(fc.record({ afterMs: fc.nat(3_000), requests: fc.nat(50) }), {
       maxLength: 40,
     });

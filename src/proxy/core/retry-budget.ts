@@ -12,21 +12,21 @@ export interface RetryBudgetOptions {
   readonly ttlMs: number;
 }
 
-/** 20 % hides the failure of one endpoint in five, and caps the extra load of a full outage at a fifth. */
+/** A 20 % budget covers the failure of one endpoint in five, and adds at most 20 % load during a full outage. */
 export const DEFAULT_RETRY_BUDGET: RetryBudgetOptions = {
   percent: 20,
   minPerSecond: 10,
   ttlMs: 10_000,
 };
 
-/** The window slides in this many steps: an error of 10 % is good enough for a budget. */
+/** The number of time slices in the sliding window. The resulting error of 10 % is acceptable for a budget. */
 const SLICES = 10;
 
-/** Requests deposit, retries withdraw; deposits older than `ttlMs` expire. */
+/** A retry budget. Each request earns part of a retry, and each retry spends one. Earnings expire after `ttlMs`. */
 export class RetryBudget {
   #options: RetryBudgetOptions;
   readonly #sliceMs: number;
-  /** Deposits minus withdrawals by slice of time, in hundredths of a retry. */
+  /** The budget earned minus the budget spent in each time slice, in hundredths of a retry. */
   readonly #slices = new Float64Array(SLICES);
   #sum = 0;
   /** The index of the newest time slice; negative before the first use. */

@@ -19,7 +19,7 @@ test.each([
   [{ exp: 70 }, "has expired"],
   [{ nbf: 131 }, "is not valid yet"],
   [{ nbf: "0" }, "is not valid yet"],
-])("a token with the claims %o is checked at second 100 with 30 s of allowed clock skew", (claims, why) => {
+])("whyTokenInvalid validates the claims %o, allowing 30 s of clock skew", (claims, why) => {
   expect(whyTokenInvalid({ ...GOOD, ...claims }, RULE, 100_000, 30_000)).toBe(why);
 });
 
@@ -32,7 +32,7 @@ test.each([
   ["https://a.example/id", { "https://a.example/id": true }, "true"],
   ["a.b.c.d", { a: { b: {}, "b.c": { d: 1 } } }, "1"],
   ["constructor.name", {}, ""],
-])("the claim %s of %o is encoded as a safe header value", (name, claims, text) => {
+])("the JWT claim %s in %o is encoded as a safe header value", (name, claims, text) => {
   expect(claimText(claims, name)).toBe(text);
 });
 
@@ -45,6 +45,6 @@ test.each([
   ["roles", [["a"]], "a", false],
   ["verified", true, "true", true],
   ["verified", undefined, "undefined", false],
-])("the claim %s with the value %j satisfies the requirement %j: %s", (name, value, required, isMet) => {
+])("hasRequiredClaim for the claim %s with the value %j and the requirement %j returns %s", (name, value, required, isMet) => {
   expect(hasRequiredClaim({ [name]: value }, name, required)).toBe(isMet);
 });

@@ -3,7 +3,7 @@ import type { ClaimRequirement, ClaimValue, JwtSpec } from "../../routing/core/f
 /** The payload of a JSON Web Token with a verified signature. */
 export type Claims = Readonly<Record<string, unknown>>;
 
-/** These claims hold a list as words separated by spaces. Source: RFC 8693, 4.2, and the `scp` of Microsoft Entra. */
+/** The claims whose value is a space-separated list. Source: RFC 8693, 4.2, and Microsoft Entra (`scp`). */
 export const SCOPE_CLAIMS: readonly string[] = ["scope", "scp"];
 
 /**

@@ -14,7 +14,7 @@ export interface FilterHttpRequest {
 
 export interface FilterCallResponse {
   readonly status: number;
-  /** Excludes framing headers such as `content-length`. */
+  /** The headers, without framing headers such as `content-length`. */
   readonly headers: HeaderList;
   readonly body: Uint8Array;
 }

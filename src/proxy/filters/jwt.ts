@@ -23,7 +23,7 @@ const DEFAULT_REFRESH = "5m";
 
 const DEFAULT_SKEW = "30s";
 
-/** The size of the key set cache, which survives Route changes. Rules keep using a key set that was evicted. */
+/** The maximum number of key sets cached across Route changes. A rule keeps using its key set after an eviction. */
 const MAX_KEY_SETS = 64;
 
 const keySets = new WeakMap<FilterRuntime, Map<string, SigningKeyCache>>();

@@ -11,7 +11,7 @@ import type {
   VerifyingKeys,
 } from "./filter-dependencies.ts";
 
-/** How long cached keys stay valid while the key server is down. Saved endpoints have the same limit. */
+/** How long cached keys stay valid while the key server is down. Endpoints saved on disk have the same limit. */
 export const MAX_KEY_AGE_MS = 24 * 3_600_000;
 
 /** Limits the download rate, because clients control key ids and each unknown id triggers a download. */
@@ -21,8 +21,8 @@ const DOWNLOAD_BURST = 3;
 const LIMITS = { timeoutMs: 3_000, maxBodyBytes: 1_024 * 1_024 };
 
 /**
- * The most requests that may wait for a key download; further requests use the cached keys. Like the limit per service,
- * it is half of the process's in-flight limit.
+ * The maximum number of requests that may wait for a key download. Further requests use the cached keys. The value is
+ * half of the process's in-flight limit, as is the request limit per service.
  */
 const MAX_WAITING = 5_000;
 
@@ -220,7 +220,7 @@ export class SigningKeyCache {
     if (Number.isNaN(serverMs)) return;
     this.#serverOffsetMs = serverMs - clock.nowMs();
     const aheadMs = clock.wallMs() - serverMs;
-    // A cached response (with Age) may have an old Date, so it can only show that the local clock is behind.
+    // A cached response (with Age) has an old Date, which can prove only that the local clock is behind.
     const isWrong = (header("age") === "" ? Math.abs(aheadMs) : -aheadMs) > MAX_CLOCK_OFFSET_MS;
     if (isWrong && !this.#isClockWrong)
       log.warn(

@@ -34,7 +34,7 @@ export class BodyFraming {
     return this.#chunks?.contentBytes ?? this.length;
   }
 
-  /** Trailers of a chunked body as complete lines; `""` without any. */
+  /** The trailer lines of a chunked body; `""` if there are none. */
   get trailers(): string {
     return this.#chunks?.trailers.slice(0, -2) ?? "";
   }

@@ -21,7 +21,7 @@ function read(bytes: Buffer, cuts: readonly number[] = [], isRequest = true) {
   return { body, end: at, isDone: scanner.isDone, fault: scanner.fault };
 }
 
-test("a body ends after its last chunk and its trailers", () => {
+test("a chunked body ends after its last chunk and its trailers", () => {
   const text = '5\r\nhello\r\n00A;x="y"\r\n 123456789\r\n0\r\nX-Sum: 7\r\nX-Note:\r\n\r\n';
   expect(read(bytesOf(`${text}GET /`))).toEqual({
     body: "hello 123456789",
@@ -64,7 +64,7 @@ test.each([
   expect(isDone).toBe(false);
 });
 
-test("responses may have trailers that requests may not, but never a Content-Length trailer", () => {
+test("a response may have a Cookie trailer, but not a Content-Length trailer", () => {
   const cookie = bytesOf("0\r\nSet-Cookie: a=b\r\nCookie: a\r\n\r\n");
   expect(read(cookie, [], false)).toMatchObject({ isDone: true, fault: "" });
   expect(read(cookie).fault).toContain("Cookie cannot be a trailer");

@@ -93,7 +93,7 @@ export class HeadFieldReader {
     return (spaces === 0 || isOneSpace) && this.valueEnd + 2 === this.lineEnd;
   }
 
-  /** @param name in lower case */
+  /** Whether the current field has this name, ignoring case. @param name in lower case */
   is(name: string): boolean {
     if (this.nameEnd - this.lineStart !== name.length) return false;
     for (let at = 0; at < name.length; at++) {

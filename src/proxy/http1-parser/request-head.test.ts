@@ -25,7 +25,7 @@ const FORWARDED = [
   "x-forwarded-host: a.weir",
 ];
 
-test("all end-to-end headers are forwarded unchanged and in order", () => {
+test("all end-to-end request headers are forwarded unchanged and in order", () => {
   const own = [
     "X-b: 1",
     "Cookie: a=b; c",
@@ -51,7 +51,7 @@ test.each([
   { lines: ["Transfer-Encoding: Chunked"], arrives: ["transfer-encoding: chunked"] },
   { lines: ["Content-Length:  2", "X-A: 1"], arrives: ["X-A: 1", "content-length: 2"] },
   { lines: ["Expect: 100-continue"], arrives: ["Expect: 100-continue"] },
-])("the headers $lines are forwarded as $arrives", ({ lines, arrives }) => {
+])("the request headers $lines are forwarded as $arrives", ({ lines, arrives }) => {
   const all = passedOn(["GET /x HTTP/1.1", "Host: a.weir", ...lines]);
   expect(all.slice(2)).toEqual([...arrives, ...FORWARDED]);
 });
@@ -66,7 +66,7 @@ test.each([
   { lines: ["Connection: Upgrade", "Upgrade: TLS/1.2,"], arrives: "" },
   { lines: ["Upgrade: websocket"], arrives: "" },
   { lines: ["Connection: Upgrade", "Upgrade: x", "Content-Length: 1"], arrives: "" },
-])("the upgrade headers $lines are forwarded as '$arrives'", ({ lines, arrives }) => {
+])("a request with the headers $lines is forwarded with the upgrade header '$arrives'", ({ lines, arrives }) => {
   const all = passedOn(["GET /x HTTP/1.1", "Host: a.weir", ...lines]);
   const upgradeHeaders = all.filter((line) => /^(?:upgrade|http2-settings):/i.test(line));
   expect(upgradeHeaders).toEqual(arrives === "" ? [] : [arrives]);
@@ -89,7 +89,7 @@ test("X-Forwarded-* headers from earlier proxies are kept and extended", () => {
   ]);
 });
 
-test("`TE: trailers` is forwarded", () => {
+test("a request's `TE: trailers` header is forwarded", () => {
   const lines = passedOn(["GET /x HTTP/1.1", "Host: a.weir", "TE: gzip, trailers"]);
   expect(lines.slice(-2)).toEqual(["te: trailers", "connection: te"]);
 });

@@ -14,7 +14,7 @@ import type { Refusal } from "./refusal.ts";
 
 export interface HeadFault {
   readonly status: number;
-  /** The rest of a sentence that begins with "Bad request: ". */
+  /** The error description. It completes a sentence that begins with "Bad request: ". */
   readonly message: string;
 }
 

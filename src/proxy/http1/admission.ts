@@ -55,7 +55,7 @@ export function badRequest({ status, message }: HeadFault): Refusal {
   return { status, reason: "BR", message: `Bad request: ${message}.` };
 }
 
-/** `OPTIONS *` refers to the server as a whole. Source: RFC 9112, 3.2.4. */
+/** Parses the request target. `OPTIONS *` refers to the server as a whole. Source: RFC 9112, 3.2.4. */
 function targetOf({ method, target, host }: HeadForAdmission): RequestTarget | string {
   if (method === "CONNECT") return connectTarget(target);
   if (method !== "OPTIONS" || target !== "*") return requestTarget(target, host);

@@ -208,7 +208,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
     if (isRelayed) this.#context.client.cut(isUndelimited);
     const isTruncated = isRelayed && end !== "client-gone";
     this.#end(isTruncated ? "truncated" : end, isRelayed ? status : 0, detail);
-    // The client has closed its sending side, and gets no response.
+    // The client has half-closed and gets no response, so close the connection.
     if (end === "client-gone") this.#context.client.close();
   }
 
@@ -246,7 +246,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
         this.#enter("relaying", this.#limits.idleTimeoutMs);
         return;
       case "complete":
-        // Finish unless more of the body will come. An HTTP/2 stream needs no more body once its response is complete.
+        // Finish unless more of the request body is expected. An HTTP/2 stream expects none after a complete response.
         if (upload.isComplete || client.isGone || (head.expectsContinue && !upload.isBegun)) {
           this.#finish();
         } else this.#enter("uploading", this.#timeoutMs);
@@ -269,7 +269,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
     }
   }
 
-  /** Idle timeout: either the client does not read, or the endpoint does not send. */
+  /** Handles an idle timeout, caused by a client that does not read or an endpoint that does not send. */
   #stalled(): void {
     const { client } = this.#context;
     const { isUndelimited, status } = this.response;

@@ -284,7 +284,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientRelay {
     this.#isLast = !head.keepsConnection;
     const exchange = new Http1Exchange(this.#context.pools, this, head, target);
     this.#exchange = exchange;
-    // Take the body bytes that arrived with the head first, so that both are sent together.
+    // Consume the body bytes that arrived with the head first, so that head and body are sent together.
     const next = exchange.take(bytes, headEnd);
     startRequest(this.#context.admission.requests, handler, exchange);
     return next;

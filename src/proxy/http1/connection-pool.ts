@@ -40,7 +40,7 @@ const MAX_IDLE_SWEEPS = 4;
 /** Upper limit for the timeout in an endpoint's Keep-Alive header. */
 const MAX_KEEP_ALIVE_SECONDS = 60;
 
-/** The number of sweeps without connection reuse, after an endpoint closed a connection right after one response. */
+/** For how many one-second sweeps connections are not reused after an endpoint closed one after its first response. */
 const DISTRUST_SWEEPS = 60;
 
 /**
@@ -49,7 +49,7 @@ const DISTRUST_SWEEPS = 60;
  */
 const MAX_HANDSHAKES = 16;
 
-/** How often a full pool exempts long-lived streams from its limit. Much shorter than the connect timeout. */
+/** How often a full pool looks for long-lived streams to exempt from its limit. Far below the connect timeout. */
 const STREAM_CHECK_MS = 50;
 
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
@@ -73,11 +73,11 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   #connecting = 0;
   /** When the connection limit last prevented a new connection. */
   #fullAtMs = Number.NEGATIVE_INFINITY;
-  /** Remaining sweeps in which connections are not reused. */
+  /** The number of one-second sweeps for which connections are still not reused. */
   #distrustSweeps = 0;
   #isRetired = false;
   #streamCheck: NodeJS.Timeout | undefined;
-  /** Limits of the latest request, because settings may change. */
+  /** The limits of the latest request. They are updated per request, because the service's settings may change. */
   #limits: AttemptLimits | undefined;
 
   readonly #tls: PoolTls | undefined;
@@ -196,7 +196,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     if (this.#longLived.delete(connection) || this.#shared.delete(connection)) return;
     const index = this.#idle.indexOf(connection);
     if (index >= 0) this.#idle.splice(index, 1);
-    // Some servers close after every response without announcing it, which would fail the next request.
+    // Some servers close the connection after every response without saying so. Reuse would fail the next request.
     const { isEnded, answeredCount, idleSweeps } = connection;
     if (isEnded && answeredCount === 1 && idleSweeps === 0) this.#distrustSweeps = DISTRUST_SWEEPS;
     if (!connection.isConnected) this.#connectFailed(connection, error);
@@ -207,7 +207,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     this.#connecting--;
     // The endpoint is only busy, so waiting requests may still get an open connection before they time out.
     if (connection.timedOutWhileBusy) return;
-    // Fail one waiter, as each has its own pending connection. If this connection was to be multiplexed, fail all.
+    // Fail one waiter, or all waiters if this connection was to be multiplexed and would have served them all.
     const isForAll = this.#mayShare && "encrypted" in connection.socket;
     const failed = isForAll ? this.#waiting.takeAll() : [this.#waiting.takeNext()];
     const why = error ?? new Error("the connection was closed before it was open");

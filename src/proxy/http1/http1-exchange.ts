@@ -154,7 +154,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
     const pool = this.#pools.forRequest(target, head.upgrade);
     client.idleTimeoutMs = limits.idleTimeoutMs;
-    // At an inbound listener, the caller's agent has already waited for the half-close grace period.
+    // An inbound listener forwards a half-close at once, because the caller's agent has already delayed it.
     if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;
     this.#attempt = new Http1Attempt(this, pool, limits, headText, timeoutMs, listener);
     this.#attempt.response.changes = route.changes?.response;
@@ -199,7 +199,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
 
   #refuse(refusal: Refusal): void {
     const { client } = this;
-    // Closes the connection rather than read the rest of the body.
+    // Close the connection instead of reading the rest of the body.
     const isLast = !this.upload.isComplete;
     const headers = withDefaultHeaders(refusal.headers ?? [], this.ownHeaders);
     client.refuse({ ...refusal, headers, page: this.errorPage }, isLast, this.head.isHead);

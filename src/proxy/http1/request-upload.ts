@@ -7,7 +7,7 @@ import { MAX_REPLAYED_BYTES, ReplayBuffer } from "./replay-buffer.ts";
 /** A client's request body. It is forwarded as it arrives, and kept for retries while it is short. */
 export class RequestUpload {
   canReplay = true;
-  /** Whether bytes wait because the endpoint does not read. */
+  /** Whether body bytes are queued, because the endpoint is not reading. */
   isHeldBack = false;
   maxBytes = Number.POSITIVE_INFINITY;
   readonly pace = new UploadRateMonitor();

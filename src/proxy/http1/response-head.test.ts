@@ -7,7 +7,7 @@ function read(lines: readonly string[], request: Partial<ResponseRequestInfo> = 
   return new ResponseHead(`${lines.join("\r\n")}\r\n\r\n`, { ...GET, ...request });
 }
 
-test("all end-to-end headers are forwarded unchanged", () => {
+test("all end-to-end response headers are forwarded unchanged", () => {
   const lines = [
     "HTTP/1.0 299 So \xe4 lala",
     "X-b: 1",
@@ -63,7 +63,7 @@ test("a response without a reason phrase is valid", () => {
   expect(read(["HTTP/1.1 200", "Content-Length: 0"]).fault).toBe("");
 });
 
-test("an endpoint's Keep-Alive timeout is read", () => {
+test("the response parser reads the timeout from an endpoint's Keep-Alive header", () => {
   const lines = ["HTTP/1.1 200 OK", "Content-Length: 0", "Keep-Alive: timeout=7, max=100"];
   expect(read(lines).keepAliveSeconds).toBe(7);
 });

@@ -110,7 +110,7 @@ export class ResponseHead {
     this.lines += text.slice(runStart, end) + this.#respelled;
   }
 
-  /** Whether the response may have fields about a body. Source: RFC 9110, 8.6, and RFC 9112, 6.1. */
+  /** Whether the status allows Content-Length or Transfer-Encoding. Source: RFC 9110, 8.6, and RFC 9112, 6.1. */
   get #hasFraming(): boolean {
     return this.status >= 200 && this.status !== 204;
   }

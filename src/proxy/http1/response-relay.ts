@@ -40,15 +40,15 @@ export interface RelayedRequest extends ResponseRequestInfo {
 }
 
 /**
- * State of a response:
+ * The state of a response:
  * - `awaited`: the head is incomplete.
  * - `held`: a short response is incomplete and held back, so that the request can still be retried.
- * - `relaying`, `complete`: the client has received a part, or everything.
+ * - `relaying`, `complete`: the client has received a part of the response, or all of it.
  * - `switched`: both sides continue in another protocol.
- * - `not-sent`: an agent beside the endpoint could not connect to it; the client has received nothing.
- * - `dropped`: a rule retries its status; the client has received nothing.
+ * - `not-sent`: the endpoint's agent could not connect to the endpoint; the client has received nothing.
+ * - `dropped`: a rule retries responses with this status; the client has received nothing.
  * - `invalid`: the response cannot be forwarded, and the client has received nothing; `fault` says why.
- * - `broken`: the same, after the client has received a part.
+ * - `broken`: like `invalid`, but the client has already received a part.
  */
 export type ResponseRelayState =
   | "awaited"
@@ -134,7 +134,7 @@ export class ResponseRelay {
     else this.#readHead(input);
   }
 
-  /** The endpoint has closed its sending side. */
+  /** Called when the endpoint has closed its sending side. */
   ended(): void {
     if (this.state !== "relaying" || this.#body.kind !== "until-close") return;
     if (!this.#request.isOld) this.#sink.write("0\r\n\r\n");
@@ -250,7 +250,7 @@ export class ResponseRelay {
     return this.changes === undefined ? head.completedBy(ending) : this.#changed(lines) + ending;
   }
 
-  /** @param lines the status line, which is never changed, and the fields */
+  /** Applies a rule's header changes. @param lines the status line, which stays unchanged, and the header lines */
   #changed(lines: string): string {
     if (this.changes === undefined) return lines;
     const changed = applyHeaderLineChanges(lines, this.changes);

@@ -19,7 +19,7 @@ export class MirroredRequest implements RequestCopy, Http1ExchangeClient {
   idleTimeoutMs = 0;
   readonly #exchange: DrivenExchange;
 
-  /** @param origin the original request's client. @param body with its HTTP/1.1 framing */
+  /** @param origin the client of the original request @param body the request body, including its HTTP/1.1 framing */
   constructor(
     origin: Pick<Http1ExchangeClient, "address" | "scheme">,
     open: (client: Http1ExchangeClient) => DrivenExchange,

@@ -5,7 +5,7 @@ import type { Http1ExchangeClient } from "./exchange-client.ts";
 /** Copies bytes between a client and an endpoint after an upgrade, until both have closed or the idle timeout passes. */
 export class UpgradeTunnel implements ConnectionUser {
   readonly meter: ConnectionMeter;
-  /** Whether bytes wait because the endpoint does not read. */
+  /** Whether bytes for the endpoint are queued, because the endpoint is not reading. */
   isBlocked = false;
   readonly #client: Http1ExchangeClient;
   readonly #connection: RequestCarrier;
@@ -28,7 +28,7 @@ export class UpgradeTunnel implements ConnectionUser {
     client.timer.start(client.idleTimeoutMs);
   }
 
-  /** @param bytes from the client. */
+  /** Forwards bytes from the client to the endpoint. */
   send(bytes: Buffer): void {
     this.meter.sent(bytes);
     this.#client.timer.start(this.#client.idleTimeoutMs);
@@ -61,7 +61,7 @@ export class UpgradeTunnel implements ConnectionUser {
     this.#isOpen = false;
     this.meter.closing(error === undefined ? "instance" : "reset");
     this.#ended();
-    // The client must see a failure, not an orderly end.
+    // After an error, abort the client's connection, so that the client does not see a normal end.
     if (error === undefined) this.#client.close();
     else this.#client.cut(true);
   }
@@ -71,7 +71,7 @@ export class UpgradeTunnel implements ConnectionUser {
     this.#connection.end();
   }
 
-  /** Closes both connections at once: the client has left, or the idle timeout has passed. */
+  /** Closes both connections immediately, after a client disconnect or an idle timeout. */
   cut(event: CloseEvent): void {
     this.meter.closing(event);
     this.#connection.destroy();

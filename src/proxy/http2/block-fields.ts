@@ -14,7 +14,7 @@ export function* headerBlockFields(
   while (reader.next()) yield [reader.name.text, reader.value];
 }
 
-/** The size that SETTINGS_MAX_HEADER_LIST_SIZE limits. */
+/** Returns the size of the decoded headers, as SETTINGS_MAX_HEADER_LIST_SIZE counts it. */
 export function headerListBytes(block: Buffer): number {
   let bytes = 0;
   for (const [name, value] of headerBlockFields(block))
@@ -22,7 +22,7 @@ export function headerListBytes(block: Buffer): number {
   return bytes;
 }
 
-/** The block must not use the HPACK dynamic table. */
+/** Applies a rule's header changes to a block. The block must not use the HPACK dynamic table. */
 export function applyHeaderBlockChanges(
   block: Buffer,
   { removed, added, leading }: HeaderChanges,

@@ -26,6 +26,6 @@ test.each([
   { what: "a body that is too short", left: 1, isEnd: true, isWrong: true },
   { what: "a body that is too long", left: -1, isEnd: false, isWrong: true },
   { what: "no announced length", left: UNKNOWN_LENGTH, isEnd: true, isWrong: false },
-])("isBodyLengthMismatch for $what returns $isWrong", ({ left, isEnd, isWrong }) => {
+])("the Content-Length check of $what reports a mismatch: $isWrong", ({ left, isEnd, isWrong }) => {
   expect(isBodyLengthMismatch(left, isEnd)).toBe(isWrong);
 });

@@ -72,7 +72,7 @@ function request(id: number, method = "GET", path = "/"): Frame {
 /** A frame that causes a protocol error, which closes the connection. */
 const FAULT: Frame = { type: PUSH_PROMISE, flags: 0, id: 1, payload: Buffer.alloc(4) };
 
-test("the responses queued for a client that does not read are limited", async () => {
+test("the connection is closed if too many responses are queued for a client that does not read", async () => {
   const { client } = connect();
   for (let id = 1; id < 400_000 && client.writable; id += 200) {
     // The path is invalid, so the agent itself responds, with headers only.
@@ -115,7 +115,7 @@ test.each([
   { what: "receives messages", sent: 0, received: 1, isOpen: true },
   { what: "carries nothing", sent: 0, received: 0, isOpen: false },
 ])(
-  "a connection with many pings, whose stream $what, stays open: $isOpen",
+  "many pings count as a flood only without data: a connection whose stream $what stays open: $isOpen",
   ({ sent, received, isOpen }) => {
     const { client, connection } = connect();
     client.say([{ ...request(1, "POST"), flags: END_HEADERS }]);

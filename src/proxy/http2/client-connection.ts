@@ -158,7 +158,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     if (request === undefined) throw undecodableBlockFault(this.reader);
     const isShed = isShedOnArrival(this.admission.streams, request);
     this.#open(id, request, isEnd, isShed);
-    // Do not cache a request with an invalid token, because similar requests with a valid token would get its error.
+    // Do not cache a request with an invalid token. Similar requests with a valid token would get the same error.
     if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
   }
 
@@ -196,7 +196,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     const exchange = new Http2Exchange(pools, stream, request, target, this);
     stream.user = exchange;
     if (!stream.hasPeerEnded) {
-      // A client that waits for 100 (Continue) never sends its body after a final response.
+      // Exclude a client that waits for 100 (Continue), because it never sends its body after a final response.
       stream.hasShortBody =
         this.isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
       stream.openWindow();
@@ -222,7 +222,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     }
   }
 
-  /** Ignores frames for streams up to the highest reset id, as they may predate the reset. Source: RFC 9113, 5.1. */
+  /** Handles a frame for a stream that is not open. It may predate a reset, and is then ignored (RFC 9113, 5.1). */
   protected override stray(type: number, id: number): void {
     if (id > this.#openedId || id % 2 === 0)
       throw new ConnectionFault(PROTOCOL_ERROR, "a frame refers to a stream that was never opened");
@@ -250,7 +250,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.#guard.earnByData();
   }
 
-  /** A flood first triggers a graceful shutdown, because the client may be a proxy that carries other clients' streams. */
+  /** Counts useless frames. The first flood shuts down gracefully, as the client may be a proxy for other clients. */
   protected override wasted(cost: number): void {
     const isTold = this.#leaving === "told";
     if (this.#guard.spend(cost)) return;
@@ -285,7 +285,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   #leave(reason = ""): void {
     if (this.#leaving === "told") return;
     this.#leaving = "told";
-    // With an error code, Node's clients would drop their running calls.
+    // Send NO_ERROR, because any other code makes Node's clients drop their running calls.
     this.goAway(this.#lastId, NO_ERROR, reason);
     if (this.streams.size === 0) this.#close();
   }

@@ -81,7 +81,7 @@ function isAsked({ connection }: Request): boolean {
   return connection !== undefined;
 }
 
-test("requests share an HTTP/2 connection until it is full, and then open another", async () => {
+test("the pool opens a second HTTP/2 connection only when the first has reached its stream limit", async () => {
   const { pool, sockets } = await poolTo(2);
   const requests = Array.from({ length: 5 }, () => new Request(pool));
   await waitUntil("four are asked", () => requests.filter(isAsked).length === 4);
@@ -152,7 +152,7 @@ test("a connection gets no new streams after a GOAWAY", async () => {
   await waitUntil("the first connection closes", () => sockets[0]?.destroyed);
 });
 
-test("a retired pool serves its waiting requests, and closes after the last stream", async () => {
+test("an HTTP/2 pool that is shutting down still serves its waiting requests", async () => {
   const { pool, sockets } = await poolTo(undefined);
   const request = new Request(pool);
   await waitUntil("it is connected", () => sockets.length === 1);
@@ -169,7 +169,7 @@ test("the pool opens no stream on a connection whose writes fail", async () => {
   const first = new Request(pool);
   await waitUntil("it is asked", () => isAsked(first));
   const { connection } = first.connection ?? {};
-  // The kernel's error for a write, while responses may still be readable.
+  // Simulate a write error, after which responses may still be readable.
   connection?.socket.destroy(Object.assign(new Error("write EPIPE"), { syscall: "write" }));
   const second = new Request(pool);
   await waitUntil("the second is asked", () => isAsked(second));
@@ -177,7 +177,7 @@ test("the pool opens no stream on a connection whose writes fail", async () => {
   expect(sockets).toHaveLength(2);
 });
 
-test("after many resets a connection gets no new streams for a while, to stay below the server's reset limit", async () => {
+test("after many stream resets, the pool avoids a connection for 30 s", async () => {
   const { pool } = await poolTo(10);
   const lasting = new Request(pool);
   await waitUntil("it is asked", () => isAsked(lasting));
@@ -186,7 +186,7 @@ test("after many resets a connection gets no new streams for a while, to stay be
   await waitUntil("the next is asked", () => isAsked(next));
   expect(next.connection).not.toBe(lasting.connection);
   expect(lasting.lostBecause).toBe("");
-  // At the connection limit, the pool still uses a connection that is paused after too many resets.
+  // At its connection limit, the pool uses a connection even though that connection had too many resets.
   expect(lasting.connection?.hasRoom).toBe(true);
   next.connection?.leave();
   next.stream?.reset(8);

@@ -16,7 +16,7 @@ export interface StreamWaiter extends Waiter {
   foundNoRoom(): void;
 }
 
-/** Closes idle connections before most servers do. Source: nginx keeps them for 75 s. */
+/** Idle connections close after this many one-second sweeps, before most servers close them (nginx: 75 s). */
 const MAX_IDLE_SWEEPS = 60;
 
 /** HTTP/2 connections to one process of an endpoint. Another one is opened when the others are full. */
@@ -31,7 +31,7 @@ export class Http2Pool
   readonly #waiting = new PoolWaiters<StreamWaiter>(() => performance.now());
   readonly #limit = new ConcurrencyLimit();
   #isRetired = false;
-  /** Limits of the latest request, because settings may change. */
+  /** The limits of the latest request. They are updated per request, because the service's settings may change. */
   #limits: AttemptLimits | undefined;
 
   readonly #tls: PoolTls | undefined;
@@ -51,7 +51,7 @@ export class Http2Pool
     return this.#all.size === 0 && this.#waiting.size === 0;
   }
 
-  /** Why the pool allows fewer streams than its settings do. */
+  /** The reason why the pool allows fewer streams than configured, if it does. */
   get whyLimited(): string | undefined {
     return this.#limit.isActive ? "its agent is overloaded" : undefined;
   }
@@ -151,7 +151,7 @@ export class Http2Pool
     if (this.#limit.isActive && this.#waiting.size + this.#streamCount() === 0) this.#limit.end();
     this.#fill(connection);
     if (this.#limit.isActive) {
-      // Fill the other connections first: the overload limit may have left room there, which avoids a new connection.
+      // The overload limit may have left other connections with free streams. Use those before opening a new one.
       for (const other of this.#open.values()) this.#fill(other);
       for (const waiter of this.#waiting.takeLate()) waiter.foundNoRoom();
     }
@@ -181,7 +181,7 @@ export class Http2Pool
     if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
     if (!this.#allowsStream()) return;
     for (const { isShut } of this.#open.values()) if (isShut) return;
-    // Each process may open one connection without a permit, because streams can occupy the permitted ones for hours.
+    // Each process gets one connection without a permit: other processes' streams may hold all permits for hours.
     const needsPermit = [...this.#all].some((one) => one.releasePermit === undefined);
     const releasePermit = needsPermit ? this.#permits.take(limits, 1) : undefined;
     if (needsPermit && releasePermit === undefined) return;

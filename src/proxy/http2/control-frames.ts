@@ -42,7 +42,7 @@ const SHAPES: Readonly<Record<number, Shape>> = {
   [WINDOW_UPDATE]: { name: "WINDOW_UPDATE", hasLength: (length) => length === 4 },
 };
 
-/** @throws ConnectionFault for a malformed frame. Frames of unknown types are not checked. */
+/** Validates a control frame of a known type. @throws ConnectionFault for a malformed frame */
 export function checkControlFrame(type: number, flags: number, id: number, length: number): void {
   if (type === PUSH_PROMISE)
     throw new ConnectionFault(PROTOCOL_ERROR, "server push is not allowed");
@@ -63,7 +63,7 @@ export function checkSetting(setting: number, value: number): void {
   if (isWrong) throw new ConnectionFault(PROTOCOL_ERROR, `setting ${setting} cannot be ${value}`);
 }
 
-/** Priorities have no effect here, but must be valid. @param at position of the priority. Source: RFC 7540, 5.3.1. */
+/** Validates a stream priority, which is otherwise ignored. @param at its offset. Source: RFC 7540, 5.3.1. */
 export function checkPriority(id: number, bytes: Buffer, at: number): void {
   if ((bytes.readUInt32BE(at) & 0x7fffffff) === id)
     throw new ConnectionFault(PROTOCOL_ERROR, "a stream depends on itself");

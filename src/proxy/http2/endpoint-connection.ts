@@ -49,7 +49,7 @@ const MAX_SHARED_STREAMS = 100;
 
 /**
  * Servers close a connection after too many resets (Netty: 200 in 30 s). After this many resets, a connection gets no
- * new streams for 30 s. It then stays within the server's limit even if all its open streams are reset.
+ * new streams for 30 s. The connection then stays within the server's limit even if all its open streams are reset.
  */
 const MAX_RESETS = 100;
 const REST_SWEEPS = 30;
@@ -75,7 +75,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #maxHeaderBytes = Number.POSITIVE_INFINITY;
   readonly #liveness = new LivenessMonitor();
   #resetCount = 0;
-  /** For this many more sweeps, new streams use other connections. */
+  /** The number of one-second sweeps for which new streams still avoid this connection. */
   #restSweeps = 0;
   #sentBytesAtSweep = 0;
   readonly #owner: Http2ConnectionOwner;
@@ -83,7 +83,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #isReady = false;
   readonly #users = new StreamTable<Http2ResponseReceiver>();
   #nextId = 1;
-  /** The id of the next new stream at the time when the endpoint last sent something. */
+  /** The value of `#nextId` when the endpoint last sent anything. */
   #lastHeardId = 1;
   /** Whether the connection accepts no more streams, because either side is closing it. */
   #isLeaving = false;
@@ -228,7 +228,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     );
     if (overdue.length === 0) return;
     const step = liveness.check();
-    // An empty SETTINGS frame is acknowledged like a ping, but gRPC servers do not close the connection for it.
+    // Probe with an empty SETTINGS frame. It is acknowledged like a ping, but gRPC servers tolerate it.
     if (step === "probe") this.output.frame(SETTINGS, 0, 0, NOTHING, 0, 0);
     if (step !== "give-up") return;
     this.leave();
@@ -257,7 +257,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     this.#lose(detail, 0, false);
   }
 
-  /** Fails the streams above `lastId`. @param isRefused the endpoint has not processed those streams. */
+  /** Fails all streams with an id above `lastId`. @param isRefused true if the endpoint has not processed them */
   #lose(detail: string, lastId: number, isRefused: boolean): void {
     for (const stream of this.streams.values()) {
       if (stream.id <= lastId) continue;

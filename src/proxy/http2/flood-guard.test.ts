@@ -13,7 +13,7 @@ test("the flood guard allows a limited burst of useless frames", () => {
   expect(spendAll(new FloodGuard(), RESET_FLOOD_COST)).toBe(333);
 });
 
-test("time and finished requests refill the flood allowance, up to the burst limit", () => {
+test("the frame flood limit recovers over time and with each finished request, up to its maximum", () => {
   const guard = new FloodGuard();
   guard.secondPassed();
   guard.earn();

@@ -1,16 +1,16 @@
-/** The flood allowance: its maximum, and its refill per second. */
+/** The maximum number of useless frames in a burst, and the number of further frames allowed per second. */
 const BURST = 10_000;
 const EACH_SECOND = 1_000;
 
-/** The flood allowance that a finished request earns, to cover the pings and window updates that accompany it. */
+/** How many useless frames a finished request makes up for. Covers the pings and window updates of that request. */
 const EARNED_BY_REQUEST = 20;
 
-/** The flood allowance earned per data chunk, sent or received. grpc-go answers each with a ping and two window updates. */
+/** How many useless frames each data chunk makes up for. grpc-go answers a chunk with a ping and two window updates. */
 const EARNED_BY_DATA = 4;
 
 /**
- * The flood cost of a stream that is reset before its response: cheap for the client, but expensive for the agent.
- * Clients with short deadlines stay within the limit, because many of their streams still finish.
+ * How many useless frames a stream counts as if it is reset before its response. Such a reset is cheap for the client,
+ * but expensive for the agent. Clients with short deadlines stay within the limit, as many streams still finish.
  */
 export const RESET_FLOOD_COST = 30;
 
@@ -31,7 +31,7 @@ export class FloodGuard {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_REQUEST);
   }
 
-  /** Adds allowance for a data chunk, because a stream may last for days without finishing a request. */
+  /** Allows more useless frames after a data chunk, because a stream may last for days without finishing a request. */
   earnByData(): void {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_DATA);
   }

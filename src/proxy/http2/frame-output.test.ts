@@ -68,7 +68,7 @@ test.each([
   { size: MAX_FRAME_BYTES + 1, types: [HEADERS, CONTINUATION] },
   { size: 2 * MAX_FRAME_BYTES, types: [HEADERS, CONTINUATION] },
   { size: 5 * MAX_FRAME_BYTES, types: [HEADERS, ...Array(4).fill(CONTINUATION)] },
-])("a block of $size bytes is split into frames of the allowed size", async ({ size, types }) => {
+])("a header block of $size bytes is split into frames of the allowed size", async ({ size, types }) => {
   const { socket, output } = newOutput();
   output.headers(0, 1, Buffer.from([0x82]));
   output.headers(END_STREAM, 3, Buffer.alloc(size, "x"));

@@ -18,7 +18,7 @@ const spares: Buffer[] = [];
 /** The maximum number of free buffers: as many as one event loop turn fills under load. */
 const MAX_SPARES = 96;
 
-/** Outputs that were written to in this turn of the event loop. */
+/** The frame outputs that were written to in this event loop turn. */
 let waiting: FrameOutput[] = [];
 
 function flushAll(): void {

@@ -107,7 +107,7 @@ test.each([
     sent: frame(HEADERS, PADDED | HAS_PRIORITY | END_HEADERS, "\x0112345ab\0"),
     is: 'headers 1 "ab"',
   },
-])("padding is removed from $what", ({ sent, is }) => {
+])("the frame reader removes padding from $what", ({ sent, is }) => {
   expect(read([sent])).toEqual({ heard: [is], code: undefined });
 });
 

@@ -27,12 +27,12 @@ const MAX_CONTINUATIONS = 32;
 /** Partial frames of at least this size use a pooled buffer. Node allocates smaller buffers from its own pool. */
 const MIN_SPARE_BYTES = 4 * 1024;
 
-/** Free buffers for an incomplete frame. Nearly every full frame straddles two TLS records. */
+/** Free buffers for incomplete frames, which are common: nearly every full-size frame spans two TLS records. */
 const spares: Buffer[] = [];
 
 const MAX_SPARES = 64;
 
-/** The methods may throw a ConnectionFault. */
+/** Receives the parsed frames. The methods may throw a ConnectionFault. */
 export interface FrameHandler {
   /** @param padding number of bytes that count only for flow control. */
   data(id: number, bytes: Buffer, from: number, to: number, padding: number, isEnd: boolean): void;

@@ -17,14 +17,14 @@ export const GOAWAY = 7;
 export const WINDOW_UPDATE = 8;
 export const CONTINUATION = 9;
 
-/** Flags. */
+/** Frame flags. */
 export const ACK = 1;
 export const END_STREAM = 1;
 export const END_HEADERS = 4;
 export const PADDED = 8;
 export const HAS_PRIORITY = 32;
 
-/** Settings. */
+/** The identifiers of settings. */
 export const HEADER_TABLE_SIZE = 1;
 export const ENABLE_PUSH = 2;
 export const MAX_CONCURRENT_STREAMS = 3;

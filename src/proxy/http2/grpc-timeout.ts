@@ -1,4 +1,4 @@
-/** Milliseconds of each unit. Source: gRPC over HTTP/2, Timeout. */
+/** The length of each `grpc-timeout` unit in milliseconds. Source: gRPC over HTTP/2, Timeout. */
 const UNITS: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,

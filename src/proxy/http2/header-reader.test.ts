@@ -143,7 +143,7 @@ test.each([
   { what: "a larger table than allowed", hex: "3f e2 1f", because: "larger than allowed" },
   { what: "a table without a size", hex: "3f 80", because: "larger than allowed" },
   { what: "a change of the table after a field", hex: "82 20", because: "changes in its middle" },
-])("a block with $what cannot be decoded", ({ hex, because }) => {
+])("an HPACK header block with $what cannot be decoded", ({ hex, because }) => {
   expect(read(new HeaderReader(), hex).at(-1)).toMatch(new RegExp(`^! .*${because}`));
 });
 
@@ -185,9 +185,9 @@ test("the header reader decodes a field marked for indexing even if the dynamic 
 test.each([
   { what: "fields", reference: "be" },
   { what: "names", reference: "7e 00" },
-])("a block that refers to long earlier $what too often is rejected", ({ reference }) => {
+])("the header reader rejects a block that expands too much by repeating long indexed $what", ({ reference }) => {
   const reader = new HeaderReader();
-  // Name and value have 1,000 bytes each.
+  // The field's name and value are 1,000 bytes each.
   const long = `7f e906 ${"61".repeat(1_000)}`;
   expect(read(reader, `40 ${long} ${long}`)).toHaveLength(1);
   expect(read(reader, reference.repeat(10)).at(-1)).not.toContain("!");

@@ -56,7 +56,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   #phase: Phase = "connecting";
   #connection: Http2EndpointConnection | undefined;
   #stream: Http2Stream | undefined;
-  /** The tick at which the response's head is overdue; for gRPC, the complete call. */
+  /** The timer tick by which the response head must arrive. For gRPC, the whole call must end by then. */
   #dueTick = 0;
   #timeoutMs = 0;
   #openedBefore = 0;
@@ -199,7 +199,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     if (isEnd) this.#finish();
   }
 
-  /** Whether a retry rule discards the response. The head has a gRPC status only if the call failed before any message. */
+  /** Whether a retry rule discards the response. A head has a gRPC status only if the call failed without a message. */
   #isDropped({ status, grpcStatus, refusedBy }: ResponseHeaderBlock): boolean {
     if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
     const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
@@ -313,7 +313,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     this.#fail("timed-out", "no response in time");
   }
 
-  /** Idle timeout: either the client does not read, or the endpoint does not send. */
+  /** Handles an idle timeout, caused by a client that does not read or an endpoint that does not send. */
   #stalled(): void {
     const end = this.#exchange.stream.isHolding ? "client-gone" : "truncated";
     this.#breakOff(503, end, `nothing moved for ${this.#limits.idleTimeoutMs} ms`);
@@ -381,7 +381,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     this.#phase = "over";
     const stream = this.#stream;
     this.#stream = undefined;
-    // Clear the timeout, unless the client's stream still has queued response data and times that itself.
+    // Clear the timeout, unless the client's stream still needs it for queued response data.
     if (!this.#exchange.stream.isHolding) this.#exchange.stream.dueTick = Number.POSITIVE_INFINITY;
     if (stream !== undefined && this.#pool.whyLimited !== undefined) this.#lowerLimitIfLate();
     stream?.abandon(end === "protocol-error" ? PROTOCOL_ERROR : CANCEL);

@@ -34,13 +34,13 @@ import type { Http2Stream, StreamConnection } from "./http2-stream.ts";
 import { Http2LinkStats } from "./receive-window.ts";
 import { StreamTable } from "./stream-table.ts";
 
-/** Practically unlimited, because streams have their own windows, and a blocked one must not block others. */
+/** The connection's receive window. It is nearly unlimited, so that a blocked stream cannot block other streams. */
 const CONNECTION_WINDOW = 2 ** 30;
 
 /** Limits the queued bytes of frames without flow control, such as response headers and ping replies. */
 const MAX_UNREAD_BYTES = 4 * 1024 * 1024;
 
-/** Updating this many streams costs as much as one useless frame. */
+/** For the flood limit, changing the windows of this many streams counts as one useless frame. */
 const STREAMS_A_COST = 50;
 
 const NOTHING = Buffer.alloc(0);
@@ -258,7 +258,7 @@ export abstract class Http2Connection implements FrameHandler, StreamConnection 
       if (setting === INITIAL_WINDOW_SIZE) window = value;
       else this.setting(setting, value);
     }
-    // Sent before any waiting data, because the peer applies the new window from this point on.
+    // Acknowledge before sending queued data, because the peer applies the new window from the acknowledgement on.
     this.output.frame(SETTINGS, ACK, 0, NOTHING, 0, 0);
     if (window !== this.streamWindow) this.#changeWindows(window);
     this.settled((to - from) / SETTING_BYTES);
@@ -287,7 +287,7 @@ export abstract class Http2Connection implements FrameHandler, StreamConnection 
   }
 }
 
-/** The error is fatal, because later blocks may refer to the undecodable block. */
+/** A decoding error ends the connection, because later blocks may refer to the undecodable block. */
 export function undecodableBlockFault({ fault }: HeaderReader): ConnectionFault {
   return new ConnectionFault(COMPRESSION_ERROR, `a header block cannot be read: ${fault}`);
 }

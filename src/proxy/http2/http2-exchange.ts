@@ -96,7 +96,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     this.path = path;
     this.client = client;
     this.traffic = request.isGrpc ? "grpc" : "http";
-    // Use the caller's deadline: only the caller can tell a hanging call from a stream that awaits its first event.
+    // gRPC calls use only the caller's deadline, because the agent cannot tell a hung call from a quiet stream.
     if (request.isGrpc) this.timeoutMs = request.timeoutMs;
     if (Number.isFinite(this.timeoutMs)) this.#arrivedAtMs = performance.now();
   }
@@ -196,7 +196,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
 
   #refuse(refusal: Refusal): void {
     const { ownHeaders, errorPage: page } = this;
-    // Reuse a shed request's refusal as it is, because copying it would be a large part of the cost of shedding.
+    // Under overload, send the refusal object unchanged. Copying it would be a large part of the rejection's cost.
     const isComplete = this.isShed && refusal.reason === "UO" && !ownHeaders && !page;
     const whole = isComplete
       ? refusal
@@ -321,7 +321,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     else this.#attempt?.uploadTrailers(trailers);
   }
 
-  /** Drops an oversized retry buffer once the body is being sent. Until then, the client's window limits its size. */
+  /** Drops an oversized retry buffer once sending has begun. Before that, the client's window limits the buffer. */
   #forgetLong(): void {
     if (this.#kept.length > MAX_REPLAYED_BYTES && this.#attempt?.isSending === true)
       this.forgetBody();

@@ -37,7 +37,7 @@ test("a stream sends data that fits the window at once, and reports it as sent",
 test.each([
   { name: "the stream's window", limits: { window: 3 } },
   { name: "the connection's window", limits: { connectionWindow: 3 } },
-])("data and the end of the stream wait while $name is exhausted", ({ limits }) => {
+])("a stream queues its data while $name is exhausted", ({ limits }) => {
   const { carrier, stream, user, say } = streamOf(limits);
   say("hello");
   say(" world", true);
@@ -133,7 +133,7 @@ test("a stream is reset if its client does not read the response in time", () =>
   expect(carrier.said).toEqual(["DATA h", "RST_STREAM 8"]);
 });
 
-test("a stream that waits for its own window is not listed as blocked by the connection's window", () => {
+test("a stream that is blocked by its own window does not wait for the connection's window", () => {
   const own = streamOf({ window: 1 });
   own.say("hello");
   expect(own.carrier.blocked.size).toBe(0);
@@ -142,14 +142,14 @@ test("a stream that waits for its own window is not listed as blocked by the con
   expect(shared.carrier.blocked.size).toBe(1);
 });
 
-test("a response that ends before its request resets the stream with NO_ERROR", () => {
+test("a stream is reset with NO_ERROR if its response ends while the request is still being sent", () => {
   const { carrier, stream, say } = streamOf({ answers: true });
   say("hello", true);
   expect(carrier.said).toEqual(["DATA hello END", "RST_STREAM 0"]);
   expect(stream.isClosed).toBe(true);
 });
 
-test("a stream whose request body is short closes without a reset after an early response", () => {
+test("a stream with a short request body is not reset if the response ends before the request", () => {
   const { carrier, stream, say } = streamOf({ answers: true });
   stream.hasShortBody = true;
   say("hello", true);

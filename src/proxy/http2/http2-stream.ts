@@ -33,14 +33,14 @@ export interface StreamConnection {
   sendWindow: number;
   /** Streams that wait only for the connection's flow-control window, not for their own. */
   readonly blocked: Set<Http2Stream>;
-  /** Waiting bytes of all streams together. */
+  /** The total number of queued bytes in all streams. */
   heldBytes: number;
   /** Whether the peer is a client, to which this side responds. */
   readonly answers: boolean;
   /** Removes a stream that both sides have ended, or that was reset. */
   forget(stream: Http2Stream): void;
   resetSent(id: number): void;
-  /** Called when a stream carries data. Not called per frame, because a peer could multiply frames with tiny windows. */
+  /** Called once per chunk of stream data, not per frame, because a peer could multiply frames with tiny windows. */
   carried(): void;
 }
 
@@ -60,9 +60,9 @@ export class Http2Stream {
   isClosed = false;
   /** Whether this side has sent headers. */
   isAnswered = false;
-  /** The tick at which `overdue` is called. */
+  /** The timer tick at which the stream times out and `overdue` is called. */
   dueTick = Number.POSITIVE_INFINITY;
-  /** The request is malformed, so a reset follows its response. Source: RFC 9113, 8.1.1. */
+  /** Whether the request is malformed. If so, the stream is reset after the response. Source: RFC 9113, 8.1.1. */
   isMalformed = false;
   /**
    * Whether the request's body fits the stream's initial window, so that the client can finish it after an early
@@ -161,7 +161,7 @@ export class Http2Stream {
 
   overdue(): void {
     if (this.#last === undefined) this.user?.overdue();
-    // The whole message is already queued, so the timeout means that the peer is not reading it.
+    // The whole message is already queued, so a timeout means that the peer is not reading.
     else this.reset(CANCEL);
   }
 
@@ -170,7 +170,7 @@ export class Http2Stream {
     return this.#window.take(byteCount);
   }
 
-  /** Grants the peer the window size that earlier streams needed. Called after the request's head. */
+  /** Enlarges the receive window to the size that earlier streams needed. Called after the request's head. */
   openWindow(): void {
     this.#grant(this.#window.open());
   }
@@ -224,7 +224,7 @@ export class Http2Stream {
 
   /** Waits for the peer to open the window of the stream or of the connection. */
   #wait(): void {
-    // `blocked` is scanned at each update, so it holds only streams that the connection's window can unblock.
+    // Each window update scans `blocked`, so list only the streams that wait for the connection's window alone.
     if (this.sendWindow > 0) this.#carrier.blocked.add(this);
     else this.#carrier.blocked.delete(this);
     if (this.#last !== undefined) this.dueTick = ticker.after(MAX_UNREAD_MS);

@@ -43,7 +43,7 @@ test.each([
   { character: "\x7f", hex: "ffffffcf", isControl: true },
   { character: "\xff", hex: "fffffbbf", isControl: false },
 ])(
-  "the Huffman-coded $character is detected as a control character: $isControl",
+  "huffmanHasControlChars for the encoded character $character returns $isControl",
   ({ character, hex, isControl }) => {
     const bytes = Buffer.from(hex, "hex");
     expect(decodeHuffman(bytes, 0, bytes.length)).toBe(character);
