@@ -20,7 +20,7 @@ async function withOneCutOff() {
   return { cluster, caller, one: one.access.registry, two: two.access.registry };
 }
 
-test("a cut-off replica fails a service listing instead of returning an empty list", async () => {
+test("a partitioned replica fails a service listing instead of returning an empty list", async () => {
   const { caller, one, two } = await withOneCutOff();
   const page = {
     namespace: "",
@@ -35,7 +35,7 @@ test("a cut-off replica fails a service listing instead of returning an empty li
   expect(listServiceNames({ registry: two, caller }, page).count).toBe(0);
 });
 
-test("a cut-off replica returns 503 instead of an empty result for a Eureka virtual address", async () => {
+test("a partitioned replica returns 503 instead of an empty result for a Eureka virtual address", async () => {
   const { caller, one, two } = await withOneCutOff();
   const request = { caller, method: "GET", path: ["eureka", "vips", "orders"], accept: "" };
   const ask = async (registry: typeof one) =>
@@ -47,7 +47,7 @@ test.each([
   ["before it ends", false, 0],
   ["after it stays", true, 1],
 ])(
-  "an instance is deregistered by name during a partition: a registration on the other side from %s",
+  "deregistering by name during a partition also reaches the other side: a registration from %s",
   async (_, isAfter, count) => {
     const { cluster, caller, one, two } = await withOneCutOff();
     const register = () =>
@@ -67,7 +67,7 @@ test.each([
 );
 
 test.each([true, false])(
-  "after a partition, the latest drain decision wins, even if the other side made more decisions (draining: %s)",
+  "after a partition, the most recent drain or undrain wins (the most recent is a drain: %s)",
   async (isDraining) => {
     const cluster = new FakeCluster();
     const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];

@@ -30,7 +30,7 @@ test.each([
   { what: "has lost them", problemKind: "replaced", wasRead: true },
   { what: "cannot be read", problemKind: "no-quorum", wasRead: false },
 ])(
-  "a new replica that lacks its peer's resources serves no agents while JetStream $what",
+  "a new replica without its peer's resources serves no agents when JetStream $what",
   async ({ problemKind, wasRead }) => {
     const pair = new ReplicaPair();
     const old = replica(pair, "old");
@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test("a resource change that is still replicating does not stop a new replica from serving", async () => {
+test("a new replica serves agents although a resource change has not reached it yet", async () => {
   const pair = new ReplicaPair();
   await replica(pair, "old").store.write(policyChange(orders, "random"));
   await pair.pass(31_000);
@@ -71,7 +71,7 @@ test("a resource change that is still replicating does not stop a new replica fr
 test.each([
   { what: "the first leader gives lists at once", term: 1, isWaiting: false },
   { what: "a later leader waits 30 s for others", term: 7, isWaiting: true },
-])("a replica starts with an empty disk and no reachable peer: $what", async ({ term, isWaiting }) => {
+])("when a replica starts with an empty disk and reaches no peer, $what", async ({ term, isWaiting }) => {
   const pair = new ReplicaPair();
   const { plane, ready } = replica(pair, "new", {
     term: () => term,

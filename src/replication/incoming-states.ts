@@ -25,7 +25,7 @@ export class IncomingStates {
   readonly #registry: Registry;
   readonly #clock: Clock;
   readonly #isHeard: (replicaId: string) => boolean;
-  /** Entries held back because their registration time is too far in the future, and would win every conflict. */
+  /** Entries that are delayed because their registration time is so far ahead that they would win every conflict. */
   readonly #early = new Map<string, FutureDatedEntry>();
 
   /** @param clock a clock with the cluster's agreed wall time, for checking other replicas' timestamps */
@@ -39,7 +39,7 @@ export class IncomingStates {
     return this.#early.size;
   }
 
-  /** Returns the number of held-back instances that the given replica owns. */
+  /** Returns the number of instances of the given replica that are delayed because they are dated in the future. */
   earlyOf(replicaId: string): number {
     const entries = [...this.#early.values()];
     return entries.filter(({ state }) => state[0]?.attachment?.owner.replicaId === replicaId)
@@ -65,7 +65,7 @@ export class IncomingStates {
     return NOTHING;
   }
 
-  /** Called each second. */
+  /** Merges the delayed entries that are now due. Called each second. */
   retry(): void {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     for (const [key, entry] of this.#early) {

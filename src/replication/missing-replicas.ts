@@ -10,7 +10,7 @@ import type { MemberView } from "./core/member.ts";
 import { DEAD_AFTER_MS, FORGET_AFTER_MS, SUSPECT_AFTER_MS } from "./core/membership.ts";
 import { ReplicaPorts } from "./replica-ports.ts";
 
-/** A revoked replica cannot sign its leave message, so one missed heartbeat is taken to mean that it has left. */
+/** A revoked replica cannot sign a leave message, so the replica counts as left after one missed heartbeat. */
 const REVOKED_SILENCE_MS = 1_500;
 
 const NEVER_HEARD = {
@@ -74,7 +74,7 @@ export class MissingReplicas {
     return [...silent, ...this.#unmetPeers(), ...this.#mentioned(members)];
   }
 
-  /** Lists members for operators. Shows as dead the replicas that restarted without contact or were never heard. */
+  /** Lists members for operators. A replica that was never seen, or restarted without contact, is shown as dead. */
   shown(): MemberView[] {
     const members = this.#options.members.list().map((one): MemberView => {
       const isBack = one.state === "left" && !this.isDown(one.origin.replicaId);
@@ -188,8 +188,8 @@ export class MissingReplicas {
 }
 
 /**
- * Whether a replica that reaches no peers has none to wait for. Peers that are down may have newer data. With an empty
- * disk, only the cluster's first leader can be sure that no such peers exist.
+ * Whether a replica that reaches no peers may stop waiting for them. Peers that are down may have newer data. A replica
+ * with an empty disk knows that no such peers exist only if it is the cluster's first leader.
  */
 export function hasNoPeersToAwait(
   formerPeers: readonly unknown[] | undefined,

@@ -23,7 +23,7 @@ function start(pair: ReplicaPair, replicaId: string) {
 
 const each = (ids: string) => REPLICA_CAPABILITIES.map(() => ids);
 
-test("no gated feature is enabled while the replica may not know all its peers", async () => {
+test("new features stay disabled while a replica may not know all its peers", async () => {
   const pair = new ReplicaPair();
   const one = start(pair, "one");
   start(pair, "two");
@@ -36,7 +36,7 @@ test("no gated feature is enabled while the replica may not know all its peers",
   expect(one.waitsFor()).toEqual(each(""));
 });
 
-test("a feature waits until an older replica is upgraded, and logs the wait once", async () => {
+test("a new feature stays disabled until an older replica is upgraded", async () => {
   const pair = new ReplicaPair();
   const one = start(pair, "one");
   const stop = sendOtherReleaseHeartbeats(pair, "old");
@@ -50,7 +50,7 @@ test("a feature waits until an older replica is upgraded, and logs the wait once
   expect(one.lines).toContain("all replicas have format-guard");
 });
 
-test("each feature waits only for its own capability, and unknown capabilities are harmless", async () => {
+test("a feature is disabled only if a peer lacks the capability that the feature needs", async () => {
   const pair = new ReplicaPair();
   const { plane } = start(pair, "one");
   const capabilities = [...REPLICA_CAPABILITIES.slice(1), "of-a-later-release", "not\na name"];
@@ -61,7 +61,7 @@ test("each feature waits only for its own capability, and unknown capabilities a
   expect(cluster?.members[1]?.capabilities).toEqual(capabilities.slice(0, -1));
 });
 
-test("features wait for a stopped older replica until it counts as retired", async () => {
+test("a new feature stays disabled for 10 minutes after an older replica stops", async () => {
   const pair = new ReplicaPair();
   const one = start(pair, "one");
   start(pair, "two");
@@ -103,7 +103,7 @@ test.each([1, 3])(
   },
 );
 
-test("replicas that start beside an incompatible cluster settle only when it is gone", async () => {
+test("replicas do not settle while a replica with an incompatible protocol is running", async () => {
   const pair = new ReplicaPair();
   const stop = sendOtherReleaseHeartbeats(pair, "old", { protocolVersion: 1 });
   const planes = [start(pair, "one").plane, start(pair, "two").plane];

@@ -47,7 +47,7 @@ export class MixedReleases {
       this.#log.warn({ ...stray }, describeIncompatibleReplica(stray));
   }
 
-  /** Logs when a feature starts or stops waiting for particular replicas. */
+  /** Logs when a feature starts or stops waiting for older replicas to be upgraded. */
   review(): void {
     for (const capability of REPLICA_CAPABILITIES) {
       const waiting = this.waitingFor(capability);

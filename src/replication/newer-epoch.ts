@@ -18,7 +18,7 @@ export class NewerEpochTracker {
     this.#epoch = epoch;
   }
 
-  /** @returns an epoch above the reported one, exactly once after the wait. Peers drop messages with lower epochs. */
+  /** @returns a new epoch above the one that peers report, once after the wait. Peers drop lower epochs. */
   epochAbove(nowMs: number): number | undefined {
     if (this.#epoch === 0 || nowMs - this.#sinceMs < this.#waitMs) return undefined;
     const above = this.#epoch + 1;

@@ -121,7 +121,7 @@ describe("an orphan", () => {
     expect(manager.counts).toEqual({ orphans: 0, unowned: 0 });
   });
 
-  test("an orphan's grace period is cancelled when its owner returns, and restarts when the owner dies again", async () => {
+  test("the delay before an instance is adopted starts over when its owner returns and dies again", async () => {
     const record = theirRecord("a");
     ownerState = "dead";
     await pass(29_000);
@@ -144,7 +144,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("an orphan is left to its designated adopter, and adopted later if that replica does not act", async () => {
+  test("if the designated replica does not adopt an ownerless instance, another replica does so later", async () => {
     isAdopter = false;
     const record = theirRecord("a");
     ownerState = "dead";
@@ -154,7 +154,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("a replica probes no orphans while it may have missed changes, nor immediately afterwards", async () => {
+  test("a replica probes no ownerless instances until 10 s after it has caught up with its peers", async () => {
     mayJudge = false;
     const record = theirRecord("a");
     ownerState = "dead";
@@ -166,7 +166,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("an orphan stays with a client that reconnects during the probe", async () => {
+  test("an ownerless instance does not become suspect if its client reconnects during the probe", async () => {
     answer = "pending";
     const record = theirRecord("a");
     ownerState = "dead";
@@ -188,7 +188,7 @@ describe("probe results", () => {
     return record;
   }
 
-  test("an adopted instance that refuses connections is marked for removal, and unmarked when it accepts again", async () => {
+  test("an adopted instance is marked for removal only while it refuses connections", async () => {
     answer = REFUSED;
     const record = await adopted("a");
     expect(registry.unowned.condemned()).toEqual([record]);
@@ -197,7 +197,7 @@ describe("probe results", () => {
     expect(registry.unowned.condemned()).toEqual([]);
   });
 
-  test("an adopted instance whose probes time out is kept and probed indefinitely", async () => {
+  test("an adopted instance is kept while its probes time out", async () => {
     answer = SILENT;
     await adopted("a");
     await pass(600_000);
@@ -250,7 +250,7 @@ test.each([
   { when: "long before its owner died", aliveMs: 60_000, expected: [] },
   { when: "when its owner died", aliveMs: 0, expected: ["a"] },
 ])(
-  "if another service registered an orphan's port $when, the instances $expected are removed",
+  "when another service registered the port of an ownerless instance $when, the removed instances are $expected",
   async ({ aliveMs, expected }) => {
     const { address } = theirRecord("a").instance;
     await pass(60_000);
@@ -270,7 +270,7 @@ test.each([
   ["is down", true, 45_000],
   ["may only be cut off", false, 0],
 ])(
-  "an adopted instance's last contact time is estimated for an owner that %s",
+  "adopting an instance estimates its client's last contact when the former owner %s",
   async (_, isDown, silentMs) => {
     hasNoClients = isDown;
     const record = theirRecord("a", { leaseMs: 30_000 });

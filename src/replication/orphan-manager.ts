@@ -17,7 +17,7 @@ const MAX_PROBES = 8;
 /** The probe timeout, which exceeds the round-trip time of any usable network. */
 const PROBE_TIMEOUT_MS = 2_000;
 
-/** Pause between two probes of an instance without an owner, varied by a quarter. */
+/** The pause between two probes of an instance without an owner. Jitter varies it by 25 %. */
 const PROBE_AGAIN_MS = 10_000;
 const PROBE_JITTER = 0.25;
 
@@ -49,7 +49,7 @@ export interface OrphanManagerOptions {
   readonly isAdopter: (key: string, formerId: string) => boolean;
   /** Returns `undefined` if no heartbeat from the replica has ever arrived. */
   readonly stateOf: (replicaId: string) => ReplicaState | undefined;
-  /** Whether the given replica is known to be down, or all replicas are reachable again. */
+  /** Whether a replica is known to have no clients: either it is down, or all replicas are reachable again. */
   readonly hasNoClients: (replicaId: string) => boolean;
   /** False before this replica has settled, while it is isolated or lacks peers' changes, and just after a pause. */
   readonly mayJudge: () => boolean;
@@ -145,7 +145,7 @@ export class OrphanManager {
     }
   }
 
-  /** Instances of absent owners to probe now: first those that this replica should adopt, then those of others. */
+  /** Returns the orphans to probe now. Those that this replica should adopt come first. */
   #orphans(nowMs: number): InstanceRecord[] {
     const { registry, isAdopter, stateOf } = this.#options;
     const mine: InstanceRecord[] = [];
@@ -214,8 +214,8 @@ export class OrphanManager {
   #adopt(record: InstanceRecord, nowMs: number): void {
     const { registry } = this.#options;
     const aliveAtMs = this.#aliveAtMs.get(record.group);
-    // Estimate the last contact. A dead owner would have reported a client that was silent for longer than its lease. A
-    // cut-off owner may still be in contact with the client.
+    // Estimate the client's last contact. An owner that is down would have reported a client that was silent for longer
+    // than its lease. A partitioned owner may still be in contact with the client.
     const isOwnerDown = this.#options.hasNoClients(record.group.ownerId);
     const silentMs = isOwnerDown ? DEAD_AFTER_MS + record.instance.leaseMs : 0;
     if (aliveAtMs !== undefined && !record.isSuspect)

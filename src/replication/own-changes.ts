@@ -38,7 +38,7 @@ export class OwnChanges {
   restart(epoch: number): void {
     const { origin, limits } = this.#log;
     this.#log = new ChangeLog({ ...origin, epoch }, limits);
-    // Write one change, because peers report position 0 both for an empty log and while they still lack instances.
+    // Write one change, so that position 0 at a peer can only mean that the peer still lacks instances.
     for (const { records } of this.#registry.services.values()) {
       const own = [...records.values()].find(({ isOwn }) => isOwn);
       if (own !== undefined) this.written(own.service.key, own.id);

@@ -124,7 +124,7 @@ describe("a replica that is asked for pending agents", () => {
     expect(await asked()).toMatchObject(answer);
   });
 
-  test("a query for pending agents reports that an older replica has no call handler", async () => {
+  test("a query for pending agents to an older replica reports that its version does not support the query", async () => {
     expect(await asked()).toContain("its version knows none");
   });
 
@@ -137,7 +137,7 @@ describe("a replica that is asked for pending agents", () => {
     expect(await asked()).toContain("in time");
   });
 
-  test("a failing handler for pending agents is reported to the caller, and does not throw into the bus", async () => {
+  test("an exception in the handler for pending agents is reported to the calling replica", async () => {
     answering.serve(
       handlers({
         pending: () => {

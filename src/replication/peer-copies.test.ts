@@ -48,7 +48,7 @@ test.each([
   ["a minute", 60_000],
   ["a night", 30_000_000],
 ])(
-  "after all replicas were down for %s, the restarted replicas serve the instances of one that stays down",
+  "after a full outage of %s, the restarted replicas serve the instances of a replica that stays down",
   async (_, ms) => {
     const { cluster, start, stop, one, two, owner } = await three();
     await stop(one, two, owner);
@@ -79,7 +79,7 @@ test.each([
   ["a minute", 60_000, 1],
   ["hours, whose ends are forgotten", 8_000_000, 0],
 ])(
-  "a replica that starts cut off restores its saved copies of peers' instances only if recent: down for %s",
+  "a replica that restarts without NATS restores its peers' instances only after a short downtime (%s)",
   async (_, ms, count) => {
     const { cluster, start, stop, one } = await three();
     await stop(one);
@@ -91,7 +91,7 @@ test.each([
   },
 );
 
-test("a restarted replica never serves an instance that was deregistered while it was down", async () => {
+test("a restarted replica never serves an instance that was deregistered during the replica's downtime", async () => {
   const { cluster, start, stop, one, owner } = await three();
   await stop(one);
   await owner.replica.deregister(aLeaseKey("a"));
@@ -104,7 +104,7 @@ test("a restarted replica never serves an instance that was deregistered while i
   expect([...counts]).toEqual([0]);
 });
 
-test("one slow snapshot write does not delay later writes in a small fleet", async () => {
+test("one slow snapshot write does not delay later snapshots", async () => {
   const cluster = new FakeCluster();
   const disk = aDisk();
   let delayMs = 5_000;
@@ -126,7 +126,7 @@ test("one slow snapshot write does not delay later writes in a small fleet", asy
   ]);
 });
 
-test("a registration repeated after its deregistration at another replica survives a restart", async () => {
+test("an instance that registers again after a deregistration at another replica survives its owner's restart", async () => {
   const { cluster, start, stop, one, owner } = await three();
   const manual = aRegisterInput({
     id: "m",

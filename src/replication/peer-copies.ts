@@ -10,7 +10,7 @@ import type { StateEntry } from "./core/messages.ts";
 import type { Replicator } from "./replicator.ts";
 import type { ReplicationCodec } from "./wire/replication-codec.ts";
 
-/** The minimum time between writes. The copies are only a fallback, because owners save their state every second. */
+/** The minimum time between writes. This file is only a fallback: each owner saves its own instances every second. */
 const INTERVAL_MS = 3_000;
 
 /** The interval for rewriting an unchanged file, so that its timestamp shows when this replica last ran. */
@@ -32,8 +32,8 @@ export interface PeerCopiesOptions {
 }
 
 /**
- * Saves other replicas' instances on the local disk, for a restart at which their owner is missing or has lost its
- * data. The copies are merged only after the reachable replicas have sent the removals made in the meantime.
+ * Saves other replicas' instances on the local disk, in case their owner is missing or has lost its data after a
+ * restart. The saved instances are merged only after the reachable replicas have sent their newer removals.
  */
 export class PeerCopies {
   readonly #options: PeerCopiesOptions;
@@ -62,11 +62,11 @@ export class PeerCopies {
     this.#isChanged = true;
   }
 
-  /** Merges or drops the saved copies. @param heard the replicas whose instances have all arrived */
+  /** Merges or drops the peers' instances that were saved on disk. @param heard the fully synchronized replicas */
   restore(heard: readonly MemberView[], isCutOff: boolean): void {
     const { registry, clock } = this.#options;
     if (this.#saved === undefined) return;
-    // Old copies are unsafe: a running peer may have dropped the matching tombstones, and would revive the instances.
+    // Old saved instances are unsafe: a running peer may have dropped their tombstones, and would revive them.
     const isOld = clock.wallMs() - this.#saved.savedAtWallMs > registry.records.retentionMs / 2;
     if (isOld && isCutOff) return;
     const entries = this.#saved.messages.flatMap((bytes) => this.#entriesIn(bytes));
@@ -74,7 +74,7 @@ export class PeerCopies {
     const knowing = heard.filter(({ flags }) => isOld || flags.isSettled);
     if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
     const missing = entries.filter(({ service, id, state }) => {
-      // Skip an id that so many processes have used that the saved process's tombstone may have been dropped.
+      // Skip an instance id with many former processes, because the saved process's tombstone may have been dropped.
       if (registry.records.stateOf(service, id).length > MAX_FORMER_PROCESSES) return false;
       const owner = servedProcessOf(state)?.attachment.owner.replicaId;
       return !knowing.some(({ origin }) => origin.replicaId === owner);
@@ -106,7 +106,7 @@ export class PeerCopies {
     store.write(this.#messages(), clock.wallMs()).then(() => ended(), ended);
   }
 
-  /** Merges saved entries and replicates the new ones, because peers have already compared records with this replica. */
+  /** Merges saved entries. Replicates the new ones, because the comparisons with peers have already finished. */
   #merge(entries: readonly StateEntry[]): void {
     const { replicator, registry, log } = this.#options;
     const news = entries.filter((entry) => replicator.incoming.merge(entry).isNews);

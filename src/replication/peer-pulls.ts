@@ -81,7 +81,7 @@ export class PeerPulls {
     this.send(peer);
   }
 
-  /** Applies the result of a full comparison, which also covers the changes that the peer received from other replicas. */
+  /** Applies the result of a full comparison with a peer. The result includes changes that came from third replicas. */
   #compared(peer: Peer, session: PullSession): void {
     const { clock, absence, heardPeers } = this.#options;
     const { replicaId, isLoaded } = peer.received;
@@ -92,7 +92,7 @@ export class PeerPulls {
     if (!isLoaded) peer.loadCount++;
     else if (session.entries().length > 0) peer.repairCount++;
     if (!isSpreading) return;
-    // The peer had a third replica's change that this replica lacked. Other peers may lack it too, so compare.
+    // The peer had a change from a third replica that was missing here. Compare with the other peers too.
     if (isLoaded) peer.mismatchCount++;
     for (const other of heardPeers()) if (other !== peer) other.compare(clock.nowMs());
   }

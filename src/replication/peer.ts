@@ -56,7 +56,7 @@ export class Peer {
     return this.#hasSpoken && this.isAwaited(nowMs);
   }
 
-  /** Whether to wait for the peer's missing changes. A peer known only indirectly counts, as others can relay them. */
+  /** Whether to wait for the peer's missing changes. Indirect contact is enough, as other replicas can relay them. */
   isAwaited(nowMs: number): boolean {
     return nowMs - this.heardAtMs < UNHEARD_AFTER_MS;
   }
@@ -69,7 +69,7 @@ export class Peer {
   spoke(epoch: number, seq: number, nowMs: number): boolean {
     // Messages that the peer sent during a silence are lost, so pull them.
     if (!this.isHeard(nowMs)) this.want("changes", nowMs);
-    // Compare in full: a third replica relays the peer's changes, but not the peer's guesses about local instances.
+    // Compare all records: other replicas relay the peer's changes, but not the peer's guesses about our instances.
     if (!this.isHeard(nowMs) && this.received.isLoaded) this.compare(nowMs);
     this.heardAtMs = nowMs;
     this.#hasSpoken = true;

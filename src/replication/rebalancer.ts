@@ -13,7 +13,7 @@ import type { StreamTurnover } from "../shared/streams/stream-turnover.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { MemberView } from "./core/member.ts";
 
-/** The pause after a round's last move request: 1 s each to close the stream, reconnect and send a heartbeat. */
+/** The pause after a rebalancing round: 1 s each to close a stream, to reconnect and to send a heartbeat. */
 const ROUND_PAUSE_MS = 3_000;
 
 /**
@@ -22,7 +22,7 @@ const ROUND_PAUSE_MS = 3_000;
  */
 const TRIAL_MOVES = 20;
 
-/** A round fails if less than this fraction of the moved clients reaches the targets. Random moves achieve more. */
+/** A round fails if fewer than this fraction of moved clients reach their targets. Even random moves do better. */
 const MIN_ARRIVED_SHARE = 0.1;
 
 const MAX_FAILED_ROUNDS = 2;
@@ -46,7 +46,7 @@ interface RebalanceProgress {
   nextAtMs: number;
   rounds: number;
   failedRounds: number;
-  /** The highest fair share of clients so far. The current share is too low while clients are reconnecting. */
+  /** The highest fair share of clients seen so far, because the current value is too low while clients reconnect. */
   share: number;
   /** The number of clients asked to move in the last round, and the peers' shortfall before that round. */
   last: { readonly asked: number; readonly shortfall: number } | undefined;
@@ -84,7 +84,7 @@ export class Rebalancer {
   planFarewell(): void {
     const { members, turnover } = this.#options;
     this.#efforts.clear();
-    // Include unsettled replicas: in a rolling restart, the heartbeat that reports them settled may be in flight.
+    // Include unsettled replicas: during a rolling restart, a replica may have settled since its last heartbeat.
     const takers = members().filter(takesClients);
     // Skip planning if a live replica reports no client counts, because the plan would send it no clients.
     if (members().some(({ state, streams }) => state === "alive" && streams === undefined)) return;
@@ -98,7 +98,7 @@ export class Rebalancer {
 
   #begin(): void {
     for (const kind of STREAM_KINDS) {
-      // Keep the pause after the last round, because no replica counts the clients that are still reconnecting.
+      // Do not cut short the pause after the last round, because reconnecting clients are counted by no replica.
       const nextAtMs = this.#efforts.get(kind)?.nextAtMs ?? 0;
       this.#efforts.set(kind, { nextAtMs, rounds: 0, failedRounds: 0, share: 0, last: undefined });
     }

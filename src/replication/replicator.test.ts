@@ -76,7 +76,7 @@ class Replica {
     this.replicator.publish();
   }
 
-  /** The served instances with their owners: `a=p1.1@one`. */
+  /** The served instances, each as `ID=REGISTRATION.GENERATION@OWNER`. */
   get view(): string[] {
     const records = this.registry.services.get(aLeaseKey("a").service)?.records.values() ?? [];
     return [...records]
@@ -138,7 +138,7 @@ test("registrations and removals at one replica are replicated to all replicas",
   expect(served(replicas)).toEqual(new Set(["b=p2.1"]));
 });
 
-test("an instance whose client attaches to another replica changes owner, and is never missing", async () => {
+test("an instance stays listed while its client moves to another replica", async () => {
   const { world, replicas } = await three();
   const [one, two, three_] = replicas;
   one.register("a", "p1", 1);
@@ -154,7 +154,7 @@ test("an instance whose client attaches to another replica changes owner, and is
   expect(three_.view).toEqual(["a=p1.3@one"]);
 });
 
-test("a deregistration at a replica that does not own the record applies everywhere, permanently", async () => {
+test("a deregistration at a replica that does not own the instance removes the instance at all replicas", async () => {
   const { world, replicas } = await three();
   const [one, two, three_] = replicas;
   one.register("a", "p1", 1);
@@ -165,7 +165,7 @@ test("a deregistration at a replica that does not own the record applies everywh
   expect(() => two.register("a", "p1", 9)).toThrow();
 });
 
-test("a new process takes over an instance id at whichever replica it registers", async () => {
+test("a new process can take over an instance id by registering at a different replica", async () => {
   const { world, replicas } = await three();
   const [one, two] = replicas;
   one.register("a", "old", 5);
@@ -194,7 +194,7 @@ describe("after a fault", () => {
     expect(replicas.every(({ replicator }) => replicator.isSynced)).toBe(true);
   });
 
-  test("both sides of a partition register the same id: the later process wins on all", async () => {
+  test("when both sides of a partition register the same instance id, the later registration wins afterwards", async () => {
     const { world, replicas } = await three();
     const [one, two] = replicas;
     world.network.partition(["one"], ["two", "three"]);
@@ -209,7 +209,7 @@ describe("after a fault", () => {
     expect(one.view).toEqual(["a=right.1@two"]);
   });
 
-  test("a drain survives a partition whose sides knew different earlier processes of the instance id", async () => {
+  test("a drain made during a partition still applies afterwards, even if the sides saw different restarts", async () => {
     const { world, replicas } = await three();
     const [one, two] = replicas;
     one.register("a", "p1", 1);

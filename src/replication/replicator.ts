@@ -161,7 +161,7 @@ export class Replicator {
     return [{ ...origin, sequence: seq }, ...loaded.map(({ received }) => received.position)];
   }
 
-  /** Returns the positions that this replica's instance list covers, omitting replicas whose changes are held back. */
+  /** Returns the log positions that the instance list covers. Omits replicas with delayed, future-dated entries. */
   #listedPositions(): OriginPosition[] {
     const [own, ...others] = this.positions() as [OriginPosition, ...OriginPosition[]];
     if (this.#absence.isOpen) return [own];
@@ -176,8 +176,8 @@ export class Replicator {
   }
 
   /**
-   * Handles a position that peer `from` reports for a third replica. Pulls missing changes from that replica, or else
-   * from `from`.
+   * Handles a third replica's log position, as reported by the peer `from`. Pulls missing changes from the third
+   * replica if it is reachable, or else from `from`.
    */
   learn({ replicaId, epoch, seq }: ReceivedPosition, from: string): void {
     const peer = this.#peer(replicaId);
@@ -250,7 +250,7 @@ export class Replicator {
     this.#options.publish();
   }
 
-  /** Retries held-back entries, and advances comparisons and recovery. Called each second. */
+  /** Retries delayed future-dated entries, and advances comparisons and recovery. Called each second. */
   #review(): void {
     this.incoming.retry();
     for (const peer of this.peers.values()) peer.review(this.#options.clock.nowMs());
@@ -359,7 +359,7 @@ export class Replicator {
     return Array.from(this.peers.values(), (peer) => {
       const { received, heardAtMs } = peer;
       const { replicaId, epoch, sequence } = received.position;
-      // Report 0 while records are held back, because clients cannot see them yet.
+      // Report position 0 while the peer's future-dated entries are delayed, because clients cannot see them yet.
       const seq = received.isLoaded && !this.incoming.holdsBack(replicaId) ? sequence : 0;
       const times = { silentMs: nowMs - heardAtMs, echoMs: peer.echoMs(nowMs) };
       return { replicaId, epoch, seq, heardEpoch: epoch, ...times };

@@ -31,7 +31,7 @@ async function withOrders(options = {}): Promise<FakeCluster> {
   return cluster;
 }
 
-test("a replica that has caught up with a settled peer serves full lists before it settles", async () => {
+test("a new replica serves the service list as soon as it has caught up with a settled peer", async () => {
   const cluster = await withOrders();
   const fresh = cluster.replica("two", "two", SLOW);
   expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
@@ -62,7 +62,7 @@ test("a new replica serves no list if its settled peer dies before sending its r
   expect(await listsAt(cluster, fresh)).toEqual(["no list"]);
 });
 
-test("a blocking Consul query with another replica's index is answered once the replica has caught up", async () => {
+test("a new replica answers a blocking Consul query after catching up with its peer", async () => {
   const cluster = await withOrders();
   const consul = new TestConsul(cluster.replica("two", "two", SLOW), cluster.clock);
   const lists: unknown[] = [];
@@ -94,7 +94,7 @@ test("a replica serves no partial list to Consul or Nacos clients before it has 
   expect(pushed).toMatchObject([{ serviceInfo: { hosts: [{}, {}] } }]);
 });
 
-test("a replica that starts while all are cut off serves its own instances after half a minute", async () => {
+test("a replica that starts during a NATS outage serves its own instances after 30 s", async () => {
   const cluster = await withOrders(SLOW);
   cluster.network.outage();
   const fresh = cluster.replica("two", "two", SLOW);

@@ -34,7 +34,7 @@ test.each([MONTHS_MS, -MONTHS_MS])(
   },
 );
 
-test("messages with an outdated epoch are discarded with one warning, until the sender raises its epoch", async () => {
+test("a replica logs one warning about a peer's outdated epoch, and accepts the peer's changes once the epoch is raised", async () => {
   const { cluster, log, two } = await afterWrongStart(MONTHS_MS);
   cluster.network.kill("one");
   cluster.replica("one", "empty-disk").replica.register(aRegisterInput({ id: "b" }));
@@ -50,7 +50,7 @@ test.each<[string, (plane: ControlPlane) => unknown]>([
     (plane) => plane.replica.register(aRegisterInput({ id: "a", health: "unhealthy" })),
   ],
 ])(
-  "%s overrides instance state written by a forgotten run of the replica that had a higher epoch",
+  "%s overrides instance state that an earlier run of the replica wrote with a wrong, higher epoch",
   async (_, change) => {
     const { service, id, state } = recordAt((await afterWrongStart(MONTHS_MS)).two);
     const cluster = new FakeCluster();

@@ -12,7 +12,7 @@ const entry = (id: string): StateEntry => ({
 });
 const ids = (entries: readonly StateEntry[] | undefined) => entries?.map(({ id }) => id).join(" ");
 
-test("the change log numbers changes, and returns those after a sequence number while it retains them", () => {
+test("the change log returns the changes after a given sequence number", () => {
   const log = new ChangeLog({ replicaId: "a", epoch: 1 });
   expect(log.append([entry("a"), entry("b")])).toMatchObject([{ prevSeq: 0, seq: 2 }]);
   log.append([entry("c")]);

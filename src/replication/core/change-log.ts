@@ -2,7 +2,7 @@ import type { Origin } from "../../shared/core/origin.ts";
 import { entryBytesAtMost } from "./entry-size.ts";
 import type { ChangeBatch, StateEntry } from "./messages.ts";
 
-/** Ten seconds at 1,000 changes/s: enough for a short interruption of the bus. */
+/** The log's capacity: ten seconds at 1,000 changes/s, which covers a short bus outage. */
 export const LOG_ENTRIES = 10_000;
 
 export interface BatchLimits {

@@ -11,8 +11,8 @@ const LABEL_BYTES = 12;
 const BYTES_PER_UNIT = 3;
 
 /**
- * The maximum size of a batch or chunk without its entries. Most of it is the positions of 64 replicas with the longest
- * names, plus 5 bytes of framing per entry.
+ * The maximum size of a batch or chunk without its entries. It mainly covers the log positions of 64 replicas with the
+ * longest names, and 5 bytes of framing per entry.
  */
 export const MESSAGE_OVERHEAD_BYTES = 12_288;
 

@@ -26,7 +26,7 @@ function member(
   return one.view(silentMs);
 }
 
-test("a replica's silence counts from its last contact with any live peer", () => {
+test("a replica counts as silent only since the last time that any live peer heard from it", () => {
   const members = [
     member("two", "alive", 300, { me: 0, three: 200 }),
     member("three", "dead", 90_000),
@@ -45,7 +45,7 @@ test("a replica that only a peer can reach is listed as known", () => {
   });
 });
 
-test("contact reports from dead replicas are ignored", () => {
+test("what a dead replica reported about other replicas is ignored", () => {
   const members = [member("two", "dead", 40_000, { three: 0 }), member("three", "dead", 60_000)];
   expect(knownReplicas(members, "me").map(({ silentMs }) => silentMs)).toEqual([40_000, 60_000]);
 });

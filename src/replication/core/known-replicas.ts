@@ -4,7 +4,7 @@ import type { MemberView } from "./member.ts";
 /** A peer that is known from its own heartbeats or from the reports of other replicas. */
 export interface KnownReplica {
   readonly replicaId: string;
-  /** `unheard`: only other replicas receive its heartbeats. */
+  /** The replica's state. `unheard` means that only other replicas receive its heartbeats. */
   readonly state: ReplicaState | "unheard";
   /** The time since any replica last received a message from this peer. */
   readonly silentMs: number;

@@ -13,6 +13,6 @@ test.each([
   { what: "of two the later one: its peer's", offsets: [HOUR], off: HOUR },
   { what: "of two the later one: its own", offsets: [-HOUR], off: 0 },
   { what: "of five, two are ahead", offsets: [HOUR, HOUR, 1, -1], off: 1 },
-])("the cluster's wall clock is the median: $what", ({ offsets, off }) => {
+])("the cluster's time is the median of the replicas' clocks ($what)", ({ offsets, off }) => {
   expect(medianWallMs(1_000, offsets)).toBe(1_000 + off);
 });

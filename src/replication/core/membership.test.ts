@@ -103,7 +103,7 @@ describe("a replica that may be unhealthy itself", () => {
     expect(told.slice(3)).toEqual(["alive c", "connected", "dead d"]);
   });
 
-  test("no peer is declared dead while the bus is down, and a reconnect resets all failure timers", () => {
+  test("no peer is declared dead because of a bus outage", () => {
     pass(4, "b", "c");
     take(members.busChanged(false, nowMs));
     pass(60);
@@ -144,7 +144,7 @@ describe("a replica that may be unhealthy itself", () => {
     expect(members.health.patience).toBe(3);
   });
 
-  test("a replica reports stale state after being isolated for half the tombstone retention period", () => {
+  test("a replica marks its state as stale after an isolation of half the tombstone retention period", () => {
     take(members.busChanged(false, nowMs));
     pass(DEFAULT_RETENTION_MS / 2_000 + 1);
     expect(told).not.toContain("stale");
@@ -157,7 +157,7 @@ describe("a replica that may be unhealthy itself", () => {
   });
 });
 
-test("when two processes share a replica id, the one with the lower epoch is fenced", () => {
+test("when two processes share a replica id, the process with the lower epoch is told to stop", () => {
   beat("a", SELF.epoch);
   beat("a", SELF.epoch + 1);
   beat("a", SELF.epoch - 1);
@@ -224,7 +224,7 @@ describe("the adopter of a record", () => {
 });
 
 describe("the witness", () => {
-  test("a minority stays isolated while the JetStream quorum is elsewhere", () => {
+  test("a replica in the minority stays isolated while the other side has the JetStream quorum", () => {
     members.witness = "elsewhere";
     pass(900);
     expect(members.isIsolated).toBe(true);
@@ -234,7 +234,7 @@ describe("the witness", () => {
     ["here", false],
     ["unknown", true],
   ] as const)(
-    "an even split isolates the side without the JetStream leader (leader: %s, isolated after 25 s: %s)",
+    "in an even split, only the side with the JetStream leader avoids isolation (leader: %s, isolated: %s)",
     (witness, isIsolated) => {
       members.witness = witness;
       pass(25, "b");
@@ -251,7 +251,7 @@ describe("the witness", () => {
     expect(members.isIsolated).toBe(true);
   });
 
-  test("a replica that starts without a quorum is isolated until it gains one or receives a peer's heartbeat", () => {
+  test("a replica that starts without a JetStream quorum stays isolated until a peer's heartbeat arrives", () => {
     members = new Membership(SELF, 0);
     members.witness = "elsewhere";
     pass(600);

@@ -67,7 +67,7 @@ export class Membership {
   #isIsolated = false;
   /** Where JetStream's quorum is. The caller sets this before each `tick`. */
   witness: QuorumLocation = "unknown";
-  /** The number of peers from the previous run, set before each `tick`. They count as silent until a peer is heard. */
+  /** The number of peers from the previous run, set before each `tick`. They count as silent until any peer appears. */
   unmetCount = 0;
   /** Whether this run has ever received a peer's heartbeat, or been in the JetStream leader's partition. */
   #hasMetCluster = false;
@@ -79,7 +79,7 @@ export class Membership {
   /** Another process with our id, and the time of its last heartbeat. */
   #twin: { readonly epoch: number; readonly heardMs: number } | undefined;
 
-  /** After a longer isolation, this replica may have missed removals whose tombstones peers have already dropped. */
+  /** The isolation time after which peers may have dropped the tombstones of removals that this replica missed. */
   readonly #staleAfterMs: number;
 
   constructor(self: Origin, nowMs: number, retentionMs = DEFAULT_RETENTION_MS) {
@@ -210,7 +210,7 @@ export class Membership {
     const [liveCount, silentCount] = [live.length + unmet, silent.length + unmet];
     const isMostSilent = this.#isBusConnected && silentCount * 2 > liveCount;
     if (!isMostSilent) this.#majorityHeardMs = nowMs;
-    // Having the leader breaks an even split, because a leader without a quorum steps down within `DEAD_AFTER_MS`.
+    // The side with the leader wins an even split: a leader without a quorum steps down within `DEAD_AFTER_MS`.
     const hasWonTie = this.witness === "here" && silentCount * 2 === liveCount + 1;
     const doubtMs = hasWonTie ? DEAD_AFTER_MS : MAX_ISOLATION_MS;
     const isElsewhere = this.witness === "elsewhere";

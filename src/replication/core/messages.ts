@@ -86,7 +86,7 @@ export interface PullRequest {
   /** The id and epoch of the replica that should answer. */
   readonly origin: Origin;
   readonly requester: string;
-  /** Unique among the requester's sessions. */
+  /** The session's id, which is unique for the requester. */
   readonly session: number;
   readonly want: PullSelection;
   /** The zero-based chunk index. */
@@ -112,7 +112,7 @@ export interface PullChunk {
   readonly known: readonly OriginPosition[];
 }
 
-/** Sent once. `leave`: the sender is shutting down, and its clients have already moved to other replicas. */
+/** A one-time announcement. `leave`: the sender is shutting down, and its clients have moved to other replicas. */
 export interface ReplicaControlMessage {
   readonly type: "control";
   readonly origin: Origin;

@@ -1,6 +1,6 @@
 import type { ChangeBatch } from "./messages.ts";
 
-/** Holds the batches that arrive during a half-second pull under full load. Dropped batches are pulled later. */
+/** Enough for the batches that arrive during a 0.5 s pull under full load. Dropped batches are pulled later. */
 export const MAX_PARKED_BATCHES = 256;
 
 /** Batches of one epoch that arrived after a gap and wait for the missing ones. */

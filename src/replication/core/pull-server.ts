@@ -3,7 +3,7 @@ import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import { type BatchLimits, splitIntoBatches } from "./change-log.ts";
 import type { PullChunk, PullRequest, PullStatus, StateEntry } from "./messages.ts";
 
-/** Small enough to let other messages pass between two chunks, and below NATS's default limit of 1 MiB. */
+/** The chunk size. It lets other messages pass between chunks, and is below NATS's default limit of 1 MiB. */
 export const DEFAULT_CHUNK_BYTES = 262_144;
 
 /** Each peer opens at most one session here, so this limit is enough for a large cluster. */

@@ -16,7 +16,7 @@ function loaded(sequence: number): ReceivedChanges {
   return received;
 }
 
-test("batches are held back until the initial full comparison has finished", () => {
+test("a peer's change batches are buffered until the first full synchronization has finished", () => {
   const received = new ReceivedChanges("a");
   expect(received.batch(batch(3, 4))).toEqual([]);
   expect(received.batch(batch(4, 6))).toEqual([]);
@@ -34,7 +34,7 @@ test("batches are applied once and in order, even if the bus repeats or reorders
   expect(received.lag).toBe(0);
 });
 
-test("a new epoch resets the position, and messages of the previous epoch are ignored", () => {
+test("when a peer's epoch rises, messages from its previous epoch are ignored", () => {
   const received = loaded(9);
   expect(received.recordReportedPosition(2, 1)).toBe(true);
   expect(received).toMatchObject({ isLoaded: false, lag: 1 });

@@ -55,7 +55,7 @@ export class ReceivedChanges {
     return this.#parked.size === 0 ? [batch] : [batch, ...this.#unparked()];
   }
 
-  /** Records that a pull merged all changes up to this position. @returns the parked batches that can follow */
+  /** Records that a pull merged all changes up to this position. @returns the buffered batches that can follow */
   markMergedUpTo({ epoch, sequence }: OriginPosition): readonly ChangeBatch[] {
     if (!this.recordReportedPosition(epoch, sequence)) return NOTHING;
     this.#isLoaded = true;

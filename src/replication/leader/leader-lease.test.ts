@@ -103,7 +103,7 @@ test("a partitioned leader stops leading before another replica takes over", asy
   expect(a.lease.leader).toBe("b");
 });
 
-test("a request from a paused leader's old term is rejected when it resumes", async () => {
+test("a paused leader's term is rejected after another replica has taken over", async () => {
   await pass(10_000);
   const asked = a.lease.term() ?? 0;
   a.isFrozen = true;
@@ -144,7 +144,7 @@ test("a leader that shuts down releases the lease immediately", async () => {
   expect(a.lease.term()).toBeUndefined();
 });
 
-test("all replicas report the leader, and report none after a TTL without reading the lease", async () => {
+test("replicas report no leader when they cannot read the lease for a TTL", async () => {
   expect(a.lease.leader).toBe("");
   await pass(10_000);
   expect([a.lease.leader, b.lease.leader]).toEqual(["a", "a"]);

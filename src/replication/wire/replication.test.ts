@@ -164,7 +164,7 @@ describe("invalid replication messages", () => {
     ["garbage", "an attachment without an owner", attached({ owner: undefined })],
     ["garbage", "another instance than it names", changes({ instanceId: "b" })],
     ["garbage", "a number out of range", attached({ revision: 2n ** 63n })],
-  ])("decoding reports the problem %s for %s", (kind, _, bytes) => {
+  ])("decoding reports a problem of kind %s for %s", (kind, _, bytes) => {
     expect(decodeReplication("prod", bytes)).toMatchObject({ isGood: false, problem: { kind } });
   });
 
@@ -223,7 +223,7 @@ test("decodeReplication never throws on random bytes or corrupt messages", () =>
   );
 });
 
-test("no message exceeds the size computed from its entries and the overhead", () => {
+test("an encoded message never exceeds its estimated size", () => {
   const text = fc.string({ unit: "grapheme", maxLength: 40 });
   const entry = fc
     .record({
@@ -259,14 +259,14 @@ test("no message exceeds the size computed from its entries and the overhead", (
   );
 });
 
-test("a chunk's size without its entries is bounded", () => {
+test("a pull chunk without entries fits in MESSAGE_OVERHEAD_BYTES", () => {
   const position = { replicaId: "r".repeat(128), epoch: 2 ** 52, sequence: 2 ** 52 };
   const known = Array.from({ length: MAX_POSITIONS }, () => position);
   const chunk = { ...aChunk(), entries: [], known };
   expect(wire.encode(chunk).length).toBeLessThanOrEqual(MESSAGE_OVERHEAD_BYTES);
 });
 
-test("strayOf identifies the sender of a protocol version 1 heartbeat only within the same cluster", () => {
+test("the sender of a heartbeat with an old protocol version is identified only if it is in the same cluster", () => {
   // A version 1 heartbeat, as encoded by commit b3d6cdd.
   const bytes = Buffer.from(
     "CgRwcm9kEAEiRwoHCgNvbGQQBRADGgsIAREHAAAAAAAAACCA0JX/vDEqDgoFCgFiEAQQARisAiAEMg0xMC4wLjAuMTo3NDAwOgUwLjEuMFAB",

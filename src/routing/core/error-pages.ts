@@ -21,7 +21,7 @@ export function renderErrorPage(body: string, status: number, reason: string): s
   return body.replaceAll("{{status}}", String(status)).replaceAll("{{reason}}", reason);
 }
 
-/** No placeholder contains text from the client, so none needs escaping. */
+/** Compiles error pages. Placeholders need no escaping, because they contain no text from the client. */
 export function compileErrorPages(
   specs: readonly ErrorPageSpec[],
   service: ServiceKey,

@@ -12,9 +12,9 @@ export interface CorsSpec {
 }
 
 export interface NetworksSpec {
-  /** Client networks. Default: all. */
+  /** The allowed client networks. Default: all. */
   readonly allow?: readonly string[] | undefined;
-  /** Takes precedence over `allow`. */
+  /** The denied client networks. They take precedence over `allow`. */
   readonly deny?: readonly string[] | undefined;
 }
 
@@ -44,7 +44,7 @@ export interface JwtSpec extends IssuerSpec {
   readonly audiences: readonly string[];
   /** Additional issuers. Each inherits the fields that it does not set. */
   readonly otherIssuers?: readonly IssuerSpec[] | undefined;
-  /** `header:NAME` or `cookie:NAME`. Default: the bearer token of Authorization. */
+  /** Where to read the token: `header:NAME` or `cookie:NAME`. Default: the bearer token in Authorization. */
   readonly from?: string | undefined;
   readonly refresh?: string | undefined;
   readonly clockSkew?: string | undefined;

@@ -38,7 +38,7 @@ export function withoutGuardFields(route: RouteSpec): RouteSpec {
     if (rule.jwt?.requiredClaims !== undefined) return unavailableRule(rule);
     return {
       ...rule,
-      // A guard's replacement rule copies matches from unguarded rules, whose regex syntax is validated less strictly.
+      // Rules that replace guards copy matches from unguarded rules, which may use regex syntax of other engines.
       matches: rule.response ? rule.matches?.map(withoutForeignSyntax) : rule.matches,
       cors: withoutAppOrigins(rule.cors),
       jwt: rule.jwt && { ...rule.jwt, otherIssuers: undefined },

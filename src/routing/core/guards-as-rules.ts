@@ -15,7 +15,7 @@ const MAX_ADDED_LENGTH = 128 * 1_024;
 interface Area {
   readonly spec: MatchSpec;
   readonly host: string;
-  /** `undefined` for a regular expression. */
+  /** The path or prefix; `undefined` for a regular expression. */
   readonly path: string | undefined;
   readonly isExact: boolean;
 }
@@ -59,7 +59,7 @@ function areaOf(spec: MatchSpec): Area {
   return { spec, host: spec.host?.toLowerCase() ?? "*", path, isExact: exact !== undefined };
 }
 
-/** Yields the intersection of each competing match with each guarded area. Narrowing never lowers precedence. */
+/** Yields the intersection of each rule match with each guarded location. It ranks at least as high as the match. */
 function* overlaps(guarded: readonly Area[], rivals: readonly Area[]): Generator<MatchSpec> {
   for (const area of guarded) {
     for (const rival of rivals) {
@@ -76,7 +76,7 @@ function withCommonPath(guarded: Area, rival: Area): MatchSpec | undefined {
   if (isUnderPrefix(own, theirs) && (!guarded.isExact || (rival.isExact && own === theirs)))
     return rival.spec;
   if (rival.isExact || !isUnderPrefix(theirs, own)) return undefined;
-  // Escapes and parameters lengthen the rival's prefix, so the guard's path might not outrank it. Keep it then.
+  // Use the guard's path only if the rival prefix has no escapes or parameters, which could make it rank higher.
   const isPlain = !/[%;\\]/.test(pathOf(normalMatch(rival.spec)).prefix ?? "");
   return isPlain ? { ...rival.spec, grpc: undefined, path: guarded.spec.path } : rival.spec;
 }

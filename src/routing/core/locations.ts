@@ -64,7 +64,7 @@ export function guardScope(
           matchesPattern(request, `${one}/`),
       );
     if (!isMatched || isExempt(request, path)) return false;
-    // An exception for `.*\.css` must not admit `/admin;.css`.
+    // An exception for `.*\.css` must not let `/admin;.css` bypass the guard.
     return !isExemptByPattern(request, path) || UNCERTAIN_SEPARATOR.test(path);
   };
 }

@@ -19,7 +19,7 @@ test.each([
   { host: "localhost", path: "/orders?x=1", to: "default/orders/?x=1" },
   { host: "localhost", path: "/orders/v2/a", to: "shop/orders-v2/orders/v2/a" },
   { host: "localhost", path: "/orders/v22", to: "default/orders/v22" },
-])("$host$path goes to $to", ({ host, path, to }) => {
+])("a request for $host$path is routed to $to", ({ host, path, to }) => {
   const match = matchRoute(TABLE, host, path);
   expect(match && `${match.namespace}/${match.service}${match.path}`).toBe(to);
 });

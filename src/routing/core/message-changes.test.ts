@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { withDefaultHeaders } from "./message-changes.ts";
 
-test("a response that sets one cookie keeps the session cookie that an earlier filter renewed", () => {
+test("default Set-Cookie headers are added only for cookies that the response does not set", () => {
   const headers = withDefaultHeaders(
     [["set-cookie", "state=2"]],
     [

@@ -19,11 +19,11 @@ test.each([
     "/twirp/acme.orders.v1.OrderService/GetOrderById",
   ],
   ["/a/b/c/d/e/f/g/h/i/j", "/a/b/c/d/e/f/g/h/*"],
-])("%s is the operation %s", (path, folded) => {
+])("a request for the path %s is counted under the operation %s", (path, folded) => {
   expect(operationOf("http", "GET", path)).toBe(`GET ${folded}`);
 });
 
-test("a gRPC call is named after its method, and a request without a usable name counts as other", () => {
+test("the operation name of a gRPC call is its service and method", () => {
   expect(operationOf("grpc", "POST", "/shop.v1.Orders/Get")).toBe("shop.v1.Orders/Get");
   expect(operationOf("tcp", "CONNECT", "")).toBe("");
   expect([

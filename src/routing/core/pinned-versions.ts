@@ -15,7 +15,7 @@ export function explainRolloutOverride(
   return `the backends of the Route of ${service} choose by this label, in place of the rollout to ${labelsText(to)}; remove them first`;
 }
 
-/** Describes the rules of `owner` that pin `service` to a version: any version during a rollout, or a retired one. */
+/** Describes the rules of `owner` that select a retired version of `service`, or any version during a rollout. */
 export function describePinnedRules(
   owner: ServiceKey,
   route: RouteSpec,

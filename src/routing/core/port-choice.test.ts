@@ -18,7 +18,7 @@ test.each([
   { traffic: "grpc", ports: "api metrics", to: "api" },
   { traffic: "tcp", ports: "api metrics", to: "metrics" },
   { traffic: "tcp", ports: "api calls", to: "api" },
-] as const)("$traffic traffic chooses the port $to from $ports", ({ traffic, ports, to }) => {
+] as const)("for $traffic traffic, the port $to is chosen among the ports $ports", ({ traffic, ports, to }) => {
   expect(choosePort(portsOf(ports), traffic, undefined)?.name).toBe(to);
 });
 
@@ -43,7 +43,7 @@ test.each([
   { traffic: "grpc", registered: "http1", spoken: "grpc" },
   { traffic: "tcp", registered: "tcp", spoken: "tcp" },
 ] as const)(
-  "$traffic traffic on a port registered as $registered uses $spoken",
+  "$traffic traffic to a port registered as $registered uses the protocol $spoken",
   ({ traffic, registered, spoken }) => {
     expect(protocolToUse({ name: "main", port: 7, protocol: registered }, traffic)).toBe(spoken);
   },

@@ -27,7 +27,7 @@ test.each([
   ["a promotion that another rollout follows", { 0: HALF, 10: PROMOTED, 20: NEXT }, 70],
   ["a promotion before the process started", { 40: PROMOTED }, 60],
 ])(
-  "only the replaced version keeps its sessions, for one drain period after %s",
+  "a replaced version keeps its sticky sessions for one drain period after %s",
   (_, states, endMs) => {
     const sessions = after(states);
     expect(IDS.filter((id) => sessions.keepsSessions(id, endMs - 1))).toEqual(["v1"]);
@@ -36,7 +36,7 @@ test.each([
   },
 );
 
-test("an aborted version keeps no sessions, even when the next rollout begins", () => {
+test("a version whose rollout was aborted keeps no sticky sessions", () => {
   expect(after({ 0: HALF, 10: ABORTED }).keepsSessions("v2", 10)).toBe(false);
   const next = { ...NEXT, retired: ABORTED.retired };
   expect(after({ 0: HALF, 10: ABORTED, 20: next }).keepsSessions("v2", 20)).toBe(false);

@@ -28,7 +28,7 @@ export interface Condition extends RequestField {
 /** A compiled set of conditions under which a request is routed to `target`. */
 export interface Match<Target> {
   readonly target: Target;
-  /** In lower case: a name, `*.example.com`, or `*`. */
+  /** The host pattern in lower case: a name, `*.example.com` or `*`. */
   readonly host: string;
   readonly pathKind: "exact" | "regex" | "prefix";
   /** The path, regex or prefix. A prefix has no trailing slash, so `""` matches every path. */

@@ -28,7 +28,7 @@ const ALL = {
   envoy: "applies",
 } as const;
 
-/** Support for fields that modify messages: `pick` sends no request, and gRPC's xDS clients cannot modify one. */
+/** Client support for fields that modify messages. `pick` sends no requests, and xDS gRPC cannot modify them. */
 const CHANGES_MESSAGES = { ...ALL, pick: "ignores", xdsGrpc: "ignores" } as const;
 
 function filter(others: "ignores" | "closes"): Record<ClientKind, FieldSupport> {

@@ -3,9 +3,9 @@ import type { AccessFilters, CommonFilters, FilterSpecs } from "./filter-spec.ts
 /** The stored form of the documents that route a service's requests. docs/tasks/routes.md describes the fields. */
 
 export const ROUTE_KIND = "Route";
-/** The kind under which a Route with filters is delivered. `Route` then holds a downgrade for older releases. */
+/** The resource kind of a Route with filters. The kind `Route` then holds a version for older releases. */
 export const FILTERED_ROUTE_KIND = "FilteredRoute";
-/** The kind of a delivered Route that needs `route-guards`. The two kinds above then hold downgraded versions. */
+/** The resource kind of a Route that needs `route-guards`. The two kinds above then serve older releases. */
 export const GUARDED_ROUTE_KIND = "GuardedRoute";
 export const ROLLOUT_KIND = "Rollout";
 
@@ -35,20 +35,20 @@ export interface MatchSpec {
 }
 
 export interface BackendSpec {
-  /** `orders` or `shop/orders`. Default: the Route's own service. */
+  /** The target service, such as `orders` or `shop/orders`. Default: the Route's own service. */
   readonly service?: string | undefined;
   readonly subset?: Labels | undefined;
   /** The name of the instances' port. Default: as in the caller's settings. */
   readonly port?: string | undefined;
   /** If set, this backend's share of requests gets a response with this status instead of reaching an instance. */
   readonly status?: number | undefined;
-  /** Default: 1. */
+  /** The backend's relative weight. Default: 1. */
   readonly weight?: number | undefined;
 }
 
 export interface SplitSpec {
   readonly backends?: readonly BackendSpec[] | undefined;
-  /** `ip`, `path`, `header:NAME` or `cookie:NAME`. */
+  /** The request field that keeps a client on one backend: `ip`, `path`, `header:NAME` or `cookie:NAME`. */
   readonly sticky?: string | undefined;
   readonly whenEmpty?: "redistribute" | "fail" | undefined;
 }
@@ -109,16 +109,16 @@ export type LocationSpec = Pick<MatchSpec, "host" | "path">;
 /** Protects hosts or paths, whichever rule routes their requests. */
 export interface GuardSpec extends AccessFilters {
   readonly name?: string | undefined;
-  /** Default: every request. */
+  /** The requests that the guard protects. Default: every request. */
   readonly matches?: readonly LocationSpec[] | undefined;
   readonly except?: readonly LocationSpec[] | undefined;
 }
 
 /** Replaces the body of errors that a gateway generates. */
 export interface ErrorPageSpec {
-  /** Default: every error status. */
+  /** The statuses that get this page. Default: every error status. */
   readonly statuses?: readonly number[] | undefined;
-  /** Default: every request. */
+  /** The requests that get this page. Default: every request. */
   readonly matches?: readonly LocationSpec[] | undefined;
   readonly body: string;
   readonly contentType?: string | undefined;
@@ -149,7 +149,7 @@ export interface RolloutTraffic {
   readonly percent?: number | undefined;
   /** Versions that were replaced or rolled back. */
   readonly retired?: readonly Labels[] | undefined;
-  /** The rollout's state. With `changedAtMs` (Unix ms), it lets a newly started process compute the session drain time. */
+  /** The rollout's state. A new process computes the end of session drains from this and `changedAtMs` (Unix ms). */
   readonly state?: string | undefined;
   readonly changedAtMs?: number | undefined;
   readonly sticky?: string | undefined;
@@ -162,12 +162,12 @@ export interface SpecReaders {
   readonly durationMs: (text: string) => number;
 }
 
-/** Defaults to `rule-1` for the first rule, and so on. */
+/** Returns the rule's name. Unnamed rules are `rule-1`, `rule-2` and so on. */
 export function ruleName({ name }: RuleSpec, index: number): string {
   return name ?? `rule-${index + 1}`;
 }
 
-/** Defaults to `guard-1` for the first guard, and so on. */
+/** Returns the guard's name. Unnamed guards are `guard-1`, `guard-2` and so on. */
 export function guardName({ name }: GuardSpec, index: number): string {
   return name ?? `guard-${index + 1}`;
 }

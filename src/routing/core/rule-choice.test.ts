@@ -26,7 +26,7 @@ test.each([
   [{ regex: "/a/.*" }, "/a/b//c", "/a/b//c"],
   [{ regex: "/a/[a-z]+" }, "/a//b", "/a/b"],
 ])(
-  "repeated slashes are merged only in the part that the rule %o matched: %s",
+  "for the path condition %o, only the matched part of %s has its repeated slashes merged",
   (path, target, expected) => {
     expect(sent(path, target)).toBe(expected);
   },
@@ -47,7 +47,7 @@ test.each([
   ["/(a)/(b)?(c)", "/$3$2/$1/$4", "/a/c", "/c/a/$4"],
   ["/api/(.*)", "/$1", "/api//other.example/x", "/other.example/x"],
   ["/img(.*)", "/files/$1/a", "/img..", "ambiguous"],
-])("the regex %s fills its capture groups into the rewrite %s", (regex, path, target, expected) => {
+])("the capture groups of the regex %s are substituted into the rewritten path %s", (regex, path, target, expected) => {
   expect(sent({ regex }, target, { rewrite: { path } })).toBe(expected);
 });
 

@@ -38,7 +38,7 @@ export interface RuleChoiceContext<Request> {
   readonly appliesFilters?: ((request: Request) => boolean) | undefined;
 }
 
-/** Chooses the rule for a request. With guards, every caller normalises the path, or `/open/../admin` would bypass them. */
+/** Chooses a request's rule. If the Route has guards, normalises the path, so `/open/../admin` cannot bypass them. */
 export function chooseRule<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
@@ -70,7 +70,7 @@ export function chooseRule<Request extends RouteRequest>(
   };
 }
 
-/** Whether the request bypasses a guarded match that a lenient server would apply, as `/ADMIN` or `/admin;a` do. */
+/** Whether a request avoids a guarded rule by a spelling that lenient servers accept, such as `/ADMIN`. */
 function isEvaded(guard: Match<Rule> | undefined, match: Match<Rule> | undefined): boolean {
   if (guard === undefined) return false;
   if (match === undefined) return true;
@@ -83,7 +83,7 @@ export function preflightMethod(request: RouteRequest): string {
   return request.header("access-control-request-method");
 }
 
-/** Finds a request's match. A CORS preflight uses the rule of the request that it announces, if that rule has CORS. */
+/** Finds a request's match. A CORS preflight gets the match of the announced request, if that rule has CORS. */
 function find<Request extends RouteRequest>(
   { hasFilters, spec }: ServiceRules,
   index: ServiceRules["index"],

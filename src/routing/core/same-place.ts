@@ -16,7 +16,7 @@ export function isSameConnectionTarget(a: Place, b: Place): boolean {
   );
 }
 
-/** Returns the pool key for upstreams that are pinned to this instance. A failback must not close their connections. */
+/** Returns a separate pool key for upstreams pinned to one instance, so that a failback keeps their connections. */
 export function pinnedKey(key: string): string {
   return `${key}\npinned`;
 }

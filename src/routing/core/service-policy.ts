@@ -22,11 +22,11 @@ export interface PolicyRevision {
   readonly policy: ServicePolicy | undefined;
   /** Incremented with every change of any policy in the store, from 1. */
   readonly revision: number;
-  /** Milliseconds since 1970. */
+  /** The time of the change, in Unix milliseconds. */
   readonly changedAtMs: number;
   /** The caller's name, as the server authenticated it. */
   readonly changedBy: string;
-  /** Opaque: identifies the store and its revision. */
+  /** An opaque value that identifies the store and its revision. */
   readonly etag: string;
 }
 

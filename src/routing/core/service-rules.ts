@@ -98,7 +98,7 @@ export interface ServiceRules {
   readonly others: readonly ServiceKey[];
   /** The services in `others`, plus the external authorization services. */
   readonly needed: readonly ServiceKey[];
-  /** Returns rules that apply only the rollout, within a subset that another Route chose; `undefined` without a rollout. */
+  /** Returns rules that apply only the rollout to a subset chosen by another Route; `undefined` without a rollout. */
   within(subset: LabelSubset | undefined): ServiceRules | undefined;
 }
 

@@ -8,7 +8,7 @@ import type { BackendSpec, Labels, RolloutTraffic } from "./route-spec.ts";
 /** Instances that get a share of a rule's requests. */
 export interface Backend {
   readonly service: ServiceKey;
-  /** `undefined` for all instances. */
+  /** The instances that belong to the backend; `undefined` for all instances. */
   readonly subset: LabelSubset | undefined;
   /** The name of the instances' port; `undefined` leaves it to the caller. */
   readonly port?: string | undefined;
@@ -16,7 +16,7 @@ export interface Backend {
   readonly status?: number | undefined;
   /** The explanation for a status that the rule did not configure, as a sentence without a full stop. */
   readonly why?: string;
-  /** The name in output and metrics: `version=v2`, `not version=v2`, `shop/carts`, `all`. */
+  /** The backend's name in output and metrics, such as `version=v2`, `not version=v2`, `shop/carts` or `all`. */
   readonly name: string;
   /** The relative weight, always above 0. */
   readonly weight: number;
@@ -33,7 +33,7 @@ export interface Split {
   readonly name: string;
   readonly backends: readonly [Backend, ...Backend[]];
   readonly sticky: string | undefined;
-  /** The cookie with the mesh's own key for new visitors, which takes precedence over `sticky`. */
+  /** The cookie in which the mesh stores a sticky key for new visitors. It takes precedence over `sticky`. */
   readonly visitorField: string | undefined;
   /** Whether requests for a backend without healthy instances fail instead of going to other backends. */
   readonly failsWhenEmpty: boolean;
@@ -127,7 +127,7 @@ export class BackendBuilder {
   }
 }
 
-/** Whether the Route selects an instance for this backend, whichever versions the service's rollout excludes. */
+/** Whether the Route's own labels select an instance for this backend, ignoring the service's rollout. */
 export function isSelectedByRoute({ routeLabels }: Backend, metadata: Metadata): boolean {
   return routeLabels !== undefined && hasLabels(metadata, routeLabels);
 }

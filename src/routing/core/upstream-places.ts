@@ -14,7 +14,7 @@ export interface PlacedUpstream extends Upstream {
 }
 
 export interface UpstreamPlacementOptions {
-  /** Makes the addresses differ between agents on one machine, because each agent calls with its own identity. */
+  /** Gives each agent on a machine different addresses. Agents cannot share them, as each has its own identity. */
   readonly salt: string;
   /** The application's own ports. Upstreams avoid them, because the application may listen on all addresses. */
   readonly ownPorts: readonly number[];
@@ -25,7 +25,7 @@ export interface UpstreamPlacementOptions {
   readonly refusals?: ReadonlyMap<string, string>;
 }
 
-/** Assigns addresses to upstreams. A name has one address, so either all of its ports get a listener or none does. */
+/** Assigns addresses to upstreams. A host name has one address, so all its ports get a listener, or none does. */
 export function placeUpstreams(
   upstreams: readonly Upstream[],
   placing: UpstreamPlacementOptions,
@@ -67,7 +67,7 @@ function place(upstream: Upstream, placing: UpstreamPlacementOptions): PlacedUps
   return { ...upstream, address, listen, problem };
 }
 
-/** Returns the proxy-only address if the hosts file assigns it. Sidecar injection does that on a port conflict. */
+/** Returns the upstream's proxy-only address if the hosts file has it, as injection arranges on a port conflict. */
 function givenProxyOnly(
   { host, names }: Upstream,
   hosts: UpstreamPlacementOptions["hosts"],

@@ -73,12 +73,12 @@ test.each([
   ["127.0.0.1:9000", "evil.example.com:9000", undefined],
   ["orders.weir:80", "orders:9090", "orders"],
   ["orders.weir:80", "web.weir", "web"],
-])("on a connection for %s, a request for %s goes to %s", (via, host, service) => {
+])("on a connection opened for %s, a request with the Host header %s is routed to %s", (via, host, service) => {
   const table = routeTable("shop", [], [], read("orders:8080", "cart=127.0.0.1:9000").upstreams);
   expect(matchViaConnection(table, via, host, "/")?.service).toBe(service);
 });
 
-test("an upstream's address depends only on its agent and its name", () => {
+test("an upstream's address does not change when other upstreams are added", () => {
   const [alone] = placed(["orders:8080"]);
   expect(alone?.listen).toBe("127.174.13.232:8080");
   expect(placed(["cart:80", "orders:8080"])[1]).toEqual(alone);
@@ -92,7 +92,7 @@ test.each([
     why: "injection has said so",
     more: { hosts: new Map([["orders", proxyOnlyAddress("orders")]]) },
   },
-])("no port of an upstream name gets a listener when $why", ({ more }) => {
+])("an upstream's host name gets no listeners at all when $why", ({ more }) => {
   const all = placed(["orders:8080", "orders:9090", "db:5432"], more);
   expect(all.map(({ listen }) => listen !== undefined)).toEqual([false, false, true]);
   expect([...namesByAddress(all).keys()].map((address) => address.slice(0, 4))).toEqual([
@@ -101,14 +101,14 @@ test.each([
   ]);
 });
 
-test("with capture, each port of an upstream gets its own listener, even if the application uses that port", () => {
+test("with traffic capture, an upstream gets a listener even on a port that the application uses", () => {
   const [one, other] = placed(["orders:8080", "orders:80"], { ownPorts: [8080], isCaptured: true });
   expect(one?.address).toBe(other?.address);
   expect(one?.listen).toMatch(/^127\..*:15004$/);
   expect(other?.listen).not.toBe(one?.listen);
 });
 
-test("a loopback address in the hosts file is used, unless it is the machine's own", () => {
+test("an upstream uses its loopback address from the hosts file, unless that is the machine's own address", () => {
   const hosts = new Map([
     ["db", "127.1.0.1"],
     ["cache", "127.0.0.1"],

@@ -11,7 +11,7 @@ export interface NamedService {
 
 /** An address that the application calls, and the mesh service to which it maps. */
 export interface Upstream extends NamedService {
-  /** A name in lower case, or the IP address of a local port. */
+  /** The called host: a name in lower case, or the IP address of a local port. */
   readonly host: string;
   readonly port: number;
   /** All host names of the upstream, the fully qualified name first; empty for a local port. */

@@ -18,7 +18,7 @@ const MAX_DRAWS = 100;
 
 const NO_HEADERS: ReadonlySet<string> = new Set();
 
-/** The field that holds the visitor key, as `cookie:NAME`. Only a split that is sticky by a cookie has one. */
+/** Returns the cookie for a visitor's sticky key, as `cookie:NAME`; `undefined` unless `sticky` names a cookie. */
 export function visitorFieldOf(
   sticky: string | undefined,
   service: ServiceKey,
@@ -27,7 +27,7 @@ export function visitorFieldOf(
   return serviceCookie(`${COOKIE}weir-split.${sticky.slice(COOKIE.length)}`, service);
 }
 
-/** Draws a random key that maps to a usable backend. Otherwise the visitor would move when its backend recovers. */
+/** Draws a random sticky key that maps to a usable backend, so that the visitor stays when other backends recover. */
 export function drawVisitorKey(
   { backends, failsWhenEmpty }: Split,
   facts: { readonly random: Random; canServe(backend: Backend): boolean },

@@ -9,7 +9,7 @@ test.each([
   ["shop/orders:admin", "shop/orders:admin"],
   ["orders.weir", "default/orders"],
   ["orders.shop.weir:443", "shop/orders"],
-])("the resource name %s resolves to the cluster %s, which resolves to itself", (name, cluster) => {
+])("the xDS resource name %s resolves to the cluster %s", (name, cluster) => {
   for (const text of [name, cluster]) {
     const parsed = parseResourceName(text);
     expect(typeof parsed === "string" ? parsed : clusterName(parsed)).toBe(cluster);

@@ -78,7 +78,7 @@ test.each([
   expect(backend.status ?? filter).toBe(expected);
 });
 
-test("a caller without filter support returns 503 for guarded rules, and serves the other rules", () => {
+test("a caller that cannot apply filters returns 503 only for the rules that require a filter", () => {
   const results = ["/admin", "/moved", "/"].map((path) => decided({ Route: GUARDED }, path, false));
   expect(results.map(({ backend, redirect }) => redirect ?? backend.status)).toEqual([
     503,
@@ -87,7 +87,7 @@ test("a caller without filter support returns 503 for guarded rules, and serves 
   ]);
 });
 
-test("a Route converted for earlier releases has no filter fields, fails guarded rules, and strips claim headers", () => {
+test("a Route downgraded for older releases fails the requests of rules that need a filter", () => {
   const earlier = JSON.parse(JSON.stringify(withoutFilterFields(GUARDED)));
   expect(hasFilterFields(earlier)).toBe(false);
   const later = { rules: [{ clientCertificate: {} }] };

@@ -15,11 +15,11 @@ export interface RateSpec {
   readonly burst?: number | undefined;
   /** The requests to which the rate applies. Default: all requests. */
   readonly matches?: readonly MatchSpec[] | undefined;
-  /** `caller`, `ip`, `path`, `header:NAME`, `cookie:NAME` or `claim:NAME`. Each distinct value gets its own limit. */
+  /** The limit's key: `caller`, `ip`, `path`, `header:NAME`, `cookie:NAME` or `claim:NAME`. Values count separately. */
   readonly per?: string | undefined;
   /** Whether the rate applies to all agents combined, rather than to each agent. */
   readonly shared?: boolean | undefined;
-  /** Default: `callers`. */
+  /** Where the limit is enforced. Default: `callers`. */
   readonly at?: LimitPlace | undefined;
 }
 

@@ -14,7 +14,7 @@ test.each([[[0.1, 0.2, 0.3]], [[1, 1, 0.05]], [[0.5]]])(
   },
 );
 
-test("an agent enforces its share of a rate until the key becomes idle", () => {
+test("an agent admits only its assigned share of a shared rate limit", () => {
   const limiter = new RateLimiter({ name: "a", perSecond: 100, shared: true });
   const allowance = limiter.allowanceOf("a secret ".repeat(10));
   allowance.count = 40;
