@@ -5,7 +5,7 @@ import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
 import { noRegistryStore } from "./store/no-registry-store.ts";
 
 test.each(["owner", "other"])(
-  "the owner journals a deregistration once when the %s replica receives the request",
+  "a deregistration sent to the %s replica is written once to the owner's journal",
   async (taker) => {
     const pair = new ReplicaPair();
     const kinds: string[] = [];

@@ -4,7 +4,7 @@ export interface Page<T> {
 }
 
 export interface PageRequest {
-  /** 1..1000. */
+  /** The number of items per page, from 1 to 1000. */
   readonly size: number;
   /** The previous page's `nextPageToken`; empty for the first page. */
   readonly token: string;

@@ -140,7 +140,7 @@ const SIGNS_OF_LIFE: [string, (plane: ControlPlane, id: string) => unknown][] = 
 ];
 
 test.each(SIGNS_OF_LIFE)(
-  "a silent restored instance expires while the other restored instances %s",
+  "after a restart, a silent instance expires while the other instances %s",
   async (_, speak) => {
     const store = new MemoryStore();
     const clock = new FakeClock();
@@ -161,7 +161,7 @@ test.each(SIGNS_OF_LIFE)(
 );
 
 test.each(SIGNS_OF_LIFE)(
-  "restored instances that %s switch to their own lease duration",
+  "after a restart, instances that %s get their normal lease duration again",
   async (_, speak) => {
     const store = new MemoryStore();
     const clock = new FakeClock();

@@ -26,7 +26,7 @@ function attach({ replica }: ControlPlane) {
   return () => [session.isShared, replica.isAnnounced(record)];
 }
 
-test("an instance counts as visible cluster-wide once the other replicas have confirmed it", async () => {
+test("an instance counts as replicated once the other replicas have confirmed it", async () => {
   const { cluster, one } = await three();
   const isAnnounced = attach(one);
   expect(isAnnounced()).toEqual([false, false]);
@@ -46,7 +46,7 @@ test("during a NATS outage, a new registration is not reported as having reached
   expect(isAnnounced()).toEqual([true, true]);
 });
 
-test("a wall clock jump does not make an unreplicated instance count as visible cluster-wide", async () => {
+test("a wall clock jump does not make an unreplicated instance count as replicated", async () => {
   const { cluster, network, one } = await three();
   network.cut(["one"], ["two", "three"]);
   const isAnnounced = attach(one);
@@ -106,7 +106,7 @@ test("a partitioned replica returns NOT_SYNCED instead of a not-found error", as
 test.each([
   ["is believed while a replica is not heard", true],
   ["gains a minute at most while all are heard", false],
-])("the registration time in an hour-old lease token %s", async (_, isCut) => {
+])("a registration time of one hour ago, claimed in a lease token, %s", async (_, isCut) => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   cluster.replica("two");
@@ -134,7 +134,7 @@ function aDisk(): RegistryStore {
 test.each([
   ["knew others is cut off while it hears none of them", ["two", "three"], true],
   ["was alone goes on", [], false],
-])("cluster contact: a replica that restarts and %s", async (_, others, isCutOff) => {
+])("a restarted replica that %s", async (_, others, isCutOff) => {
   const [cluster, store] = [new FakeCluster(), aDisk()];
   cluster.replica("one", "one", { store });
   for (const id of others) cluster.replica(id);
@@ -149,7 +149,7 @@ test.each([
 test.each([
   ["stays away is not missed", true, "left"],
   ["runs again without being heard is missed, and shown as dead", false, "dead"],
-])("cluster contact: a replica that shut down cleanly and %s", async (_, isClosed, state) => {
+])("a replica that shut down cleanly and %s", async (_, isClosed, state) => {
   const { cluster, one, two } = await three();
   if (isClosed) cluster.refused.add("one:7400");
   void one.stop();
@@ -160,7 +160,7 @@ test.each([
   );
 });
 
-test("an instance timestamped by a clock that is ahead is replicated, and does not outrank its successor", async () => {
+test("an instance registered under a clock that runs ahead can still be replaced by a newer process", async () => {
   const { cluster, one, two } = await three();
   one.replica.registry.hlc.advance(1_024 * Math.floor(cluster.clock.wallMs() + 3_600_000));
   const isAnnounced = attach(one);

@@ -96,7 +96,7 @@ test("clients receive the addresses of live replicas, but not of a replica that 
   expect(idsToldBy(one)).toEqual(["one"]);
 });
 
-test("an update carries a version vector, and another replica catches up to it before serving the agent", async () => {
+test("a replica catches up with the changes that a reconnecting agent has seen before serving that agent", async () => {
   const { network, pass, one, other } = two();
   await pass(3_000);
   const first = new TestAgent(one, "agent-1").watch();
@@ -228,7 +228,7 @@ test("registrations replicate immediately after all wall clocks are set back", a
   expect(other.admin.status().instanceCount).toBe(2);
 });
 
-test("a restarted replica raises its epoch above that of an earlier run that peers saw only briefly", async () => {
+test("a restarted replica raises its epoch above that of a short earlier run whose clock was ahead", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
   one.replica.register(aRegisterInput({ id: "a" }));
@@ -254,7 +254,7 @@ function visitor(plane: ControlPlane): () => number {
   return () => asked;
 }
 
-test("a cut-off replica redirects its clients, but not after a brief interruption", async () => {
+test("a replica redirects its clients during a long partition, but not during a brief one", async () => {
   const { cluster, network, pass, one } = two();
   cluster.replica("three");
   await pass(15_000);
@@ -294,7 +294,7 @@ test("an agent keeps its endpoints after moving to a partitioned replica that la
   expect(back.updateLines.join(" ")).toContain("+a:");
 });
 
-test("a heartbeat with an implausible epoch is ignored by the named replica and by its peers", async () => {
+test("all replicas ignore a heartbeat with an implausibly high epoch", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
   const stranger = network.join("stranger");

@@ -55,9 +55,9 @@ interface History {
 export class Ejections {
   readonly #deps: EjectionsDependencies;
   readonly #histories = new WeakMap<EndpointLoad, History>();
-  /** Cancels the timer or the probe of an endpoint. */
+  /** For each endpoint, a function that cancels its probe or its probe timer. */
   readonly #pending = new Map<EndpointLoad, () => void>();
-  /** Cancels the wait for an endpoint's trial request. */
+  /** For each endpoint, a function that cancels the wait for its trial request. */
   readonly #awaitedTrials = new Map<EndpointLoad, () => void>();
   #isStopped = false;
 

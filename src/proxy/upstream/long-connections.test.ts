@@ -96,7 +96,7 @@ test.each([
     cut: [],
   },
 ] as const)(
-  "case %#: with closeConnectionsOn $on, the connections to $cut are closed exactly once",
+  "an endpoint update closes the expected connections once (case %#, closeConnectionsOn $on, closed: $cut)",
   ({ on, before, after, cut }) => {
     const db = database(on, [...before]);
     db.has([...after]);
@@ -112,7 +112,7 @@ test("connections to a backup stay open while too few primary endpoints are heal
   expect(db.cut).toEqual([]);
 });
 
-test("the backup's connections are closed when this agent can reach the master again", () => {
+test("connections to a backup are closed when the agent can reach the primary again", () => {
   const { service, load, cut } = database(BOTH, [MASTER, BACKUP]);
   service.eject(load, { why: "refused", sinceMs: 0 });
   for (const backup of service.candidates) service.begin(backup, 0);
@@ -132,7 +132,7 @@ test("connections stay open when an instance registers again, and close when the
   expect(plain.cut).toEqual(["master"]);
 });
 
-test("a failback aborts calls after a grace period, but not attempts that are pinned to the instance", () => {
+test("when traffic returns to the primary, calls to the backup are aborted after a grace period", () => {
   const { clock, has, load } = database(BOTH, [BACKUP]);
   const broken: string[] = [];
   const short = () => void broken.push("short");
@@ -152,7 +152,7 @@ test.each([
   { outcome: "success", cut: ["backup"] },
   { outcome: "failure", cut: [] },
 ] as const)(
-  "when the trial request to a recovered primary ends in $outcome, the connections to $cut are closed",
+  "a trial request to a recovered primary that ends in $outcome closes the connections to $cut",
   ({ outcome, cut }) => {
     const { service, load, clock, ...db } = database(BOTH, [MASTER, BACKUP]);
     service.eject(load, { why: "refused", sinceMs: 0 });

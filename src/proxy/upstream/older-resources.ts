@@ -2,8 +2,8 @@ import type { ResourcesPosition } from "../../shared/core/resource.ts";
 import type { RecordContent, ServiceRecord } from "./service-record.ts";
 
 /**
- * How long older resources are held back. A replica catches up with JetStream within seconds after a partition. If it
- * is still behind after this time, the store may have been restored from a backup.
+ * How long an agent defers resources that are older than its own. A replica catches up within seconds after a
+ * partition. If the replica is still behind after this time, the store may have been restored from a backup.
  */
 export const ROLLBACK_DELAY_MS = 120_000;
 

@@ -100,7 +100,7 @@ test.each([
 
 const LAYOUTS = POLICY_NAMES.flatMap((policy) => [1, 3, 12].map((count) => ({ policy, count })));
 
-test.each(LAYOUTS)("$policy: an idle backup replaces $count failing primaries", (layout) => {
+test.each(LAYOUTS)("with the policy $policy, an idle backup endpoint takes over from $count failing primaries", (layout) => {
   const { send, used } = serviceWith(layout.count + 1, firstIds(layout.count), layout.policy, 1);
   send(500, 0, "failure", 500);
   expect(used()).toEqual([`e${layout.count}`]);
@@ -115,7 +115,7 @@ test("a hanging primary gets one trial request, and is restored when that reques
   expect(used()).toEqual(["e0"]);
 });
 
-test("a backup endpoint that still awaits its trial request takes over from a failing primary", () => {
+test("a backup endpoint takes over from a failing primary even before the backup's own trial request", () => {
   const { service, send, used } = serviceWith(2, ["e0"], "adaptive", 1);
   for (const backup of service.usable.slice(1)) service.offerTrial(backup);
   expect(send(50, 0)).toBe(OUTLIER_FAILURES);

@@ -12,7 +12,7 @@ import {
   OUTLIER_FAILURES,
 } from "../../balancing/core/outlier-evidence.ts";
 
-/** The failures needed to eject under a hashing policy if only one client is affected; more than a user's reloads. */
+/** The failures before ejection if a hashing policy shows that only one client is affected. Exceeds page reloads. */
 export const ONE_CLIENT_FAILURES = 25;
 
 /** Ejecting a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */

@@ -27,7 +27,7 @@ test("an agent reports an unreadable Route, and keeps the previous Route in memo
   expect(table.saved()[0]?.resources).toMatchObject([{ revision: 1 }]);
 });
 
-test("a draining endpoint gets no requests even if it is the last one in its subset", () => {
+test("a draining endpoint gets no requests even if no other endpoint matches the route's subset", () => {
   const { table } = startOrdersWatch();
   table.apply(
     aSnapshot([{ ...A_DRAINING, metadata: new Map([["version", "v2"]]) }, ENDPOINT_B]),

@@ -10,7 +10,7 @@ export interface ServiceSettings extends Balancing {
   /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
   readonly limitsPoolWait?: boolean;
   readonly requestTimeoutMs: number;
-  /** Whether calls to an undeclared name are exempt from the request timeout. */
+  /** Whether the request timeout is waived for calls to a service that the agent's settings do not declare. */
   readonly sparesUndeclared?: boolean;
   readonly idleTimeoutMs: number;
   /** 0 disables retries. */

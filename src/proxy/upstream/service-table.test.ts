@@ -76,7 +76,7 @@ test("concurrent lookups of an unknown service share one subscription and one re
   expect(table.lookup("default", "orders")).toBe(first);
 });
 
-test("a service record is dropped when a new replica sends settled endpoints without a record", () => {
+test("an agent drops a service's cached defaults and resources if a settled replica sends none", () => {
   const { table } = tableWith();
   const { defaults } = record("round_robin");
   const resources = [{ kind: "Access", revision: 1, spec: '{"allow":[]}' }];
@@ -222,7 +222,7 @@ test("services that have no update yet or no endpoints are not saved", () => {
   expect(table.saved()).toEqual([]);
 });
 
-test("an update without changes leaves the balancing state alone", () => {
+test("an endpoint update without changes does not rebuild the balancing state", () => {
   const { table } = tableWith();
   table.subscribe("default", "orders");
   table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
@@ -274,7 +274,7 @@ function absent(service: string, exists: boolean) {
   } as const;
 }
 
-test("a service that the server has forgotten is dropped, unless it is configured or followed", () => {
+test("an agent drops a service that the server has forgotten, unless the service is configured or has listeners", () => {
   const { table, forgotten } = tableWith();
   for (const service of ["preview", "configured", "followed", "empty"]) {
     const entry = table.subscribe("default", service) as ServiceEntry;

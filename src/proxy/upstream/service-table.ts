@@ -150,7 +150,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     }
     const entry = this.#add(namespace, service);
     if (entry === undefined) return undefined;
-    // When all services are watched, the server sends nothing for a nonexistent service. Assume that this is one.
+    // If all services are watched, the server never reports a missing service, so assume that this one is missing.
     if (this.wantsAll) this.#unused.set(entry.key, "unknown", this.#options.clock.nowMs());
     this.#options.onSubscribe(namespace, service);
     return entry;
@@ -272,7 +272,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     return result;
   }
 
-  /** Applies held-back older resources whose replica has not caught up in time. Call periodically. */
+  /** Applies resources that were deferred for being older, once their replica's time to catch up has run out. */
   applyHeld(): void {
     for (const [entry, { content, epoch }] of this.#older.due(this.#options.clock.nowMs()))
       this.#applyRecord(entry, content, epoch);

@@ -185,7 +185,7 @@ describe("idle notifications", () => {
 
 describe("endpoint selection for retries", () => {
   test.each(POLICY_NAMES)(
-    "%s never repeats an endpoint while there is an untried one",
+    "with the policy %s, a retry never repeats an endpoint while another is untried",
     (policy) => {
       fc.assert(
         fc.property(fc.integer({ min: 1, max: 8 }), fc.integer(), (count, seed) => {

@@ -137,13 +137,13 @@ describe("expiry", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("15 silent instances of 100 are all removed", () => {
+  test("when 15 of 100 instances are silent, all 15 expire", () => {
     fleet(100, 50);
     run(0, 17_000, 15);
     expect(removed).toHaveLength(15);
   });
 
-  test("expiry freezes when 16 of 100 instances are silent, and removes none of them", () => {
+  test("self-preservation stops all expiry when 16 of 100 instances are silent", () => {
     fleet(100, 50);
     run(0, 60_000, 16);
     expect(removed).toEqual([]);
@@ -161,7 +161,7 @@ describe("expiry", () => {
     expect(removed).toEqual([]);
   });
 
-  test("three silent instances are removed from a small fleet", () => {
+  test("self-preservation always lets three silent instances expire, even in a small mesh", () => {
     fleet(10);
     run(0, 20_000, 3);
     expect(removed).toHaveLength(3);
@@ -201,7 +201,7 @@ describe("a pause of this process", () => {
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 3_001, wallMs: 3_001 }, paused: true },
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 1_000, wallMs: 600_000 }, paused: true },
   ])(
-    "a gap of $now.nowMs ms monotonic and $now.wallMs ms wall time is a pause: $paused",
+    "pause detection checks both clocks (monotonic gap $now.nowMs ms, wall gap $now.wallMs ms, paused: $paused)",
     ({ last, now, paused }) => {
       expect(wasPaused(last, now)).toBe(paused);
     },

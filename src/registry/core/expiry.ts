@@ -43,7 +43,7 @@ export function wasPaused(last: RoundTime, now: RoundTime): boolean {
   return now.nowMs - last.nowMs > MAX_GAP_MS || now.wallMs - last.wallMs > MAX_GAP_MS;
 }
 
-/** Restarts every lease from now, and discards the probe results of unowned registrations. */
+/** Restarts every lease from now, and discards the probe results of registrations without a client. */
 export function restartAllLeases(registry: Registry, nowMs: number): void {
   registry.unowned.forgetEvidence();
   for (const group of registry.leases.groups()) group.heardAtMs = nowMs;
@@ -96,8 +96,8 @@ export function expireDue(
 }
 
 /**
- * Marks a silent registration as suspect instead of removing it, because its client may use an unreachable replica.
- * Without a session here, the registration becomes unowned until the client reconnects or its port is closed.
+ * Marks a silent registration as suspect instead of removing it, because its client may use an unreachable replica. A
+ * registration without a session here is kept until the client reconnects or its port is closed.
  */
 function suspend(
   registry: Registry,

@@ -36,7 +36,7 @@ test("a lease group lists a member once, even after the member left and rejoined
   expect(other.members()).toEqual([]);
 });
 
-test("a member that left and returned ten thousand times is listed once", () => {
+test("a lease group lists a member once, even after the member left and rejoined ten thousand times", () => {
   const [one, other] = [aGroup(), aGroup()];
   const stays = join(one);
   const restless = join(one);

@@ -83,7 +83,7 @@ test.each([
   [1, 2],
   [2, 1],
 ])(
-  "of two superseded processes that register again (version %d, then %d), the later started one gets the instance id",
+  "when two replaced processes register again (version %d, then %d), the newer one gets the instance id",
   (...order) => {
     const one = new Replica("one");
     for (const version of [1, 2, 3]) one.register(version, version);

@@ -14,7 +14,7 @@ function ended(firstHlc: number, hlc: number): ProcessState {
   return aProcessState({ registrationId }, { firstHlc, attachment: undefined, end });
 }
 
-test("trimming an instance's former processes keeps the process that ended last", () => {
+test("when an instance's process history is trimmed, the process that ended last is kept", () => {
   const record = mergeInstanceState(aRegistry(), aProcessState());
   const former = Array.from({ length: MAX_FORMER_PROCESSES + 2 }, (_, i) =>
     ended(900 - i, 901 - i),

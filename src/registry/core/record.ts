@@ -186,7 +186,7 @@ export class ServiceEntry<Member extends Registered> {
     return false;
   }
 
-  /** Updates the defaults after an instance has left. Scans only if instances disagree. @returns whether they changed */
+  /** Updates the service's defaults after an instance has left. @returns whether the defaults changed */
   left(member: Member): boolean {
     if (this.#decider === member) this.#decider = undefined;
     return member.defaults !== undefined && this.hasConflictingDefaults && this.refreshDefaults();

@@ -84,7 +84,7 @@ describe("registering", () => {
     expect(changes).toEqual(["+a old healthy", "-a old superseded", "+a new healthy"]);
   });
 
-  test("an older process with a lease token from another replica is rejected as superseded", () => {
+  test("a process that moves from another replica is rejected if a newer process holds its instance id", () => {
     const old = registered(anInstance({ registrationId: named("old") }));
     const hlc = old.firstRegisteredHlc;
     registry = newRegistry();
@@ -118,7 +118,7 @@ describe("registering", () => {
     expect(new Set(state.map(({ registrationId }) => registrationId)).size).toBe(4);
   });
 
-  test("a repeated manual registration keeps its id and drain, and gets a new id after every deregistration", () => {
+  test("repeating a manual registration keeps its drain until the instance is deregistered", () => {
     const byHand = anInstance({ registrationId: named(""), generation: 0 });
     const ids = new Set<string>();
     for (let life = 0; life < 30; life++) {
@@ -173,7 +173,7 @@ describe("ended registrations", () => {
     expect(registered(byHand).instance.generation).toBe(2);
   });
 
-  test("a superseded process regains its id from a suspect successor", () => {
+  test("a replaced process gets its instance id back when the newer process falls silent", () => {
     const old = anInstance({ registrationId: named("old") });
     registered(old);
     const successor = registered(anInstance({ registrationId: named("new") }));
@@ -241,7 +241,7 @@ describe("a service's defaults", () => {
     expect(first.service.hasConflictingDefaults).toBe(true);
   });
 
-  test("a service's defaults change when the only instance that sets them changes them", () => {
+  test("a service's defaults are updated when its only instance registers different defaults", () => {
     const record = registered(anInstance(), say("random"));
     registered(anInstance({ generation: 2 }), say("peak_ewma"));
     expect(record.service.defaults?.policy).toBe("peak_ewma");
@@ -306,7 +306,7 @@ describe("merging another replica's state", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("a replica that has lost one of its instances restores it from a peer's state, with a local lease", () => {
+  test("a replica that has lost one of its own instances restores the instance from a peer", () => {
     merge(aProcessState({}, { owner: "us" }));
     expect(registry.find(lease)?.isOwn).toBe(true);
     expect([...registry.leases.groups()]).toHaveLength(1);

@@ -371,7 +371,7 @@ export class Registry {
       state,
       (process, present) => group ?? this.#groupOf(process, present, time.nowMs),
     );
-    // Always publish the state after a guess, because the replicas that can reach this one have ignored the guess.
+    // Publish the state after a peer's guess, because the replicas that can reach this replica ignored that guess.
     if (guess !== undefined) this.#listener.written(service, id);
     const repeatedHlc = own?.isGone === true ? this.dates.lastRepeated(own) : undefined;
     if (own === undefined || repeatedHlc === undefined) return;

@@ -5,7 +5,7 @@ import {
   mergeInstanceState,
 } from "../../../test/support/registry/registry.ts";
 
-test("the table digest is the same whether a replica applied each change or only the final state", () => {
+test("the registry's checksum is the same whether a replica applied each change or only the final state", () => {
   const [follower, newcomer] = [aRegistry({}), aRegistry({})];
   const first = aProcessState({ generation: 1 }, { owner: "other" });
   const later = aProcessState({ generation: 2 }, { owner: "other" });

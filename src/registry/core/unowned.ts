@@ -14,7 +14,7 @@ export class UnownedRecords {
   readonly group: RecordLeases = new LeaseGroup<InstanceRecord>(DEFAULT_LEASE_MS, "", 0);
   /** The monotonic time of the last message from each registration's client, if known. */
   readonly heardAtMs = new Map<InstanceRecord, number>();
-  /** The monotonic time at which an expiry round first found each registration unowned. */
+  /** The monotonic time at which an expiry round first found each registration without a client. */
   readonly missedAtMs = new Map<InstanceRecord, number>();
   readonly #refused = new Set<InstanceRecord>();
   /** The monotonic times of the first and last of each registration's consecutive unanswered probes. */
@@ -55,7 +55,7 @@ export class UnownedRecords {
     if (this.has(record)) this.#unanswered.set(record, { firstMs, lastMs: nowMs });
   }
 
-  /** Returns the unowned registrations whose machine has long been unreachable. They expire like silent registrations. */
+  /** Returns the clientless registrations whose machine has long been unreachable. They expire like silent ones. */
   unreachable(): InstanceRecord[] {
     return [...this.#unanswered]
       .filter(

@@ -132,7 +132,7 @@ test("journal entries are loaded in order, across restarts and concurrent append
   await store.close();
 });
 
-test("an incomplete last journal line is dropped silently, and a damaged line affects no other entry", async () => {
+test("a damaged or incomplete journal line does not affect the other entries", async () => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   for (const number of numbers(3)) await store.appendJournal(entry(number));

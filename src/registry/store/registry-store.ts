@@ -16,10 +16,7 @@ export interface SnapshotRecord {
   readonly written?: { readonly epoch: number; readonly revision: number };
   /** Set if a replica took the instance over and its client has not reconnected. */
   readonly isUnowned?: true;
-  /**
-   * When a client of another registry's API last re-registered the instance. Overrides an earlier removal that this
-   * replica has not yet received.
-   */
+  /** When a client, such as Consul's, last repeated the registration. Overrides an earlier removal that arrives late. */
   readonly repeatedHlc?: number;
 }
 

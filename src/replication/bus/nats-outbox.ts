@@ -8,8 +8,8 @@ import type { NatsDenials } from "./nats-denials.ts";
 const CONFIRM_EVERY_BYTES = 256 * 1024;
 
 /**
- * Unread bytes at which publishes are refused. A healthy server reads this much within a fraction of a
- * second; for a frozen one, this process would buffer everything until its pings time out.
+ * Publishes are refused when the NATS server has left this many bytes unread. A healthy server reads them in under a
+ * second. With a frozen server, this process would otherwise buffer everything until its pings time out.
  */
 const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 
@@ -59,7 +59,7 @@ export class NatsOutbox {
   }
 
   shut(): void {
-    // Keeps the last known limit.
+    // Remember the server's payload limit while disconnected.
     this.#maxPayloadBytes = this.maxPayloadBytes;
     this.#connection = undefined;
     this.#stopMeasuring?.();
