@@ -18,7 +18,7 @@ function ack(service: string, version: number): ResourceAck {
   return { nonce, rejected: [], digestMismatch: false, held: false };
 }
 
-test("updates within the delay are acknowledged in one batch, with only the latest version of each resource", () => {
+test("acknowledgements are batched, and name only the latest version of each resource", () => {
   acks.add(ack("a", 1), false);
   acks.add(ack("b", 2), false);
   acks.add(ack("a", 3), false);

@@ -22,7 +22,7 @@ export class Acknowledger {
     this.#send = send;
   }
 
-  /** @param urgent flushes at once; for drains, removals and rejections. */
+  /** @param urgent whether to send the acknowledgement immediately, as for drains, removals and rejections */
   add(ack: ResourceAck, urgent: boolean): void {
     const { type, namespace, service } = ack.nonce;
     this.#pending.set(`${type}/${namespace}/${service}`, ack);

@@ -1,7 +1,7 @@
 import type { Clock } from "../shared/timing/clock.ts";
 import type { LocalRegistration } from "./local-registration.ts";
 
-/** The extra heartbeats' interval until all replicas confirm an instance. Replicas confirm once a second. */
+/** The interval of extra heartbeats while an instance has not reached all replicas. Replicas confirm once a second. */
 const ASK_EVERY_MS = 200;
 
 /** The maximum number of extra heartbeats. During an outage, the regular heartbeats are enough. */
@@ -14,7 +14,7 @@ export interface AnnouncementsOptions {
   readonly onAnnounced: (entry: LocalRegistration) => void;
 }
 
-/** Detects when a session's healthy instances have reached the other replicas, from heartbeat responses. */
+/** Uses heartbeat responses to detect when a session's healthy instances have reached the other replicas. */
 export class AnnouncementTracker {
   readonly #options: AnnouncementsOptions;
   /** Unannounced instances, each with the heartbeat count at its last change. Only later heartbeats count. */

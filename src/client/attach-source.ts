@@ -3,7 +3,7 @@ import type { RegistrationWarning } from "../shared/core/registration-warning.ts
 import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { StreamEnd } from "../shared/grpc/stream-end.ts";
 
-/** Identifies one registration of an instance. In operators' calls, an empty `registrationId` matches any. */
+/** Identifies one registration of an instance. An operator may leave `registrationId` empty to match any registration. */
 export interface LeaseName {
   readonly namespace: string;
   readonly service: string;

@@ -21,7 +21,6 @@ class TestResolver implements NameResolver {
   }
 }
 
-/** Waits until the callbacks of settled promises have run. */
 const heard = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 test("each address of a name is tried, and the name is resolved for each attempt", async () => {

@@ -80,7 +80,7 @@ test.each([1, 2, 8, 13, 14])("a stream that ends with status %i is reopened prom
 });
 
 test.each([3, 5, 7, 16])(
-  "a stream rejected with status %i is retried indefinitely, with a long delay and an error log",
+  "a stream rejected with status %i is logged as an error and retried after a long delay",
   (code) => {
     const { clock, opened, last, log } = startConnectionLoop();
     for (let attempt = 1; attempt <= 3; attempt++) {
@@ -148,7 +148,7 @@ test("late events of an abandoned connection are ignored", () => {
   expect(loop.state).toMatchObject({ isConnected: true, replicaId: "r2", problem: "" });
 });
 
-test("a lost server is logged once a minute, not at each attempt", () => {
+test("an unreachable server is logged once a minute, not at each connection attempt", () => {
   const { clock, log, last, opened } = startConnectionLoop();
   last().events.ended(streamEnd(14, { message: "refused" }));
   clock.advance(59_000);

@@ -35,11 +35,11 @@ const PASSED_OVER =
   "add those that are missing to the setting controlPlane, or use TLS with a CA of your own";
 
 export interface ConnectionEvents {
-  /** The server accepted the stream. It lists all replicas, and sends a message at least every `lifeEveryMs`. */
+  /** Called when the server accepts the stream. The server then sends a message at least every `lifeEveryMs`. */
   welcomed(replicaId: string, lifeEveryMs: number, replicas: readonly ReplicaAddress[]): void;
   /** Called for every message from the server. */
   alive(): void;
-  /** The server asks the client to move to another replica. @param moveTo the id of the replica to try first */
+  /** Called when the server asks the client to reconnect elsewhere. @param moveTo the id of the replica to try first */
   drained(
     retryAfterMs: number,
     reason: string,
@@ -51,7 +51,7 @@ export interface ConnectionEvents {
 
 /** Shared by all connection loops of a program. */
 export interface LoopDependencies {
-  /** Shared, so that each loop avoids replicas that failed for another loop. */
+  /** All connection loops share this list, so that each avoids the replicas that have failed for another. */
   readonly replicas: ReplicaList;
   /** If omitted, `open` receives host names and resolves them itself. */
   readonly resolver?: NameResolver | undefined;
@@ -62,7 +62,7 @@ export interface LoopDependencies {
 }
 
 export interface ConnectionLoopOptions extends LoopDependencies {
-  /** What the connection is for, in logs; for example `watch`. */
+  /** The connection's purpose as shown in logs, for example `watch`. */
   readonly purpose: string;
   /** The connection counts as dead after this many intervals of `lifeEveryMs` without a message. */
   readonly silenceFactor: number;
@@ -84,7 +84,7 @@ export interface ConnectionState {
 
 /** An event for a connection that was opened, was lost, or could not be opened. */
 export interface ConnectionChange extends ConnectionState {
-  /** Retries will not help, as with a wrong token or address. */
+  /** Whether retries will not help, for example because the token or address is wrong. */
   readonly isRefused: boolean;
   /** `ErrorInfo.reason` of the failure, or `""` if it has none. */
   readonly reason: string;
@@ -195,7 +195,7 @@ export class ConnectionLoop {
       this.#open(wanted);
       return;
     }
-    // Resolved for each attempt, to follow DNS changes.
+    // Resolves the host name for each attempt, to follow DNS changes.
     resolver?.addresses(host).then(
       (addresses) => {
         if (!isCurrent()) return;

@@ -19,6 +19,6 @@ export interface ControlPlaneAccessSettings {
   readonly token?: string | undefined;
   /** Allows sending a token in plaintext over a trusted network. */
   readonly insecure?: boolean | undefined;
-  /** Determines how error messages name these settings. Defaults to `verb`, a `weir` command. */
+  /** The kind of program, which decides how errors name these settings. Default: `verb`, meaning a `weir` command. */
   readonly program?: ClientProgram;
 }

@@ -37,7 +37,7 @@ export class ControlPlaneClient {
     return new EndpointWatch({ ...this.#loop, ...options, source, hello });
   }
 
-  /** The client connects when its first instance is added. */
+  /** Creates a registration client, which connects when its first instance is added. */
   registrations(options: SessionOptions): RegistrationClient {
     const { attachSource: source, softwareVersion, newId } = this.#dependencies;
     return new RegistrationClient({ ...this.#loop, ...options, source, softwareVersion, newId });

@@ -28,14 +28,14 @@ function stage() {
   return { api, batches };
 }
 
-test("an instance with a different owner does not block the renewal of other leases", async () => {
+test("an imported instance that another client owns does not block the renewal of other leases", async () => {
   const { api, batches } = stage();
   const leases = leasesOf(["a", "foreign", "b", "c", "d"]);
   expect(await renewImportedLeases(api, leases, () => undefined, LOG)).toBe(true);
   expect(batches.flat()).toEqual(["a", "b", "c", "d"]);
 });
 
-test("lost instances are re-registered, and a failed registration does not stop later batches", async () => {
+test("imported instances that the control plane has lost are registered again, even if one of them fails", async () => {
   const { api, batches } = stage();
   const ids = ["lost-1", ...Array.from({ length: 1_000 }, (_, i) => `i-${i}`), "lost-2"];
   const restored: string[] = [];

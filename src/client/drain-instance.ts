@@ -9,7 +9,7 @@ import type { ConnectionState } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import type { RegistrationView } from "./local-registration.ts";
 
-/** Deadline of one drain call. Short, so that the drain can end early when waiting no longer helps. */
+/** The deadline of one drain call. It is short, so that the client can stop early when waiting no longer helps. */
 const STEP_MS = 1_000;
 
 /** Deadline of the first call. Short, as most drains are safe immediately or cannot become safe by waiting. */

@@ -12,7 +12,7 @@ test.each([
   ["an unconfirmed change without a request id", outageInfo(true), "", 100, "failed"],
   ["a change that fails for another reason", {}, "id", 100, "failed"],
   ["a change during a lasting outage", outageInfo(false), "id", 11_000, "failed"],
-])("election retries handle %s", async (_, detail, requestId, outageMs, expected) => {
+])("a write is retried through a NATS leader election only if that is safe and useful: %s", async (_, detail, requestId, outageMs, expected) => {
   const [clock, replica] = [new FakeClock(), new FakeControlPlaneApi()];
   const electedAtMs = clock.nowMs() + outageMs;
   const applyResources = async (): Promise<string> => {

@@ -12,7 +12,7 @@ export interface CachedService extends WatchedService {
   resources?: readonly DeliveredResource[] | undefined;
 }
 
-/** Called after each applied update, before it is acknowledged. @returns endpoints that the consumer cannot use */
+/** Called after an update is applied and before it is acknowledged. @returns the endpoints that cannot be used */
 export type CacheListener = (
   service: CachedService,
   update: EndpointsUpdate,

@@ -35,7 +35,7 @@ test("the watch applies a drain, then reports the in-flight count, then sends th
   expect(last.reports.map(({ count }) => count)).toEqual([1, 0]);
 });
 
-test("the watch reports a new request to an idle draining endpoint when the next update arrives", () => {
+test("if a draining endpoint becomes busy again, the watch reports this with its next acknowledgement", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([A_DRAINING]));

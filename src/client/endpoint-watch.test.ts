@@ -59,7 +59,7 @@ test("2,500 services are subscribed to in three messages", () => {
   expect(source.last.subscribed).toHaveLength(2_500);
 });
 
-test("the watch subscribes to `*` after the known services, and then receives unknown services", () => {
+test("a watch of all services receives updates for services that it did not know before", () => {
   const { source, table } = startOrdersWatch({ wantsAll: true });
   source.last.welcome();
   expect(source.last.subscribed.at(-1)).toBe("all");

@@ -31,10 +31,10 @@ import type {
   WatchWelcome,
 } from "./watch-source.ts";
 
-/** The server rejects messages with more subscriptions. */
+/** The server rejects a message with more subscriptions than this. */
 const MAX_SUBSCRIPTIONS_A_MESSAGE = 1_000;
 
-/** Tolerates two lost heartbeats. With the server's interval of 10 s, silence ends a stream after 25 s. */
+/** Tolerates two lost heartbeats. With the server's interval of 10 s, a stream ends after 25 s of silence. */
 const SILENCE_FACTOR = 2.5;
 
 /** Minimum interval between resubscriptions to a service that stays out of sync. */
@@ -62,9 +62,9 @@ export interface WatchedServices {
 
 export interface InFlightRequestSource {
   inFlightOf(key: ServiceKey, endpoint: Endpoint): number;
-  /** Endpoints that left a service and still have requests in flight. Default: none. */
+  /** Returns the endpoints that were removed from a service but still have requests in flight. Default: none. */
   retiredOf?(key: ServiceKey): readonly Endpoint[];
-  /** Resolves when routing uses the current endpoints. Acknowledgements wait for it. Default: no wait. */
+  /** Resolves when routing uses the current endpoints, so that the update can be acknowledged. Default: at once. */
   applied?(key: ServiceKey): Promise<unknown>;
 }
 
@@ -74,7 +74,7 @@ export interface EndpointWatchOptions extends LoopDependencies {
   readonly services: WatchedServices;
   /** Omitted if the program sends no requests. */
   readonly requests?: InFlightRequestSource;
-  /** The replica positions of the endpoints that the client already has. Default: none. */
+  /** The version vector of the endpoints that the client already has. Default: none. */
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
   /** The returned promise must not reject. */
@@ -326,7 +326,7 @@ export class EndpointWatch {
     const { positions, settled } = update;
     this.#seen.merge(positions, this.#options.clock.wallMs());
     if (settled) this.#seen.followStore(positions);
-    // The flag stays set: a replica reuses encoded updates, so a later update can carry older positions.
+    // Once true, this stays true: a replica reuses encoded updates, so a later update can carry older positions.
     this.#hasResources ||= !this.#seen.hasNewerResources(positions);
     return this.#hasResources ? update : { ...update, lacksResources: true };
   }
@@ -336,7 +336,7 @@ export class EndpointWatch {
     const { namespace, service, version, chunk } = update;
     const { rejected, digestMismatch, held } = result;
     const key = serviceKey(namespace, service);
-    // A new stream's server does not know which drains were applied before, so all are reported.
+    // The first acknowledgement on a stream reports all draining endpoints, because the server does not know them yet.
     const draining = this.#introduced.has(key) ? result.draining : this.#drainingOf(key);
     this.#introduced.add(key);
     const nonce = { type: "endpoints" as const, namespace, service, version, chunk };

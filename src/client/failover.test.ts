@@ -42,7 +42,7 @@ test.each<[MeshErrorCode, boolean]>([
   ["INSTANCE_NOT_FOUND", false],
   ["DRAINING", true],
   ["NOT_SYNCED", true],
-])("a change that fails with %s is retried on another replica: %s", async (code, isRepeated) => {
+])("whether a write that fails with %s is retried on another replica: %s", async (code, isRepeated) => {
   const { one, two, api } = twoReplicas();
   one.admin.evict = () => Promise.reject(new MeshError(code, "no"));
   const outcome = await api.admin.evict({ lease: LEASE }).catch((error: MeshError) => error.code);

@@ -16,7 +16,7 @@ const IS_REPEATABLE: {
     listMembers: true,
     listTraffic: true,
   },
-  // These calls are not repeated elsewhere, because a backup exists only on the replica that created it.
+  // Backup calls do not fail over, because a backup exists only on the replica that created it.
   backups: { createBackup: false, readBackup: false, repairStore: false },
   discovery: { explain: true, resolve: true },
   gateways: { reportGateway: true },
@@ -132,7 +132,7 @@ async function attempt(
   isRepeatable: boolean,
   hasResponded: boolean,
 ): Promise<{ readonly response: unknown } | { readonly failure: MeshError }> {
-  // Probe first, so that a dead replica is never sent a change, and a frozen replica cannot use up a drain's deadline.
+  // Probes first, so that no write goes to a dead replica, and a hung replica cannot use up a drain's deadline.
   const failure = hasResponded && isRepeatable ? undefined : await probeReplicaFailure(api);
   if (failure !== undefined) return { failure };
   try {

@@ -95,7 +95,7 @@ test("the health monitor reports a starting instance's first failure and first s
   expect(fixture.changes).toEqual(["a unhealthy: down", "a healthy: fine"]);
 });
 
-test("a starting instance that refuses connections is not reported, and is probed often", async () => {
+test("a starting instance that refuses connections is probed more often instead of being reported unhealthy", async () => {
   const { clock, prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   for (let i = 0; i < 8; i++) {
@@ -167,7 +167,7 @@ test("removing an instance cancels its running probe and ignores the result", as
   expect(prober.asked.length).toBe(1);
 });
 
-test("adding an instance again starts over with the new plan", async () => {
+test("adding an instance to the health monitor again resets its health and applies the new probe settings", async () => {
   const { prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   await prober.answer(true);

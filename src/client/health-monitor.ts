@@ -13,15 +13,15 @@ import type { Clock } from "../shared/timing/clock.ts";
 const JITTER = 0.1;
 
 /**
- * A starting process refuses connections until it listens, which is not reported as unhealthy. If that takes
- * longer than this, the process probably listens on another port, and the refusal is reported.
+ * How long a starting process may refuse connections without being reported as unhealthy. After this time, the process
+ * probably listens on another port.
  */
 const STARTING_MS = 30_000;
 
 /** The probe interval of a starting process. It is short, so the process gets requests soon after it listens. */
 const STARTING_INTERVAL_MS = 250;
 
-/** How long probes that cannot be sent for lack of a socket are ignored. After that, they count as failures. */
+/** How long probes are ignored if they cannot be sent for lack of a socket. After that, they count as failures. */
 const UNSENT_GRACE_MS = 10_000;
 
 export interface ProbePlan {
@@ -30,7 +30,7 @@ export interface ProbePlan {
   readonly intervalMs: number;
   readonly timeoutMs: number;
   readonly thresholds: ProbeThresholds;
-  /** Defaults to the monitor's prober. */
+  /** The prober for this instance. Default: the monitor's prober. */
   readonly prober?: Prober;
 }
 
@@ -85,7 +85,7 @@ export class HealthMonitor {
     this.#probe(instanceKey, watched);
   }
 
-  /** Cancels a running probe. */
+  /** Stops monitoring an instance, and cancels its running probe. */
   remove(instanceKey: string): void {
     const watched = this.#watched.get(instanceKey);
     if (watched === undefined) return;
@@ -141,7 +141,7 @@ export class HealthMonitor {
     this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
     if (watched.hasReported && result.ok === watched.state.isHealthy)
       this.#options.onResult?.(result);
-    // Call the listener last, because it may remove the instance.
+    // Calls `onChange` last, because the callback may remove the instance.
     if (isNews) onChange(instanceKey, healthIn(watched.state), result.detail);
   }
 

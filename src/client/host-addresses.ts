@@ -2,7 +2,7 @@ import type { ServiceKey } from "../shared/core/names.ts";
 import type { NameResolver } from "../shared/network/name-resolver.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 
-/** The same interval at which gRPC clients re-resolve names. */
+/** The interval between DNS lookups. gRPC clients use the same interval. */
 const LOOK_UP_EVERY_MS = 30_000;
 
 /** Selects which addresses of a DNS result to use. Resolvers return addresses in any order. */

@@ -66,7 +66,7 @@ test.each([
   [false, ["10.0.0.7"]],
   [true, []],
 ])(
-  "an instance without a route to the control plane is located later, unless it was removed (removed: %s)",
+  "without a network route, choosing an instance's address is retried until the instance is removed (removed: %s)",
   async (isRemoved, expected) => {
     let name = "gone:7400";
     const network = { ...fakeNetwork, routeTo: () => fakeNetwork.routeTo(name) };
@@ -87,7 +87,7 @@ test("an instance's address changes to ::1 if its program listens there", async 
   expect(await probe()).toMatchObject({ ok: true });
 });
 
-test("the locator does not switch to ::1 once the program has passed a probe", async () => {
+test("an instance keeps its address after a successful probe, even if ::1 also accepts connections", async () => {
   const listening = ["127.0.0.1", "::1"];
   const { probe, places } = await located(["127.0.0.1:7400"], undefined, { listening });
   await probe();

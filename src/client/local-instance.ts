@@ -11,9 +11,9 @@ export interface LocalInstance {
   readonly defaults: ServiceDefaults | undefined;
   /** `undefined` switches probes off: the instance counts as healthy while the agent runs. */
   readonly probe: ProbePlan | undefined;
-  /** Set if the settings specify no fixed address. The address is 127.0.0.1 until it has been chosen. */
+  /** How to choose the address if the settings do not fix one. Until it is chosen, the address is 127.0.0.1. */
   readonly addressChoice?: AddressChoice;
-  /** Set if the address is valid on one machine only, as a loopback address is. Identifies that machine. */
+  /** The id of the machine, set if the address is valid only on that machine, such as a loopback address. */
   readonly machine?: string;
   /** The host on which the program listens, if the instance's registered address belongs to its agent. */
   readonly programHost?: string;

@@ -9,7 +9,7 @@ import type {
   OneWayMirror,
 } from "./core/one-way.ts";
 
-/** The maximum number of concurrent calls. It allows thousands of writes in seconds without overloading a registry. */
+/** The limit on concurrent calls: enough for thousands of writes in seconds, without overloading the target. */
 const MAX_CALLS = 64;
 
 export interface CopyTarget {

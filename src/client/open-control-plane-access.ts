@@ -19,10 +19,9 @@ export interface ControlPlaneAccess extends ChannelAccess {
 }
 
 /**
- * Access to a control plane with certificates and tokens from files. The files are checked for changes at
- * each stream and call, so replacing them needs no restart.
- *
- * @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix.
+ * Opens access to a control plane with certificates and tokens from files. Each stream and call checks the files for
+ * changes, so replacing them needs no restart.
+ * @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix
  */
 export function controlPlaneAccess(
   settings: ControlPlaneAccessSettings,

@@ -2,7 +2,7 @@ import { isThisMachine } from "../shared/core/loopback.ts";
 import { errorMessage, MeshError } from "../shared/core/mesh-error.ts";
 import type { LocalNetwork, NetworkRoute } from "../shared/network/local-network-types.ts";
 
-/** The value of `address` that lets Weir choose. */
+/** The value of the `address` setting with which Weir chooses the address itself. */
 export const AUTO = "auto";
 
 export const LOOPBACK = "127.0.0.1";

@@ -37,7 +37,7 @@ test("if the session breaks during a stop, the client deregisters with the next 
   expect(sentRegistrations(source)).toEqual([]);
 });
 
-test("stopping without a reachable server does not hang, and opens no connection afterwards", async () => {
+test("stopping the client does not hang when no server is reachable", async () => {
   const { clock, source, client } = aRegisteredClient();
   source.last.listener.end(streamEnd(14));
   const stopped = client.stop();
@@ -58,7 +58,7 @@ test("removing one instance deregisters it and keeps the others", async () => {
   expect(sentRegistrations(source).map(({ id }) => id)).toEqual(["b"]);
 });
 
-test("an instance removed between two sessions is deregistered in the next one, before its successor registers", async () => {
+test("a deregistration made while disconnected is sent before the instance's new registration", async () => {
   const { clock, source, client } = aRegisteredClient([aLocalInstance("a"), aLocalInstance("b")]);
   source.last.listener.end(streamEnd(14));
   const removed = client.remove("default/orders/a");
@@ -100,7 +100,7 @@ test("an instance whose first registration was rejected is not deregistered", as
   expect(source.last.deregistered).toEqual([]);
 });
 
-test("a deregistration is dropped after it has broken the maximum number of sessions", () => {
+test("a deregistration is given up after too many sessions have failed while it was pending", () => {
   const { clock, source, client } = aRegisteredClient([aLocalInstance("a"), aLocalInstance("b")]);
   source.last.answersGoodbye = false;
   void client.remove("default/orders/a");

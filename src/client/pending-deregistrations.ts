@@ -5,7 +5,7 @@ import { MAX_REGISTER_BATCH } from "./local-registration.ts";
 /** How long a stop waits for the control plane to confirm deregistrations. Unconfirmed leases expire. */
 export const DEREGISTER_WAIT_MS = 2_000;
 
-/** Bounds memory while no server responds. By the time the limit is reached, the oldest leases have expired. */
+/** Limits pending deregistrations while no server responds. At this limit, the oldest leases have already expired. */
 const MAX_UNCONFIRMED = 1_000;
 
 /** A deregistration that was sent in this many lost sessions probably breaks them, and is dropped. */

@@ -44,7 +44,7 @@ test("after a broken session the client re-registers the same process, with its 
   ]);
 });
 
-test("the client abandons a server that sends no heartbeats before the lease expires", () => {
+test("the client leaves a silent server before its lease can expire", () => {
   const { clock, source } = aRegistrationClient();
   source.last.welcome();
   source.last.accept();
@@ -141,7 +141,7 @@ test.each([
   },
 );
 
-test("a superseded instance re-registers with the id that the server assigns, and deregisters with that id", async () => {
+test("a superseded instance uses the new registration id that the server assigns", async () => {
   const { clock, source, client, log } = aRegistrationClient();
   source.last.welcome();
   const message = "another process holds it";
@@ -263,7 +263,7 @@ test("a resent registration includes the time since its first unanswered attempt
   expect(source.last.batches[0]?.registrations).toMatchObject([{ unansweredMs: 1_000 }]);
 });
 
-test("removing an instance whose new process has not registered yet deregisters the previous process", () => {
+test("removing a restarting instance deregisters its previous process", () => {
   const { source, client } = aRegistrationClient();
   source.last.welcome();
   source.last.accept();

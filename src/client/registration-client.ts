@@ -57,7 +57,7 @@ export interface RegistrationClientOptions extends LoopDependencies {
   readonly source: AttachSource;
   readonly clientId: string;
   readonly softwareVersion: string;
-  /** Makes a registration id for each process of an instance: unique, 1..64 characters. */
+  /** Creates a unique registration id of 1 to 64 characters for each process of an instance. */
   readonly newId: () => string;
   /** Called after every change of an instance's status. */
   readonly onChange?: ((instance: RegistrationView) => void) | undefined;
@@ -149,7 +149,7 @@ export class RegistrationClient {
     if (leases.length > 0) await this.#deregister(leases);
   }
 
-  /** An instance's first probe result triggers its registration. */
+  /** Records a probe result. The first result triggers the instance's registration. */
   healthChanged(key: string, health: Health, detail: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;

@@ -30,7 +30,7 @@ test("the replica order is random, and depends only on the seed", () => {
   expect(order(7)).toBe(order(7));
 });
 
-test("a replica that responded becomes the first choice again", () => {
+test("a replica that failed earlier is tried first after it has accepted a connection", () => {
   const list = listOf("a:1", "b:1");
   expect(tried(list, 2)).toEqual(["a:1", "b:1"]);
   list.welcomed(at("b:1"), "r2");

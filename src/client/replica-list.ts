@@ -2,16 +2,16 @@ import { hostOf, joinHostPort, parseHostPort, splitHostPort } from "../shared/co
 import type { Random } from "../shared/core/random.ts";
 import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
 
-/** Limits the replicas that servers may list; far more than any cluster has. */
+/** The maximum number of replicas accepted from a server's list; far more than any cluster has. */
 const MAX_DISCOVERED_REPLICAS = 64;
 
-/** Limits the addresses of one name; more indicate a mistake in DNS. */
+/** The maximum number of addresses for one host name. More addresses indicate a mistake in DNS. */
 const MAX_ADDRESSES_A_NAME = 64;
 
 const IPV4 = /^\d+\.\d+\.\d+\.\d+:/;
 
 interface Target extends Destination {
-  /** A random rank among replicas that have not failed, so that agents spread across them. */
+  /** A random rank that orders the replicas without failures, so that agents spread across those replicas. */
   readonly order: number;
   /** The sequence number of the target's last failure; 0 if it has not failed. */
   failure: number;

@@ -3,10 +3,9 @@ import type { ProbeResult, Prober, ProbeTarget } from "../shared/probe/prober.ts
 const LOOPBACKS = ["127.0.0.1", "::1"];
 
 /**
- * Wraps a prober for a local program. If the connection is refused before the first successful probe, it tries both
- * loopback addresses, because `localhost` can mean either. After a success it stops searching, because a listener on
+ * Wraps a prober to find a local program's address. Until a probe succeeds, a refused connection is retried on both
+ * loopback addresses, because `localhost` can mean either. After a success the search stops, because a listener on
  * another address would be a different program.
- *
  * @param otherHost an additional address to try
  * @param found receives the address that accepts connections, and returns the probe's result
  */

@@ -34,7 +34,6 @@ function saving() {
   };
 }
 
-/** Waits until the callbacks of settled promises have run. */
 async function settled(): Promise<void> {
   for (let i = 0; i < 5; i++) await Promise.resolve();
 }
@@ -89,7 +88,7 @@ test("a disk that stays full is logged once, and the agent continues", async () 
   expect(log.linesWith("warn:")).toHaveLength(1);
 });
 
-test("a failed state write is retried without a further change", async () => {
+test("a failed state write is retried even if the state does not change again", async () => {
   const { clock, saver, writes, breakDisk } = saving();
   breakDisk();
   saver.saveLater();

@@ -12,7 +12,7 @@ export const ACCESS_RULES: readonly Rule[] = [
       callers?.flatMap(({ namespace, service, openPorts, hasRules }) => {
         const listed = services?.find((one) => one.namespace === namespace && one.name === service);
         const { ofPods, ofMachines } = openPortsByKind(openPorts, listed?.instances);
-        // Every pod listens on its own address for the kubelet, so an open pod port matters only with access rules.
+        // Pods must listen on their own IP for the kubelet, so an open pod port is reported only if access rules exist.
         const open = [...ofMachines, ...(hasRules ? ofPods : [])];
         return findingIf(open.length > 0, () => ({
           subject: `${namespace}/${service}`,

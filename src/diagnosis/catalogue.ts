@@ -17,7 +17,7 @@ import { TRAFFIC_RULES } from "./traffic-rules.ts";
 import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
 import { XDS_RULES } from "./xds-rules.ts";
 
-/** Rules whose facts the API exposes, so `weir check` evaluates them itself, even against an older server. */
+/** The rules that need only data from the API, so that `weir check` can run them even against an older server. */
 const OF_SHARED_FACTS: readonly Rule[] = [
   ...CERTIFICATE_RULES,
   ...SERVER_RULES,
@@ -56,7 +56,7 @@ const OF_ALARMS_ONLY: readonly Rule[] = [
 
 export const CATALOGUE: readonly Rule[] = [...OF_SHARED_FACTS, ...OF_ALARMS_ONLY];
 
-/** The rules for `weir check` and the dashboard. Alarm-only rules list their alarms, even those not yet firing. */
+/** The rules for `weir check` and the dashboard. Rules that only replicas can run show their alarms, firing or not. */
 export const FINDING_RULES: readonly Rule[] = [
   ...OF_SHARED_FACTS,
   ...OF_ALARMS_ONLY.map(

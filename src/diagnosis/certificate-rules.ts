@@ -9,7 +9,7 @@ const DAY_MS = 86_400_000;
 export const formatUtcMinute = (ms: number): string =>
   new Date(ms).toISOString().slice(0, 16).replace("T", " ");
 
-/** The advice for an expiring certificate. Operators issue certificates with their own tools; Weir only reloads. */
+/** The advice for an expiring certificate. Operators issue certificates with their own tools; Weir only reloads them. */
 const RENEW =
   "systemctl reload weir-server    # or send SIGHUP. First replace the --tls-cert and --tls-key files. No restart is needed";
 
@@ -51,7 +51,8 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
       if (facts.target.certificate === undefined) return undefined;
       const { subject, validUntilMs, names } = facts.target.certificate;
       const leftMs = validUntilMs - facts.wallMs;
-      // Skip certificates from the cluster's CA, which replicas renew themselves: see certificate-not-renewed.
+      // Skips certificates from the cluster's CA. Replicas renew those, and the rule certificate-not-renewed covers
+      // them.
       return findingIf(
         !names.includes(CONTROL_PLANE_NAME) && leftMs > 0 && leftMs < days * DAY_MS,
         () => ({

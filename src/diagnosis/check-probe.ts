@@ -2,7 +2,7 @@
 export interface CheckProbe {
   /** Detects the protocol at `host:port` from the first bytes of its response. */
   port(address: string): Promise<PortAnswer>;
-  /** The certificate of a TLS port; `undefined` when the handshake shows none. */
+  /** Fetches the certificate of a TLS port; `undefined` if the server presents none. */
   certificate(address: string, trust: ProbeTrust): Promise<CertificateFacts | undefined>;
   /** Fetches an HTTP page; `undefined` without a response. */
   page(address: string, path: string): Promise<{ status: number; body: string } | undefined>;

@@ -23,7 +23,7 @@ const FAR_BEHIND = 1_000;
 
 type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
-/** Builds a check of the cluster. The check finds nothing for a standalone server. */
+/** Builds a rule check that applies only to clusters, and finds nothing for a standalone server. */
 function ofCluster(find: ClusterCheck): Rule["find"] {
   return (facts) =>
     facts.cluster && (facts.cluster.members.length === 0 ? [] : find(facts.cluster, facts));
@@ -116,7 +116,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     severity: "error",
     title: "A replica stopped responding without a clean shutdown",
     why: "The replica's agents and clients must fail over to other replicas, and the cluster may not survive another failure.",
-    // Without NATS, all other replicas appear dead.
+    // The alarm is paused without NATS, because all other replicas then appear dead.
     alarm: { forMs: 30_000, isPaused: isWithoutNats },
     find: ofCluster(({ members }) =>
       members

@@ -6,10 +6,10 @@ import { type Rule, type RuleViolation, toSentence, weirCommand } from "./rule.t
 
 const DAY_MS = 86_400_000;
 
-/** How long a certificate may be missing. Longer than a first ACME order takes. */
+/** How long a certificate may be missing before an alarm fires. A first ACME order takes less time. */
 const MISSING_FOR_MS = 300_000;
 
-/** Limits the alarm text, which is replicated and sent in notifications. `weir apply` prints the full list. */
+/** The maximum length of the list in an alarm, which is replicated and sent out. `weir apply` prints the full list. */
 const MAX_LIST_LENGTH = 3_000;
 
 function bypassList(problems: readonly string[]): string {
@@ -34,7 +34,7 @@ function fixOf(one: GatewayCertificateFacts): string {
     : "certbot renew    # or replace the certificate and key files with another tool. The gateway reloads the files automatically";
 }
 
-/** Returns one finding per certificate and gateway name, for the gateway process in the worst state. */
+/** Returns one finding per certificate and gateway. Of a gateway's processes, the one in the worst state is reported. */
 function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): RuleViolation[] {
   const sorted = all.toSorted(
     (a, b) => a.expiresAtMs - b.expiresAtMs || b.problem.length - a.problem.length,

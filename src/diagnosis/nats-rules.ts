@@ -28,7 +28,7 @@ const RTT_ERROR_MS = 1_000;
 const FLAPS = 3;
 const A_MOMENT_MS = 5 * 60_000;
 
-/** How long a slow-consumer disconnect is reported. By then replicas have fetched the lost messages. */
+/** How long a slow-consumer disconnect by NATS is reported. After this time, replicas have fetched the lost messages. */
 const OVERLOAD_KEPT_MS = 10 * 60_000;
 
 type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
@@ -56,7 +56,7 @@ function lostBy(
   );
 }
 
-/** `host port`, as `nc` expects it. */
+/** Returns the NATS server's address as `host port`, the form that `nc` expects. */
 function hostAndPort({ server }: BusSummary): string {
   const url = URL.parse(server);
   return url === null ? "HOST 4222" : `${url.hostname} ${url.port || "4222"}`;

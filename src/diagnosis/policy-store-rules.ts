@@ -6,7 +6,7 @@ import { findingIf, isWithoutNats, type Rule, type RuleViolation, toSentence } f
 /** With three JetStream replicas, a majority survives the loss of one. */
 const COPIES = 3;
 
-/** The storage usage that triggers a warning. It leaves time to act, as policies need only a few hundred kilobytes. */
+/** The storage share that triggers a warning. It leaves time to act: policies need only a few hundred kilobytes. */
 const MUCH_STORAGE = 0.8;
 
 const MORE_STORAGE =

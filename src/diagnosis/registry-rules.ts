@@ -5,7 +5,7 @@ import type { InstanceFacts, MeshFacts } from "./facts.ts";
 import { abbreviateList, findingIf, type Rule, weirCommand } from "./rule.ts";
 import { cliServiceName, idsOf, isLeaseOverdue } from "./service-rules.ts";
 
-/** The most commands in one fix, to keep the line readable. */
+/** The maximum number of commands in one suggested fix, so that the line stays readable. */
 const MAX_COMMANDS = 3;
 
 /** Faults that concern several services, or services and agents together. */

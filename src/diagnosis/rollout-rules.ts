@@ -1,6 +1,6 @@
 import type { Rule } from "./rule.ts";
 
-/** How long a rollback's alarm lasts: enough to reach every channel and to survive a leader change. */
+/** How long the alarm for a rollback lasts: long enough to notify every channel, even during a leader change. */
 const ROLLBACK_SHOWN_MS = 600_000;
 
 export const ROLLOUT_RULES: readonly Rule[] = [

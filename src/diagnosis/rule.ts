@@ -22,7 +22,7 @@ export interface RuleViolation {
   readonly isMuted?: boolean;
 }
 
-/** A check for one kind of fault. Rule ids never change, because scripts ignore or wait for them. */
+/** A check for one kind of fault. Rule ids never change, because users' scripts refer to them. */
 export interface Rule<Facts = MeshFacts> {
   readonly id: string;
   readonly severity: Severity;
@@ -53,7 +53,7 @@ interface AlarmTerms {
 export interface DiagnosisResults {
   /** Sorted by severity (errors first), then by rule. */
   readonly findings: readonly Finding[];
-  /** Ids of rules that had the facts they need. */
+  /** The ids of the rules that could be evaluated, because their input was available. */
   readonly checked: readonly string[];
   readonly notChecked: readonly string[];
 }

@@ -13,7 +13,7 @@ const MIN_REPORTS = 2;
 /** Older reports are dropped: they are stale, and would keep a client on the few endpoints that it knows. */
 const MAX_AGE_MS = 1_000;
 
-/** The maximum report age if all endpoints fit in the pool. It suits clients with only two requests a second. */
+/** The maximum report age if the pool can hold all endpoints. Long enough for clients with two requests a second. */
 const MAX_AGE_OF_ALL_MS = 10_000;
 
 /** The time over which a reported load decays to the typical load. */
@@ -22,26 +22,26 @@ const FADE_MS = 12_000;
 /** The window of the moving averages, in reports. */
 const REPORTS = 50;
 
-/** Below this typical number of requests in flight, most endpoints are idle and reports differ only by chance. */
+/** If endpoints typically have fewer requests in flight than this, most are idle and reports differ only by chance. */
 const MIN_USUAL_LOAD = 1 / 3;
 
 /** Reports are used even at low load if an endpoint's cost reaches this value. An idle endpoint costs 1. */
 const STRIKING_COST = 3;
 
-/** Differences in log time and in error rate are ignored up to these tolerances. */
+/** Differences in log response time and in error rate are ignored up to these tolerances. */
 const TIME_TOLERANCE = 0.15;
 const ERROR_TOLERANCE = 0.1;
 
 /**
- * The exponent applied to slowness. Below 1, because an I/O-bound program seems slower the fewer requests it has, and
- * would otherwise never get more.
+ * The exponent for an endpoint's relative slowness. Below 1, because an I/O-bound program seems slower when it has
+ * fewer requests, and would otherwise never get more requests.
  */
 const SLOWNESS_POWER = 0.65;
 
 /** Limits the benefit of reporting above-average speed, because a wrong claim would overload the endpoint. */
 const MIN_CLAIMED_SLOWNESS = 0.85;
 
-/** This many `owedTurns` cancel out one request. Higher than in `TwoChoices`, since reports count all clients. */
+/** The `owedTurns` that offset one request in flight. More than in `TwoChoices`, because reports cover all clients. */
 const TURNS_PER_REQUEST = 20;
 
 /** A default report. Using `?.` instead would make V8 allocate each number that is read. */
@@ -52,8 +52,8 @@ const PARTS = 1_024;
 const MAX_COST = 2 ** 30 - 1;
 
 /**
- * Holds the latest load reports of a service's endpoints. Each report is used for one pick, whose response brings a new
- * report, so clients do not all follow the same report. All constants come from simulation; see
+ * Holds the latest load reports of a service's endpoints. A report is used for only one pick, so that clients do not
+ * all follow the same report. The response to that pick brings a new report. All constants come from simulation; see
  * docs/reference/balancing.md.
  */
 export class ReportPool {
@@ -150,7 +150,7 @@ export class ReportPool {
     const each = hasReport || stillFails ? load.reportedCost : 1;
     // This client's own measurements correct for an endpoint that falsely claims to be idle.
     const cost = (requests * each) / (load.reliability * Math.min(1, load.speed));
-    // Round the owed turns toward 0 in steps of half a request, so that a few of them do not break a tie.
+    // Rounds `owedTurns` toward 0 in steps of half a request, so that a small value does not break a tie.
     const owed = countsOwed ? Math.trunc((2 * load.owedTurns) / TURNS_PER_REQUEST) / 2 : 0;
     return Math.min(MAX_COST, (cost - owed) * PARTS) | 0;
   }

@@ -71,7 +71,7 @@ test("an endpoint's error penalty decays while it gets no requests", () => {
   expect(first.reliability).toBe(1);
 });
 
-test("random variation in times and errors rarely changes the scores", () => {
+test("random variation in response times and errors rarely changes an endpoint's scores", () => {
   const random = seededRandom(3);
   const anyResult = (): Result => [
     random() < 0.3 ? "client_error" : "success",

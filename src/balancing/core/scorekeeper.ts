@@ -3,7 +3,7 @@ import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import { excessOverTolerance, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
 import { weightOf } from "./weights.ts";
 
-/** The window of an endpoint's scores, in requests that round robin would assign to the endpoint. */
+/** The averaging window of an endpoint's scores, counted in the requests that round robin would give the endpoint. */
 const TURNS = 32;
 
 /**
@@ -29,20 +29,20 @@ const CERTAIN = 2.5;
 /** An endpoint that takes twice as long gets an eighth of its weight, since it raises tail latency before it saturates. */
 const SLOWNESS_POWER = 3;
 
-/** One slow response removes at most three quarters of the weight, so the endpoint still gets requests to recover. */
+/** One slow response keeps at least this share of the weight, so that the endpoint still gets requests to recover. */
 const MIN_SPEED_PER_SAMPLE = 0.25;
 
-/** More consecutive errors reduce an endpoint's weight. The minimum factor lets it show a recovery soon. */
+/** More consecutive errors than this reduce an endpoint's weight, but only to 1/8, so that a recovery shows soon. */
 const HARMLESS_ROW = 3;
 const MIN_ROW_FACTOR = 1 / 8;
 
-/** Keeps a ratio of success rates finite. */
+/** The lower bound of a success rate, so that the ratio of two success rates is finite. */
 const MIN_SUCCESSES = 0.02;
 
 /**
- * Scores the endpoints of one service against each other, separately by time to first byte and by errors. Only
- * statistically significant differences count. Samples age by request count rather than by time, so the same constants
- * suit any request rate, and an avoided endpoint is retried as its samples decay.
+ * Compares the endpoints of one service, by time to first byte and separately by errors. Only statistically significant
+ * differences count. Samples age with the number of requests, not with time, so the constants suit any request rate. An
+ * avoided endpoint is tried again as its samples decay.
  * The constants come from simulation; see docs/reference/balancing.md.
  */
 export class Scorekeeper {
@@ -52,7 +52,7 @@ export class Scorekeeper {
   /** Averages over the candidates, not over requests, which an endpoint that fails fast would dominate. */
   readonly #usualLogTime = new Mean();
   readonly #usualErrors = new Mean();
-  /** The variance of one endpoint's log times. Starts high, because a few responses cannot prove low variance. */
+  /** The variance of an endpoint's log response times. Starts high, since few responses cannot prove a low variance. */
   readonly #variance = new Mean(1, 2);
 
   update(candidates: readonly EndpointLoad[]): void {
@@ -71,7 +71,8 @@ export class Scorekeeper {
 
   /** @param firstByteMs the time to first byte, or the attempt's duration if there was no response */
   ended(load: EndpointLoad, outcome: AttemptOutcome, firstByteMs: number, nowMs: number): void {
-    // An unsuccessful attempt's duration is only a lower bound, so it is recorded only if it is slower than usual.
+    // A failed attempt's duration is only a lower bound of the response time, so it counts only if it is unusually
+    // long.
     if (outcome === "success" || this.#isSlow(load, outcome, firstByteMs)) {
       this.#addTime(load, firstByteMs, nowMs);
     }
@@ -166,7 +167,7 @@ export class Scorekeeper {
 }
 
 function speedOf(slower: number, samples: number): number {
-  // Most endpoints are within the tolerance, and powers are expensive.
+  // Skips the expensive exponentiation in the common case that the endpoint is within the tolerance.
   if (slower === 0) return 1;
   return Math.max(MIN_SPEED_PER_SAMPLE ** samples, Math.exp(-SLOWNESS_POWER * slower));
 }

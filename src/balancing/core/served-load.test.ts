@@ -49,7 +49,7 @@ test("reported rates cover only the last few seconds", () => {
   expect(report.meanInFlight).toBeCloseTo(0.5, 2);
 });
 
-test("a stream that lasts for minutes does not affect idleMs", () => {
+test("a long-lived stream does not affect the reported idle response time", () => {
   const served = new ServerLoadMeter(0);
   for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
   served.end(served.begin(200), "success", 600_020);
@@ -61,7 +61,7 @@ test.each([
   { outcome: "failure", requestsPerSecond: 1, failuresPerSecond: 1 },
   { outcome: "cancelled", requestsPerSecond: 0, failuresPerSecond: 0 },
 ] as const)(
-  "the rates in a report include the response that carries it: $outcome",
+  "a load report's rates include the request whose response carries the report: $outcome",
   ({ outcome, ...rates }) => {
     const served = new ServerLoadMeter(0);
     const request = served.begin(0);
@@ -71,7 +71,7 @@ test.each([
   },
 );
 
-test.each([0, 30])("one long download, as response %i, barely changes idleMs", (at) => {
+test.each([0, 30])("one long download at position %i barely changes the reported idle response time", (at) => {
   const served = new ServerLoadMeter(0);
   let nowMs = 0;
   for (let i = 0; i < at + FEW_SAMPLES; i++) {

@@ -45,7 +45,7 @@ export class ServerLoadMeter {
   #errorRate = 0;
   #requests = 0;
   #failures = 0;
-  /** The snapshot from which rates are computed. */
+  /** The earlier totals that are subtracted from the current totals to compute rates. */
   #since: Totals;
   #nextSince: Totals;
 
@@ -78,7 +78,7 @@ export class ServerLoadMeter {
   }
 
   /**
-   * @param answering the outcome of the unfinished request whose response carries the report. The rates include this
+   * @param answering the outcome of the request whose response will carry this report. The rates already include that
    * request. Otherwise gRPC libraries would give no weight to an instance with a rate of 0, and far too much weight to
    * an instance that fails fast.
    */

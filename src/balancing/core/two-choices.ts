@@ -43,19 +43,19 @@ export class TwoChoices implements Policy {
     return this.winner(holder, challenger, random);
   }
 
-  /** Step 1 of a pick: returns the holder, which is the endpoint whose turn it is. */
+  /** Step 1 of a pick: returns the endpoint whose turn it is, called the holder. */
   nextHolder(random: Random): EndpointLoad | undefined {
     this.#turn = this.#turns.next(random);
     return this.#candidates[this.#turn];
   }
 
-  /** Step 2 of a pick: draws an endpoint other than the holder, by weight. */
+  /** Step 2 of a pick: draws a challenger by weight, among the endpoints whose turn it is not. */
   challenger(random: Random): EndpointLoad | undefined {
     if (this.#candidates.length < 2) return undefined;
     return this.#candidates[this.#lottery.drawOther(random, this.#turn)];
   }
 
-  /** Step 3 of a pick: decides whether the holder or the challenger gets the request. */
+  /** Step 3 of a pick: decides whether the endpoint whose turn it is (`holder`) or the challenger gets the request. */
   winner(holder: EndpointLoad, challenger: EndpointLoad, random: Random): EndpointLoad {
     if (challenger.isFailing && !holder.isFailing) return holder;
     // Normalise by weight: an endpoint with three times the weight is compared using a third of its requests.
@@ -77,7 +77,7 @@ export class TwoChoices implements Policy {
     }
     if ((offered + 1) * quality > held + 1) return holder;
 
-    // Correct a bias: low-weight endpoints challenge high-weight ones more often. Source: Metropolis and Hastings.
+    // Corrects a bias: the two endpoints are not equally likely to be drawn as challenger (Metropolis-Hastings).
     const total = this.#totalWeight;
     const chance = Math.min(1, (total - weightOf(holder)) / (total - weightOf(challenger)));
     const weightLost = (1 - quality) * chance;

@@ -31,7 +31,7 @@ test("pickUntried breaks ties randomly", () => {
   expect(picked.size).toBe(3);
 });
 
-test("backups are usable, but draining, unhealthy and zero-weight endpoints are not", () => {
+test("a backup endpoint is usable, but a draining, unhealthy or zero-weight endpoint is not", () => {
   const loads = [
     endpointNamed("backup", { priority: 5 }),
     endpointNamed("draining", { state: "draining" }),

@@ -3,8 +3,8 @@ import { isUsable } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 
 /**
- * Events that close open connections to an instance. `unhealthy`: the instance fails its checks or is unregistered.
- * `failback`: the instance is a backup, and instances with a lower priority number serve all new connections again.
+ * The events that close open connections to an instance. `unhealthy`: the instance fails its checks or is unregistered.
+ * `failback`: the instance is a backup, and the preferred instances serve all new connections again.
  */
 export const CLOSE_OCCASIONS = ["unhealthy", "failback"] as const;
 

@@ -20,7 +20,7 @@ test("the lottery draws each index in proportion to its weight", () => {
   }
 });
 
-test("the second draw is a different valid index, even with one dominating weight", () => {
+test("the lottery's second draw always differs from the first, even if one weight dominates", () => {
   fc.assert(
     fc.property(
       fc.array(fc.constantFrom(1, 100, 10_000), { minLength: 2, maxLength: 20 }),

@@ -7,7 +7,7 @@ import type { Random } from "../../shared/core/random.ts";
  */
 export class WeightedLottery {
   #size = 0;
-  /** Probability that a column keeps the draw. Empty when all weights are equal. */
+  /** For each column, the probability of drawing its own index instead of its alias. Empty if all weights are equal. */
   #keep = new Float64Array(0);
   #alias = new Uint32Array(0);
   /** The index with over half of the total weight, or -1. `#rest` is a lottery without it, which avoids many redraws. */
@@ -51,10 +51,10 @@ export class WeightedLottery {
     }
     if (this.#keep.length > 0) {
       const index = this.draw(random);
-      // On average, at most half of the draws are repeated.
+      // Draws again if the index is `first`. On average, that happens in at most half of the draws.
       return index === first ? this.drawOther(random, first) : index;
     }
-    // Draw from one slot fewer and skip `first`. This gives a different, unbiased index without a loop.
+    // Draws from `size - 1` slots and skips `first`, which gives an unbiased other index without a loop.
     const slot = Math.floor(random() * (this.#size - 1));
     return slot < first ? slot : slot + 1;
   }

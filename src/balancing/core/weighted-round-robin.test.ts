@@ -47,7 +47,7 @@ test("weighted round robin applies a weight change immediately", () => {
   expect(pickIds(policy, 100, 1).filter((id) => id === "e0")).toHaveLength(50);
 });
 
-test("an update before every request does not starve a low-weight endpoint", () => {
+test("a low-weight endpoint gets its share of requests even if the endpoint list is updated constantly", () => {
   const loads = loadsWithWeights(9, 1);
   const policy = new WeightedRoundRobin();
   const random = seededRandom(2);

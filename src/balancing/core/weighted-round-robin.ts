@@ -30,7 +30,7 @@ export class WeightedRoundRobin implements Policy {
     this.updateWeighted(next, weightsOf(next));
   }
 
-  /** Like `update`, but takes the results of `withoutZeroWeights` and `weightsOf`. The caller must not modify them. */
+  /** Like `update`, but with precomputed `withoutZeroWeights` and `weightsOf`. The caller must not modify the arrays. */
   updateWeighted(next: readonly EndpointLoad[], weights: Float64Array<ArrayBuffer>): void {
     const { start, formerEnd, nextEnd } = changedPart(this.#candidates, next);
     const moved = new Map(

@@ -6,7 +6,7 @@ import type { LoadReport } from "./load-report.ts";
 import type { Policy } from "./policy.ts";
 import { weightOf } from "./weights.ts";
 
-/** How many more requests a local endpoint may have than remote endpoints before traffic leaves the zone. */
+/** How many more requests in flight local endpoints may have than remote endpoints before traffic leaves the zone. */
 const MORE_REQUESTS = 0.25;
 
 /** The weight of a new report in the moving average of the local or remote load. */

@@ -60,7 +60,7 @@ test("a mirror limits the writes per call, and retries a write that had no effec
   expect(textOf(mirror.steps(listing("b=1"), 2_002, 2))).toBe("+a +c");
 });
 
-test("single-entry changes are applied without comparing other entries, writes before removals", () => {
+test("a mirror applies changes to single entries without comparing all other entries", () => {
   const mirror = new OneWayMirror(0);
   mirror.change("a", "1");
   mirror.change("a", undefined);
@@ -79,7 +79,7 @@ test("a mirror corrects an outdated write as soon as it appears in the target", 
   expect(textOf(mirror.steps(listing("a=2"), 2, LIMIT))).toBe("+a");
 });
 
-test("a mirror removes leftover entries after only 2 s while the source's list cannot be stale", () => {
+test("a mirror removes leftover entries after only 2 s if the source's list is known to be current", () => {
   const mirror = new OneWayMirror(undefined, 5_000);
   expect(textOf(mirror.steps(listing("x=1"), 0, LIMIT))).toBe("");
   expect(textOf(mirror.steps(listing("x=1"), 2_000, LIMIT))).toBe("-x");

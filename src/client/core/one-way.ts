@@ -5,7 +5,7 @@
  */
 const PATIENCE_MS = 30_000;
 
-/** The retry delay for a write that failed, is not visible in the target yet, or conflicted with another mirror. */
+/** The delay before retrying a write that failed, is not yet visible in the target, or conflicted with another mirror. */
 const RETRY_MS = 2_000;
 
 /** Serialized entries by name. Entries are compared by their text. */
@@ -25,7 +25,7 @@ export interface MirrorSteps {
 interface Difference {
   /** When to repair the difference, in monotonic milliseconds. */
   readonly dueMs: number;
-  /** The entry's value before the source removed it. */
+  /** The value that the entry had before it was removed from the source. */
   readonly former?: string | undefined;
   /** Whether a repair was attempted and has not taken effect yet. */
   readonly isTried?: boolean;
@@ -44,8 +44,8 @@ export class OneWayMirror {
   readonly #differences = new Map<string, Difference>();
 
   /**
-   * @param patienceMs the delay before an unexplained difference is repaired; 0 repairs it immediately
-   * @param freshUntilMs until this time, the source's list cannot be stale, so differences are repaired sooner
+   * @param patienceMs the delay before repairing a difference that no source change caused; 0 for no delay
+   * @param freshUntilMs the time until which the source's list is known to be current, so that repairs happen sooner
    */
   constructor(patienceMs = PATIENCE_MS, freshUntilMs = Number.NEGATIVE_INFINITY) {
     this.#patienceMs = patienceMs;
@@ -125,7 +125,7 @@ export class OneWayMirror {
   #isDue(name: string, present: string | undefined, nowMs: number): boolean {
     if (this.#wanted.get(name) === present) return false;
     const known = this.#differences.get(name);
-    // If the value differs from the one that the source removed, another mirror has written a newer entry.
+    // If the target's value is not the value that the source removed, another mirror has written a newer entry.
     const isNewer = known?.former !== undefined && known.former !== present;
     if (known !== undefined && !isNewer) return known.dueMs <= nowMs;
     const waitMs = nowMs < this.#freshUntilMs ? RETRY_MS : this.#patienceMs;

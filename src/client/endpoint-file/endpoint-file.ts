@@ -64,11 +64,10 @@ export function openLastKnownGood(
 }
 
 /**
- * An agent's endpoints in one file. Its body contains the time of saving; the number of positions, and for
- * each the replica, epoch and sequence; then length-prefixed weir.v1.ResolveResponse messages. Numbers are
- * varints, and names are length-prefixed. A large service is split into several adjacent messages.
- *
- * @param problem receives the reason why an existing file was not used.
+ * Stores an agent's endpoints in one file. The body has three parts: the time of saving, the version vector (a count,
+ * then each replica, epoch and sequence), and length-prefixed weir.v1.ResolveResponse messages. Numbers are varints,
+ * and names are length-prefixed. A large service is split into several adjacent messages.
+ * @param problem receives the reason why an existing file was not used
  */
 export function lastKnownGoodFile(
   path: string,

@@ -12,7 +12,7 @@ import { systemClock } from "../../shared/timing/system-clock.ts";
 const CHANNEL: ClientOptions = {
   // A command reports a failure immediately, and the user decides whether to retry.
   "grpc.enable_retries": 0,
-  // A page of instances, or the former specs of a batch of resources, can be larger than grpc-js's 4 MiB.
+  // A page of instances, or a batch of previous resource specs, can exceed grpc-js's default limit of 4 MiB.
   "grpc.max_receive_message_length": 64 * 1024 * 1024,
 };
 

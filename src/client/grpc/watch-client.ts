@@ -125,7 +125,7 @@ function receive(
       return;
     }
     case "list":
-      // Lists are sent only in simple mode, which this client never requests.
+      // Ignores full lists: a server sends them only in simple mode, which this client never requests.
       return;
     case undefined:
       // Ignore message types from a newer protocol. The server knows this client's version from `hello`.

@@ -22,7 +22,7 @@ test("the success rate is 100 % only if no request failed", () => {
   expect(formatSuccess({ perSecond: 1, failedShare: 1 })).toBe("0.00");
 });
 
-test("a small failure share is rounded up, never to 0", () => {
+test("a small failure percentage is rounded up, so it is never shown as 0", () => {
   expect(formatFailures({ failedShare: 0.00001 })).toBe("0.1 % fail");
   expect(formatFailures({ failedShare: 0.0833 })).toBe("8.4 % fail");
   expect(formatFailures({ failedShare: 0.5 })).toBe("50 % fail");

@@ -21,7 +21,7 @@ export function formatRate(perSecond: number | undefined): string {
 export function formatSuccess({ perSecond = 0, failedShare = 0 }: Partial<Stats>): string {
   if (perSecond === 0) return NO_VALUE;
   if (failedShare === 0) return "100";
-  // Shares have four decimals. Without the epsilon, 1 - 0.05 would be shown as 94.99 %.
+  // Shares have four decimals. Without the added 1e-6, 1 - 0.05 would be shown as 94.99 %.
   return (Math.floor((1 - failedShare) * 10_000 + 1e-6) / 100).toFixed(2);
 }
 

@@ -42,7 +42,7 @@ const many = Array.from({ length: 300 }, (_, i) => ({
   namespace: `n${Math.floor(i / 30)}`,
 }));
 
-test("a large map is grouped by namespace, and its calls are added up", () => {
+test("a large call map is grouped by namespace, with the call rates summed", () => {
   const whole = callGraph(many, "");
   expect([needsGroups(whole), needsGroups(callGraph(services, ""))]).toEqual([true, false]);
   const { keys, edges } = groupByNamespace(whole, "");
@@ -81,7 +81,7 @@ test.each([
   }
 });
 
-test("the labels of crossing lines do not overlap, and each label lies on its line", () => {
+test("on the call map, the labels of crossing lines do not overlap", () => {
   const callers = ["default/a", "default/b", "default/c"];
   const { labels, lines } = layOutGraph(
     callGraph([aService("x", ...callers), aService("y", ...callers)], ""),

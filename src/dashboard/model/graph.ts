@@ -140,8 +140,8 @@ function idOf(key: string): string {
 }
 
 /**
- * Returns the points of a line from the right side of one node to the left side of another. Keeps only the
- * label's position and every second point from dagre, which routes the line past the nodes in between.
+ * Returns the points of a line from the right side of one node to the left side of another. Dagre routes the line
+ * around other nodes. Only the label's position and every second point of that route are kept.
  */
 function lineBetween(
   from: Point,

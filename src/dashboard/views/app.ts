@@ -28,7 +28,7 @@ const VIEWS = [
   ["check", "Check"],
 ] as const;
 
-/** Entering a new token remounts the page. */
+/** The dashboard's root component. It remounts the page when the user enters a new token. */
 export function App() {
   const [tokens, setTokens] = useState(0);
   const tokenGiven = (token: string) => {

@@ -41,7 +41,7 @@ interface TopologyViewProps {
 }
 
 export function TopologyView({ services, focus, namespace, group }: TopologyViewProps) {
-  /** The text in the search field, until it matches a service name. */
+  /** The text in the search field; `undefined` once the text matches a service name. */
   const [typed, setTyped] = useState<string | undefined>(undefined);
   const gateways = usePolled("gateways", GATEWAYS_MS).answer?.gateways ?? [];
   const keys = services.map(serviceKey);
@@ -129,7 +129,7 @@ function NoCalls({ focus }: { focus: string }) {
   ]);
 }
 
-/** A text alternative to the map. */
+/** Lists the calls as a table, as a text alternative to the map. */
 function Calls({ graph, isOpen }: { graph: CallGraph; isOpen: boolean }) {
   const rows = [...graph.edges].sort((a, b) => (edgeKey(a) < edgeKey(b) ? -1 : 1));
   return h("details", { open: isOpen }, [

@@ -144,7 +144,7 @@ function newChart(element: HTMLElement, latest: { readonly current: ChartProps }
   );
 }
 
-/** Returns the indexes of values between two gaps, which need a dot because no line reaches them. */
+/** Returns the indexes of values that have a gap on both sides. They need a dot, because no line reaches them. */
 function lonePoints({ data }: uPlot, series: number): number[] {
   const values = data[series] ?? [];
   const isEmpty = (i: number) => typeof values[i] !== "number";
