@@ -22,10 +22,10 @@ const MIB = 2 ** 20;
 const DISK_WARNING_SHARE = 0.1;
 const DISK_WARNING_BYTES = 5 * GIB;
 
-/** Roughly the size of a snapshot of 100,000 instances. */
+/** Less free disk space is an error. Roughly the size of a snapshot of 100,000 instances. */
 const DISK_ERROR_BYTES = 64 * MIB;
 
-/** Open files that suffice for a medium fleet, at one or two streams per agent. Node raises the soft limit itself. */
+/** An open file limit that suffices for a medium fleet (1 or 2 streams per agent). Node raises its own soft limit. */
 const LOW_OPEN_FILES = 8_192;
 
 type ServerCheck = (server: ServerState, facts: MeshFacts) => RuleViolation[] | undefined;
@@ -104,7 +104,7 @@ export const SERVER_RULES: readonly Rule[] = [
         .filter(({ used, limit }) => used >= limit * NEAR_LIMIT)
         .map(({ name, used, limit }) => ({
           subject: name,
-          // A full table of fences (recently removed instances) evicts an entry and rejects nothing, so only warn.
+          // A full table of recently removed instances (`fences`) only drops an entry, so it is just a warning.
           severity: used >= limit && name !== "fences" ? "error" : "warning",
           what: `${used} of ${limit} ${name} are in use (${inPercent(used, limit)}).`,
           fix: weirCommand(facts, LIMIT_FIXES[name] ?? "health"),
@@ -234,7 +234,7 @@ export const SERVER_RULES: readonly Rule[] = [
   },
 ];
 
-/** Whether the problem `what` is an unwritable or replaced NATS policy store, which other rules report. */
+/** Whether a problem is that the NATS resource store is unwritable or was replaced. Other rules report both. */
 function isOfNats(what: string, store: ServerState["policyStore"]): boolean {
   return (
     store?.kind === "nats" &&

@@ -216,8 +216,8 @@ export const SERVICE_RULES: readonly Rule[] = [
 ];
 
 /**
- * Whether a service has no usable instance. Alarms use counts, to avoid listing the instances of healthy services. An
- * empty service is down only if clients call it.
+ * Whether a service has no usable instance. A service without instances is down only if clients call it. For alarms,
+ * only instance counts are used, which avoids listing the instances of healthy services.
  */
 function isDown(service: ServiceFacts): boolean {
   const { measured, instanceCount } = service;

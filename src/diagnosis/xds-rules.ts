@@ -17,7 +17,7 @@ function clientsOf(agents: readonly AgentFacts[]): Map<string, string[]> {
   return clients;
 }
 
-/** Builds a check of the instances of services that gRPC clients request over xDS. */
+/** Builds a check that runs on the instances of each service that gRPC clients request over xDS. */
 function ofCalled(
   find: (
     instances: readonly InstanceFacts[],
@@ -44,7 +44,7 @@ const isGrpc = (softwareVersion: string): boolean => softwareVersion.startsWith(
 const placesOf = ({ instance }: InstanceFacts): string[] =>
   instance.ports.map(({ port }) => `${instance.address.value}:${port}`);
 
-/** Returns the id of the last instance at an `address:port`. */
+/** Returns the id of the last listed instance with this `address:port`, or a placeholder if there is none. */
 function idAt(place: string | undefined, instances: readonly InstanceFacts[]): string {
   const there = instances.filter((instance) => placesOf(instance).includes(place ?? ""));
   return there.at(-1)?.instance.id ?? "INSTANCE";

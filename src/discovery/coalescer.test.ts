@@ -3,7 +3,7 @@ import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { Coalescer, MAX_COALESCE_MS, MIN_COALESCE_MS } from "./coalescer.ts";
 
 let clock: FakeClock;
-/** When changes were sent. */
+/** The times at which the coalescer sent a batch of changes. */
 let toldAtMs: number[];
 let costMs: number;
 let isHeard: boolean;
@@ -32,7 +32,7 @@ test("the first change is sent immediately, and subsequent simultaneous changes 
   expect(toldAtMs).toHaveLength(2);
 });
 
-test("the pause between sends grows with the cost of sending, up to the maximum", () => {
+test("the delay between batches of changes grows with the time that sending takes, up to a maximum", () => {
   costMs = 0.125;
   coalescer.changed();
   coalescer.changed();
@@ -57,7 +57,7 @@ test("if no watcher received the last change, the next change is batched for the
   expect(toldAtMs).toHaveLength(2);
 });
 
-test("an urgent change is sent at once, together with waiting ones", () => {
+test("an urgent change is sent at once, together with the changes that wait in the batch", () => {
   coalescer.changed();
   coalescer.changed();
   coalescer.changed(true);
@@ -66,7 +66,7 @@ test("an urgent change is sent at once, together with waiting ones", () => {
   expect(toldAtMs).toHaveLength(2);
 });
 
-test("nothing is sent after a stop", () => {
+test("a stopped coalescer does not send its waiting changes", () => {
   coalescer.changed();
   coalescer.changed();
   coalescer.stop();

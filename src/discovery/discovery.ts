@@ -24,7 +24,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly epoch: number;
   version = 0;
   isSettled = false;
-  /** Whether the replica has loaded the pre-restart instances, from a settled peer or (if standalone) from disk. */
+  /** Whether the instances from before the restart are loaded, from a settled peer or (if standalone) from disk. */
   isRestored = false;
   /** True until a clustered replica receives its peers' instances or times out. Its disk holds only its own instances. */
   awaitsPeers = false;
@@ -256,7 +256,7 @@ class PublishedService {
   readonly view: ServiceView;
   /** The number of `hold` calls that pin the view, even if the service does not exist. */
   holders = 0;
-  /** An instance has registered, and the registry has not forgotten the service since. */
+  /** Whether an instance has registered since the registry last removed the service. */
   isRegistered = false;
   #changes: (Endpoint | Removal)[] = [];
   #hasNewDefaults = false;
@@ -308,8 +308,7 @@ class PublishedService {
       else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
     }
     this.#changes = [];
-    // A service that already has resources or a policy must publish them with its first registration, even without
-    // defaults.
+    // Publish a service's existing resources and policy with its first registration, even if that declares no defaults.
     const isFirst = (this.#overrides ?? resources) !== undefined && this.view.serviceVersion === 0;
     if (this.#hasNewDefaults || isFirst) {
       this.view.resources = resources?.list;

@@ -37,7 +37,7 @@ class OneAgent implements Follower {
   }
 }
 
-test("a custom follower receives every change, and delays a drain until its agent is idle", async () => {
+test("a drain waits for the agents of any protocol that follows service changes", async () => {
   const clock = new FakeClock();
   const { replica, discovery } = aControlPlane(clock);
   clock.advance(10);

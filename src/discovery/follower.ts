@@ -17,7 +17,7 @@ export interface Follower {
   completed?(): void;
   /** Called before `completed`, once instances are restored from disk or from peers and can be served. */
   restored?(): void;
-  /** The agents that may send requests to the service. The follower reports changes to `FollowedServices.progressed`. */
+  /** Lists the agents that may call the service. Report their progress with `FollowedServices.progressed`. */
   agentsOf(service: ServiceKey): Iterable<ServiceAgent>;
 }
 

@@ -72,7 +72,7 @@ test("an agent stays subscribed to a service that is removed and later registere
 });
 
 test.each(["state", "delta"] as const)(
-  "Envoy's cluster for a service is removed after the retention period: %s",
+  "Envoy's cluster for a service without instances is removed after the retention period (%s xDS)",
   async (variant) => {
     const { clock, plane, comeAndGo } = aMesh();
     await comeAndGo("a-1");

@@ -4,8 +4,8 @@ import { ServedEndpoint } from "../registry/core/served-endpoint.ts";
 import type { Discovery } from "./discovery.ts";
 
 /**
- * Makes a partitioned replica publish a process that registers again with unchanged content. An agent may have a
- * different state from another replica, and keeps that state until it sees a higher content version.
+ * While the replica is partitioned, republishes a process that registers again, even with unchanged content. An agent
+ * may have a different state from another replica, and replaces that state only with a higher content version.
  */
 export function partitionRepublisher(registry: Registry, discovery: Discovery): RegistryObserver {
   return {

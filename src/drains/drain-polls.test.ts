@@ -50,7 +50,7 @@ test("a drain ignores another replica's answer that is 2 s old", async () => {
   expect(answers()).toEqual([NO_AGENTS]);
 });
 
-test("a replica that has sent nothing since startup is reported as dead, because it may have agents", () => {
+test("a drain counts a known replica that was never heard from as dead, instead of ignoring that replica", () => {
   const unmet = () => [{ replicaId: "other", silentMs: 9_000 }];
   const polls = new DrainPolls({ ...NO_PEERS, unmet }, "self", new FakeClock());
   expect(polls.reports()).toMatchObject([{ replicaId: "other", state: "dead", silentMs: 9_000 }]);

@@ -26,7 +26,7 @@ export interface DrainResult {
   readonly agentCount: number;
 }
 
-/** The interval of the checks that poll peers and detect timed conditions (agent lost for 30 s, replica settled). */
+/** How often to poll peers and to check timeouts, such as a disconnected agent's 30 s or the settling period. */
 const RECHECK_MS = 250;
 
 /** The first delay between checks; it doubles each time. Most agents release an instance within milliseconds. */
@@ -65,7 +65,7 @@ export class DrainWaits {
     });
   }
 
-  /** Reports which of this replica's agents a wait still depends on. Any replica may have started the wait. */
+  /** Lists this replica's agents that still block a drain or lack a resource. Any replica may ask. */
   answer(question: PendingAgentsQuery): PendingAgentsAnswer {
     const { service, lostAgentIds } = question;
     const agents = this.#options.discovery.agentsOf(service);
@@ -106,7 +106,7 @@ export class DrainWaits {
           ({ lostAgentIds } = verdict);
           const { pending, agentCount } = verdict;
           const waitedMs = clock.nowMs() - startedMs;
-          // A call with a deadline of 0 still returns the other replicas' answers.
+          // Even with a deadline of 0, wait for one round of answers from the other replicas.
           const isOver = (waitedMs >= deadlineMs && polls.hasAsked) || signal.aborted;
           const outcome = isDrainSafe(pending) ? "safe" : "deadline";
           if (outcome === "safe" || isOver) finish({ outcome, pending, waitedMs, agentCount });
@@ -171,7 +171,7 @@ export class DrainWaits {
     return drainVerdict({ ...own, pending }, polls.reports());
   }
 
-  /** Returns `newestVersion` if the registration has ended and the view has dropped it; otherwise `undefined`. */
+  /** Returns `newestVersion` if the registration has ended and is no longer published; otherwise `undefined`. */
   #endedSince(question: DrainQuestion, newestVersion: number): number | undefined {
     const { tombstones } = this.#options.registry;
     const { service, instanceId, registrationId } = question;

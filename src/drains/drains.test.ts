@@ -140,7 +140,7 @@ describe("a drain", () => {
     expect(reasons((await drain(0)).answer)).toEqual(["agent disconnected"]);
   });
 
-  test("a drain waits 30 s for a lost agent, and does not wait for an agent that closed cleanly", async () => {
+  test("a drain waits 30 s for an agent whose stream broke, but not for one that closed its stream cleanly", async () => {
     new TestAgent(plane, "polite").watch().session.closed(true);
     new TestAgent(plane, "lost").watch().session.closed(false);
     const box = await drain(60_000);

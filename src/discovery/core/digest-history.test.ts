@@ -14,7 +14,7 @@ test("DigestHistory finds a past version by digest, and a past digest by version
   expect(history.digestAt(4)).toBeUndefined();
 });
 
-test("a repeated digest resolves to its newest version", () => {
+test("DigestHistory returns the newest version if several versions have the same digest", () => {
   const history = new DigestHistory();
   history.add(1, digest(1));
   history.add(2, digest(2));

@@ -30,7 +30,7 @@ test.each([
   ["draining healthy:0", "b1", ""],
   ["unhealthy", "", ""],
 ])(
-  "the instances '%s' yield the active endpoints %j and the backups %j",
+  "instances in the states '%s' give a simple-mode client the endpoints %j and the backups %j",
   (all, endpoints, backups) => {
     expect(listOf(all)).toEqual([endpoints, backups]);
   },

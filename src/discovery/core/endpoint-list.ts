@@ -30,7 +30,7 @@ export function endpointListOf(all: readonly Endpoint[]): EndpointList {
   return { endpoints, backups };
 }
 
-/** @param isShared whether several priorities get requests, so the weights must also express the level's share */
+/** Weights one priority's endpoints. @param isShared whether other priorities also get a share of requests */
 function weighted({ loads, share }: Level, isShared: boolean): Endpoint[] {
   const all = loads.map(({ endpoint }) => endpoint);
   const unsuspected = all.filter((endpoint) => !isSuspect(endpoint));

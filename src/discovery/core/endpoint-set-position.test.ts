@@ -19,7 +19,7 @@ import { EndpointSet } from "./endpoint-set.ts";
 describe("an unusable endpoint", () => {
   const bad = anEndpoint("a", { port: 0 });
 
-  test("an endpoint keeps its previous content after an unusable update, while digest and version advance", () => {
+  test("the endpoint set rejects an update with an invalid port, and keeps the endpoint's previous state", () => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     const result = set.apply(aDelta(1, [bad, ENDPOINT_B], { upserts: [bad] }), EPOCH);
     expect(result.rejected).toEqual([{ id: "a", reason: "it has no port from 1 to 65535" }]);
@@ -32,7 +32,7 @@ describe("an unusable endpoint", () => {
     });
   });
 
-  test("a new unusable endpoint is not routed to, and can be removed", () => {
+  test("an agent does not route to a new endpoint that has an invalid port", () => {
     const set = endpointSetOf(ENDPOINT_B);
     set.apply(aDelta(1, [bad, ENDPOINT_B], { upserts: [bad] }), EPOCH);
     expect(endpointIds(set)).toEqual(["b"]);
@@ -110,7 +110,7 @@ describe("the version and epoch of an endpoint set", () => {
     ).toBe("applied");
   });
 
-  test("a resumed update lists the draining endpoints again, because the new server expects reports on them", () => {
+  test("after resuming at another replica, an agent reports on its draining endpoints again", () => {
     const set = endpointSetOf(A_DRAINING, ENDPOINT_B);
     const result = set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 2 }, EPOCH);
     expect(result.draining).toEqual([A_DRAINING]);
@@ -157,7 +157,7 @@ test.each([
   },
 );
 
-test("the first chunk of a snapshot requested after digest mismatches reports no mismatch", () => {
+test("the endpoint set stops reporting a digest mismatch when the repairing snapshot begins", () => {
   const set = endpointSetOf(ENDPOINT_A);
   const wrong = endpointsDigestOf([ENDPOINT_C]);
   set.apply(aDelta(1, [], { digest: wrong }), EPOCH);
@@ -185,7 +185,7 @@ test("the endpoint set reports a digest mismatch only after two consecutive mism
   expect(alarms).toEqual([false, true, true, false]);
 });
 
-test("a restored endpoint set resumes only if the token's digest matches", () => {
+test("an endpoint set loaded from disk keeps its resume token only if the token's digest matches the endpoints", () => {
   const good = new EndpointSet();
   good.restore([ENDPOINT_A, ENDPOINT_B], {
     epoch: 3,
@@ -203,7 +203,7 @@ test("a restored endpoint set resumes only if the token's digest matches", () =>
   expect(endpointIds(bad)).toEqual(["a", "b"]);
 });
 
-test("an update without changes returns changed: false and keeps the same endpoints array", () => {
+test("an update that changes no endpoint leaves the endpoint array untouched", () => {
   const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
   const before = set.endpoints();
   const result = set.apply(aSnapshot([anEndpoint("a"), anEndpoint("b")], { version: 2 }), EPOCH);

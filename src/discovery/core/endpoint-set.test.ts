@@ -79,7 +79,7 @@ describe("unsettled updates are merged into the set", () => {
       left: ["a:draining", "b"],
       held: false,
     },
-  ])("unsettled update: $name", ({ update, left, held }) => {
+  ])("the endpoint set merges an update from an unsettled replica: $name", ({ update, left, held }) => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     const result = set.apply(update, EPOCH);
     expect(endpointIds(set)).toEqual(left);
@@ -91,7 +91,7 @@ describe("unsettled updates are merged into the set", () => {
     { settles: aSnapshot([ENDPOINT_C], { version: 3 }), by: "a snapshot" },
     { settles: aDelta(2, [ENDPOINT_C], {}), by: "a delta" },
   ])(
-    "a settled update ($by) removes the endpoints that an unsettled update omitted",
+    "an update from a settled replica ($by) removes the endpoints that were kept while the replica was unsettled",
     ({ settles }) => {
       const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
       set.apply(aSnapshot([ENDPOINT_C], { version: 2, settled: false }), EPOCH);
@@ -107,7 +107,7 @@ describe("unsettled updates are merged into the set", () => {
     },
   );
 
-  test("an endpoint that an unsettled update omitted is confirmed when the server lists it again", () => {
+  test("an endpoint that an unsettled replica omitted returns to normal once the replica lists it again", () => {
     const set = endpointSetOf(ENDPOINT_A);
     set.apply({ ...EMPTY_SNAPSHOT, kind: "absent", version: 2, settled: false }, EPOCH);
     expect(set.heldCount).toBe(1);
@@ -130,7 +130,7 @@ describe("stale updates do not restore old state", () => {
       because: "another process was never drained",
     },
   ])(
-    "when a snapshot lists a drained endpoint as healthy ($because), the endpoint set contains $left",
+    "an endpoint set with a drained endpoint contains $left after a snapshot lists that endpoint as healthy ($because)",
     ({ sent, left }) => {
       const set = endpointSetOf(A_DRAINING);
       const result = set.apply(aSnapshot([sent], { version: 2 }), EPOCH);
@@ -145,7 +145,7 @@ describe("stale updates do not restore old state", () => {
     { reason: "superseded" as const, left: [] },
     { reason: "expired" as const, left: ["a"] },
   ])(
-    "after a removal as $reason, a stale snapshot that lists the process leaves the set with $left",
+    "after a process is removed as $reason, a stale snapshot that lists the process results in the endpoints $left",
     ({ reason, left }) => {
       const set = endpointSetOf(ENDPOINT_A);
       set.apply(aDelta(1, [], { removals: [aRemoval("a", reason)] }), EPOCH);
@@ -186,7 +186,7 @@ describe("stale updates do not restore old state", () => {
       expect(set.heldCount).toBe(0);
     });
 
-    test("the set stops marking a newer process as unconfirmed once the lagging replica lists it", () => {
+    test("the endpoint set treats a newer process as confirmed once a lagging replica also lists that process", () => {
       const set = endpointSetOf(newer);
       set.apply(aSnapshot([older], behind), EPOCH + 1);
       const more = { upserts: [newer], settled: false };
@@ -198,7 +198,7 @@ describe("stale updates do not restore old state", () => {
       { name: "the older one leaves there", removed: "a-1", left: [newer] },
       { name: "the newer one leaves there", removed: "a-2", left: [] },
     ])(
-      "a lagging replica's removal affects only the named one of two processes with the same id: $name",
+      "a lagging replica's removal affects only the process that it names, if two share an instance id: $name",
       ({ removed, left }) => {
         const set = endpointSetOf(newer);
         set.apply(aSnapshot([older], behind), EPOCH + 1);
@@ -209,7 +209,7 @@ describe("stale updates do not restore old state", () => {
       },
     );
 
-    test("the set switches to the newer process of an id immediately, even on an unsettled update", () => {
+    test("the endpoint set accepts a newer process of an instance at once, even from an unsettled replica", () => {
       const set = endpointSetOf(older);
       set.apply(aSnapshot([newer], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
@@ -226,7 +226,7 @@ describe("stale updates do not restore old state", () => {
       expect(endpointIds(set)).toEqual(["a:draining"]);
     });
 
-    test("an old process whose drain was undone is not treated as draining when it is listed again", () => {
+    test("a replaced process whose drain was cancelled is usable when a replica lists it again", () => {
       const set = endpointSetOf(newer);
       const drained = anEndpoint("a", { process: "a-1", since: 1, state: "draining", revision: 1 });
       const undrained = anEndpoint("a", { process: "a-1", since: 1, revision: 2 });
@@ -237,14 +237,14 @@ describe("stale updates do not restore old state", () => {
       expect(endpointIds(set)).toEqual(["a"]);
     });
 
-    test("the set follows the latest update when servers do not report which process is newer", () => {
+    test("the endpoint set uses the latest update if it cannot tell which of an instance's processes is newer", () => {
       const set = endpointSetOf(anEndpoint("a", { process: "a-2" }));
       set.apply(aSnapshot([older], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([older]);
     });
   });
 
-  test("a process evicted by a replica with an older operator revision is not restored by a later snapshot", () => {
+  test("an evicted process stays removed, even if the evicting replica had lost its operator revisions", () => {
     const set = endpointSetOf(anEndpoint("a", { revision: 2 }));
     // This update comes from a replica that lost its disk and restarted operator revisions at 0.
     set.apply(aSnapshot([anEndpoint("a", { port: 81 })], { version: 4 }), EPOCH + 1);

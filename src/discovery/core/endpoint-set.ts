@@ -34,10 +34,10 @@ interface Slot {
 }
 
 /**
- * An agent's copy of one service's endpoints.
- * Tracks two sets: the endpoints that the server lists, which the version and digest describe, and the endpoints that
- * the agent routes to. The sets differ by rejected endpoints, ended registrations and held endpoints. An endpoint is
- * held until the next settled update if an unsettled server omits it or lists an older state.
+ * An agent's copy of one service's endpoints. Tracks the endpoints that the server lists, which the version and digest
+ * describe, separately from the endpoints that the agent routes to. The agent does not route to rejected endpoints or
+ * ended registrations. If an unsettled server omits an endpoint or lists an older state, the agent keeps ("holds") the
+ * known state until the next settled update.
  */
 export class EndpointSet {
   readonly #slots = new Map<InstanceId, Slot>();
@@ -92,7 +92,7 @@ export class EndpointSet {
     for (const endpoint of endpoints.slice(0, MAX_ENDPOINTS))
       this.#upsert(endpoint, SETTLED, effects);
     this.#endpoints = undefined;
-    // With a token that does not match the endpoints, the server would send deltas to the wrong base.
+    // Ignore a resume token that does not match the endpoints, or the server would send deltas for another set.
     if (resume !== undefined && digestsEqual(resume.digest, this.#digest)) {
       this.#cursor = { epoch: resume.epoch, version: resume.version };
     }
@@ -318,8 +318,8 @@ function noteDraining(content: Endpoint | undefined, { draining }: Effects): voi
 
 /**
  * Merges a received endpoint with the stored endpoint of the same process. Returns the stored object if nothing
- * changed. Keeps the highest operator revision, because a server that lost its disk counts from 0 again. The hash
- * covers everything but that revision.
+ * changed. Keeps the highest operator revision, because a server that lost its disk counts from 0 again. An endpoint's
+ * hash does not cover the operator revision.
  */
 function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
   if (former?.registrationId !== endpoint.registrationId) return endpoint;

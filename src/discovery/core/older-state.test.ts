@@ -82,7 +82,7 @@ test.each([
     expected: "healthy 100 80",
   },
 ])(
-  "an endpoint set keeps the newest state when an unsettled replica offers $name",
+  "an endpoint set keeps its newer state when an unsettled replica sends $name",
   ({ known, offered, lacksResources = false, expected }) => {
     const set = endpointSetOf(known);
     const { held, digestMismatch } = set.apply(
@@ -101,7 +101,7 @@ test.each([
   },
 );
 
-test("health changes apply while the weight from a lagging replica is ignored", () => {
+test("an agent takes an endpoint's health from a lagging replica, but keeps the weight that it already knows", () => {
   const set = endpointSetOf(anEndpoint("a", { weight: 7 }));
   for (const state of ["healthy", "unhealthy"] as const)
     set.apply(
@@ -116,7 +116,7 @@ const EXPIRY = { removals: [{ ...aRemoval("a", "expired"), contentVersion: [1, 0
 test.each([
   { how: "expired", update: aDelta(1, [ENDPOINT_B], EXPIRY) },
   { how: "been omitted", update: aSnapshot([ENDPOINT_B], { version: 2 }) },
-])("a process that has $how is added again only with a newer content version", ({ update }) => {
+])("a process that has $how returns to the endpoint set only if a replica sends a newer state for it", ({ update }) => {
   const set = endpointSetOf(a(2), ENDPOINT_B);
   set.apply(update, EPOCH);
   set.apply(aSnapshot([a(2), ENDPOINT_B], LAGGING), EPOCH + 1);

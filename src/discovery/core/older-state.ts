@@ -3,9 +3,9 @@ import type { ContentVersion, Endpoint } from "../../shared/core/endpoint.ts";
 import { hash64 } from "../../shared/core/hash.ts";
 
 /**
- * Merges an offered endpoint with the known endpoint, dropping the offered parts that are older.
+ * Merges a received endpoint (`offered`) with the known endpoint, dropping the received fields that are older.
  * @param lacksResources whether the replica may be missing a weight that an operator has set
- * @returns `offered` itself if nothing in it is older, and `known` itself if nothing in it is newer
+ * @returns the object `offered` if none of its fields is older, and `known` if none is newer
  */
 export function withoutOlderState(
   offered: Endpoint,
@@ -27,7 +27,7 @@ function keptAgainst(offered: Endpoint, known: Endpoint): Endpoint | undefined {
   if (startsDrain && operatorRevision < known.operatorRevision) return known;
   if (isOlderContent(offered.contentVersion, known.contentVersion))
     return startsDrain ? combined(known, { state, operatorRevision }) : known;
-  // Adopting a silent instance raises its content version, although the replica has learned nothing new about it.
+  // Keep `unhealthy`: a replica that adopts a silent instance raises its version without knowing its health.
   const isSameGeneration = offered.contentVersion?.[0] === (known.contentVersion?.[0] ?? -1);
   return isSameGeneration && state === "suspect" && known.state === "unhealthy" ? known : undefined;
 }

@@ -74,7 +74,7 @@ export class RetiredRegistrations {
     if (this.judge(endpoint) === "allowed") this.accepted(endpoint);
   }
 
-  /** Records a removal. @param held the agent's current endpoint; if `undefined`, the removal is permanent */
+  /** Records a removal. @param held the agent's endpoint for that id; without one, no revision can undo the removal */
   removed(removal: Removal, held: Endpoint | undefined): void {
     if (removal.reason === "expired") return void this.left(removal);
     if (removal.registrationId === "") return;

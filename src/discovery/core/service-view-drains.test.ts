@@ -35,7 +35,7 @@ test("later changes to a draining endpoint do not change the version at which it
   expect(outSince(1)).toBe(4);
 });
 
-test("undoing a drain clears its version, and a second drain gets a new version", () => {
+test("an instance that is drained, undrained and drained again counts as draining only from the second drain", () => {
   view.upsert(draining(1), 4);
   view.upsert(anEndpoint("a", { revision: 2 }), 5);
   expect(outSince(1)).toBeUndefined();
@@ -44,7 +44,7 @@ test("undoing a drain clears its version, and a second drain gets a new version"
   expect(outSince(3)).toBe(6);
 });
 
-test("a drain with a higher revision gets a new version, even if the replica missed the first drain's cancellation", () => {
+test("a replica recognises a second drain by its higher revision, even if it missed the undrain in between", () => {
   view.upsert(draining(1), 4);
   expect(outSince(3)).toBeUndefined();
   view.upsert(draining(3), 7);
@@ -52,7 +52,7 @@ test("a drain with a higher revision gets a new version, even if the replica mis
   expect(outSince(3)).toBe(7);
 });
 
-test("a removed process counts as drained from its removal until a new process takes its instance id", () => {
+test("a removed process counts as drained until a new process takes its instance id", () => {
   view.upsert(draining(1), 4);
   view.remove(aRemoval("a"), 5);
   expect(outSince(1)).toBe(5);

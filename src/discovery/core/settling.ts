@@ -7,7 +7,7 @@ export interface SettlingPeriod {
   readonly settleAfterMs: number;
 }
 
-/** Three times the longest reconnect backoff of agents and sessions. */
+/** The settling period: three times the longest reconnect backoff of agents and sessions. */
 export const DEFAULT_SETTLE_AFTER_MS = 30_000;
 
 /** Returns when the replica settles: `settleAfterMs` after its start, or after the longest restored lease if longer. */

@@ -15,7 +15,7 @@ test.each([
   [undefined, [100, 100, 100]],
   [{ to, percent: 10 }, [4_500, 4_500, 1_000]],
   [{ to, retired: [to] }, [100, 100, 0]],
-])("the rollout %j gives the weights %j", (rollout, weights) => {
+])("the rollout %j gives three endpoints the weights %j", (rollout, weights) => {
   const rules = compileRules("default/a" as ServiceKey, {}, rollout, {} as never);
   expect(withRolloutWeights(ENDPOINTS, rules).map(({ weight }) => weight)).toEqual(weights);
 });

@@ -58,7 +58,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   lastSent: "nothing" | "by-other-replica" | "unsettled" | "settled" = "nothing";
   trouble: Trouble | undefined;
   chunks: PendingChunks | undefined;
-  /** Requests in flight to draining or removed processes, by registration id. Only in simple mode, after a list. */
+  /** In simple mode, the requests in flight to draining or removed processes, by registration id. */
   declare busy: ReadonlyMap<string, number> | undefined;
   #sent: UnackedUpdate[] | undefined;
 
@@ -152,7 +152,7 @@ function isCovered(update: UnackedUpdate, { type, version, chunk }: Nonce): bool
   return update.version < version || (update.version === version && update.chunk <= chunk);
 }
 
-/** Merges an acknowledgement into the known problems. Problems with the other resource type are kept. */
+/** Updates the known problems from an acknowledgement, which covers either the endpoints or the service record. */
 function troubleOf(ack: ResourceAck, former: Trouble | undefined): Trouble | undefined {
   const text = rejectionText(ack);
   const { isHeld, rejection, refusedDefaults } = former ?? NO_TROUBLE;

@@ -5,8 +5,8 @@ import type { DeliveredResource, ResourcesPosition } from "../../shared/core/res
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 
 /**
- * A message about one resource on a Watch stream. Versions form one sequence per replica epoch. `shared/wire` encodes and
- * decodes these messages.
+ * A message about a service's record or endpoints on a Watch stream. Versions form one sequence per replica epoch.
+ * `discovery/wire/update` encodes and decodes these messages.
  */
 export type Update = ServiceUpdate | EndpointsUpdate;
 
@@ -84,7 +84,7 @@ export interface EndpointListAck {
   readonly namespace: string;
   readonly service: string;
   readonly version: number;
-  /** The registration id of each request in flight to an endpoint that the list omits. */
+  /** For each request in flight to an endpoint that the list omits, that endpoint's registration id. */
   readonly busy: readonly string[];
 }
 

@@ -22,7 +22,7 @@ export class PendingTapQuestions {
     question: Omit<TapQuestion, "number">,
     timeoutMs: number,
   ): Promise<TapAnswer | undefined> {
-    // Nothing is queued for a stream under backpressure.
+    // Give up at once if the stream is under backpressure, because polls are not queued.
     if (!watcher.isWritable) return Promise.resolve(undefined);
     this.#lastNumber = (this.#lastNumber + 1) >>> 0;
     const number = this.#lastNumber;

@@ -44,7 +44,7 @@ test("a replica answers an agent at once if the agent has seen no changes at oth
   expect(asked).toEqual([]);
 });
 
-test("an agent that saw newer changes waits, and then gets a settled answer", async () => {
+test("an agent that is ahead of the replica gets its first update only after the replica has caught up", async () => {
   const agent = agentThatSaw(SEEN);
   expect(agent.updateLines).toEqual([]);
   expect(asked).toMatchObject([{ seen: SEEN, timeoutMs: CATCH_UP_TIMEOUT_MS }]);
@@ -53,7 +53,7 @@ test("an agent that saw newer changes waits, and then gets a settled answer", as
   expect(asked).toHaveLength(1);
 });
 
-test("a deferred subscription's settled update includes changes that have only just arrived", async () => {
+test("the first update after a replica has caught up includes changes that were still waiting to be batched", async () => {
   const agent = agentThatSaw(SEEN);
   plane.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
   plane.replica.register(aRegisterInput({ id: "c", registrationId: "r-c" as never }));
@@ -62,7 +62,7 @@ test("a deferred subscription's settled update includes changes that have only j
   expect(agent.updateLines).toEqual(["snapshot>3 +a:healthy +b:healthy", "snapshot>3 +c:healthy"]);
 });
 
-test("a replica that is still behind sends an unsettled update, and a settled update once it has caught up", async () => {
+test("a replica that lags behind an agent marks its updates as not settled until it has caught up", async () => {
   const agent = agentThatSaw(SEEN);
   const other = agentThatSaw([]);
   await asked[0]?.answer(false);
@@ -76,14 +76,14 @@ test("a replica that is still behind sends an unsettled update, and a settled up
   expect(other.updateLines).toHaveLength(2);
 });
 
-test("changes that never arrive do not leave an agent unsettled for ever", async () => {
+test("a replica stops waiting for changes that never arrive, and sends the agent a settled update", async () => {
   const agent = agentThatSaw(SEEN);
   await asked[0]?.answer(false);
   await asked[1]?.answer(false);
   expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy unsettled", "resumed>1"]);
 });
 
-test("a service that is unsubscribed while the replica catches up receives no further updates", async () => {
+test("an agent that unsubscribes while the replica catches up gets no further updates for that service", async () => {
   const agent = agentThatSaw(SEEN);
   agent.session.unsubscribe([{ namespace: "default", service: "orders", resume: undefined }]);
   await asked[0]?.answer(true);

@@ -12,7 +12,7 @@ export const LOST_CHANGES_TIMEOUT_MS = 30_000;
 
 /**
  * Resolves with true once this replica has received all changes up to `seen`, or with false on timeout. Never rejects.
- * An origin replica that this replica has forgotten counts as caught up.
+ * Does not wait for changes from a replica that this replica has forgotten.
  */
 export type WaitForCatchUp = (
   seen: readonly OriginPosition[],

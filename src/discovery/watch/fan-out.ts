@@ -22,8 +22,8 @@ const CHUNK_BYTES_A_TURN = 512 * 1_024;
 const USUAL_ENDPOINT_BYTES = 200;
 
 /**
- * Brings every watcher from its cursor to the current version. There are no queues: a watcher under backpressure
- * receives one merged delta later.
+ * Sends each watcher the updates since its last version. There are no queues: a watcher under backpressure receives one
+ * merged delta later.
  */
 export class FanOut {
   readonly watchers = new Set<Watcher>();
@@ -223,7 +223,7 @@ export class FanOut {
     service.isJoinedByAll = view.exists;
   }
 
-  /** Drops a watch-all stream's subscription to a service reported as absent. It is re-added if the service appears. */
+  /** Unsubscribes a watcher of all services from a nonexistent service, until the service appears. */
   #dropIfUnknown(subscription: StreamSubscription): void {
     const { watcher, view, lastSent } = subscription;
     if (!view.exists && lastSent === "settled" && this.#all.has(watcher))
@@ -340,7 +340,7 @@ function sendChanges(step: Step): true {
   return true;
 }
 
-/** Sends the local version number that matches the agent's endpoint set, as the base for the following deltas. */
+/** Tells a resuming agent which local version matches its endpoints. Later deltas build on that version. */
 function sendFormer(step: Step): true {
   const { subscription, service, nowMs } = step;
   const { sentVersion } = subscription;

@@ -100,7 +100,7 @@ export class OpenWatch implements WatchSession {
       );
     const subscription = this.#watcher.subscriptions.get(keyOf(applied));
     if (subscription?.busy === undefined) return;
-    // Only drains need the counts. Other ids are dropped, so that a client cannot exhaust memory.
+    // Count only draining or removed registrations, so that a client cannot exhaust memory with arbitrary ids.
     const leaving = busy.length === 0 ? undefined : subscription.view.leaving();
     const counts = new Map<string, number>();
     for (const id of busy) if (leaving?.has(id)) counts.set(id, (counts.get(id) ?? 0) + 1);
@@ -139,7 +139,7 @@ export class OpenWatch implements WatchSession {
       return;
     }
     const view = this.#watcher.subscriptions.get(key)?.view;
-    // A restarted replica forgets a service without instances, but the service's outage must still be counted.
+    // Count an outage even if the service is unknown here: a restarted replica forgets services without instances.
     if (view && (view.exists || (report.hadInstances && hasNoInstanceResult(report))))
       traffic?.(report);
     else if (report.unavailable > 0 && !discovery.find(key)?.exists)

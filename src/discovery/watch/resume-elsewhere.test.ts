@@ -56,7 +56,7 @@ test("two replicas have different epochs", () => {
 test("an agent that resumes at another replica needs no snapshot if both have the same endpoints", () => {
   register(here, "a");
   register(here, "b");
-  // The order, the versions and the generation differ; the set does not.
+  // The second replica gets the same endpoints, but in another order and with other versions and generations.
   for (const id of ["x", "b", "a"]) register(there, id, 2);
   void there.replica.deregister(aLeaseKey("x", "r-x"));
   const agent = new MovingAgent();
@@ -69,7 +69,7 @@ test("an agent that resumes at another replica needs no snapshot if both have th
   expect(agent.ids).toEqual(["a", "b", "c"]);
 });
 
-test("an agent that returns to its first replica resumes by its endpoint digest, not by its old version", () => {
+test("an agent that returns to its first replica is matched by its endpoints, not by its old version number", () => {
   register(here, "a");
   register(there, "a");
   register(there, "b");
@@ -84,7 +84,7 @@ test("an agent that returns to its first replica resumes by its endpoint digest,
   expect(agent.ids).toEqual(["a", "b"]);
 });
 
-test("an unsettled replica that knows fewer endpoints removes none from an agent until it has settled", () => {
+test("an unsettled replica never removes endpoints that it does not know from an agent", () => {
   const late = aControlPlane(clock, { settleAfterMs: 5_000 });
   register(here, "a");
   register(here, "b");
@@ -107,7 +107,7 @@ test("an unsettled replica that knows no endpoints yet leaves an agent's endpoin
   expect(agent.ids).toEqual(["a"]);
 });
 
-test("every update carries the replica's position in each origin's changes at the time of encoding", () => {
+test("every update carries the replica's current version vector", () => {
   let sequence = 3;
   const positions = () => [{ replicaId: "r2", epoch: 5, sequence }];
   const plane = aControlPlane(clock, { positions });

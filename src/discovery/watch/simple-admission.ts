@@ -2,7 +2,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import { isBefore, type OriginPosition } from "../../shared/core/version-vector.ts";
 import { LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 
-/** The maximum number of remembered lag start times. Far more than can be in use at once. */
+/** The maximum size of `#behindSinceMs`. Far more entries than can be in use at once. */
 const MAX_REMEMBERED = 1_000;
 
 export interface ReplicaFreshness {
@@ -19,7 +19,7 @@ export interface ReplicaFreshness {
 
 /** Decides whether a replica's lists may replace those that a client in simple mode received elsewhere. */
 export class SimpleModeAdmission {
-  /** When this replica first lagged behind a client, keyed by replication positions. Outlives rejected streams. */
+  /** When this replica first lagged behind each set of replication positions. Kept across a client's retries. */
   readonly #behindSinceMs = new Map<string, number>();
 
   /** @returns `undefined` if the client may receive lists */
@@ -34,7 +34,7 @@ export class SimpleModeAdmission {
     const behind = replica.positions.filter((own) =>
       seen.some((one) => one.replicaId === own.replicaId && isBefore(own, one)),
     );
-    // If `behind` is empty, the client has seen an origin replica for which this replica has no position.
+    // `behind` is empty if the client has seen changes from a replica that this replica does not know.
     const key = JSON.stringify(
       behind.length > 0 ? behind : seen.map(({ replicaId }) => replicaId.slice(0, 128)),
     );

@@ -23,7 +23,7 @@ function aPlane() {
   return { plane, clock, register };
 }
 
-test("an agent that never unsubscribes still learns of a service that it subscribes to after 10,000 unknown names", () => {
+test("an agent can subscribe to a service after 10,000 subscriptions to services that do not exist", () => {
   const { plane, clock, register } = aPlane();
   // Connect as an observer, so that the test need not acknowledge updates.
   const agent = new TestAgent(plane, "old", false);
@@ -35,7 +35,7 @@ test("an agent that never unsubscribes still learns of a service that it subscri
   expect(agent.updateLines.at(-1)).toContain("+a:healthy");
 });
 
-test("at the subscription limit, only the new subscription is rejected if all subscribed services exist", () => {
+test("a stream at its subscription limit stays open when a further subscription is rejected", () => {
   const { plane, clock, register } = aPlane();
   const services = many("service", MAX_SUBSCRIPTIONS);
   for (const { service } of services) register(service);
@@ -47,7 +47,7 @@ test("at the subscription limit, only the new subscription is rejected if all su
   expect(agent.endedWith).toBeUndefined();
 });
 
-test("a stream that watches all services ignores an unsubscribe, and receives the service when it appears", () => {
+test("unsubscribing from one service has no effect on a stream that watches all services", () => {
   const { plane, clock, register } = aPlane();
   const other = new TestAgent(plane, "other").watch();
   const all = new TestAgent(plane, "all");

@@ -29,7 +29,7 @@ test.each([
   // Agents that send no run id.
   { first: "", second: "", pending: [], states: ["synced"] },
 ])(
-  "if run '$first' of an agent is disconnected and run '$second' is connected, a drain waits for $pending",
+  "of two agents with one id, run '$first' disconnects and run '$second' stays connected, so a drain waits for $pending",
   async ({ first, second: run, pending, states }) => {
     const { plane, second } = aTwinIsLost(first, run);
     expect(plane.watches.agentViews().map(({ id, state }) => `${id} ${state}`)).toEqual(

@@ -55,7 +55,7 @@ export interface WatchSessionsOptions {
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: (traffic: ServiceTraffic) => void;
   readonly limits?: SharedLimitSource;
-  /** Returns how far this replica has applied each origin's changes. Default: none, as for a standalone replica. */
+  /** Returns this replica's version vector. Default: empty, as for a standalone replica. */
   readonly positions?: (() => readonly OriginPosition[]) | undefined;
   /** If omitted, streams never wait for this replica to catch up. */
   readonly whenCaughtUp?: WaitForCatchUp | undefined;
@@ -75,7 +75,7 @@ export class WatchSessions implements Follower {
   readonly #fanOut: FanOut;
   readonly #slots: Set<Watcher>[] = Array.from({ length: HEARTBEAT_SLOTS }, () => new Set());
   readonly #lost = new LostAgents(MAX_WATCHERS);
-  /** Streams with deferred requests. Their agents already use services to which they are not subscribed yet. */
+  /** Streams whose subscriptions are deferred. Drains must wait for these agents, which already use the services. */
   readonly #waiting = new Map<Watcher, DeferredSubscriptions>();
   readonly #simple = new SimpleModeAdmission();
   readonly #context: WatchContext;

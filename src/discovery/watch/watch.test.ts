@@ -120,7 +120,7 @@ describe("timing", () => {
     expect(agent.updateLines.at(-1)).toContain("-a:deregistered");
   });
 
-  test("a delta reports the takeover of an instance id as an upsert, without a removal", () => {
+  test("when a new process takes over an instance id, watchers receive an upsert and no removal", () => {
     register("a");
     const agent = new TestAgent(plane, "agent").watch();
     plane.replica.register(aRegisterInput({ id: "a", registrationId: "new" as never }));
@@ -136,7 +136,7 @@ describe("resuming", () => {
     return { epoch, version, digest: digest as never };
   };
 
-  test("a resume with the same digest transfers no endpoints, in any epoch", () => {
+  test("an agent that resumes with up-to-date endpoints receives no endpoints, even after a replica restart", () => {
     register("a");
     const before = new TestAgent(plane, "agent").watch();
     const again = new TestAgent(plane, "agent");
@@ -156,7 +156,7 @@ describe("resuming", () => {
     expect(again.updateLines).toEqual(["resumed>1"]);
   });
 
-  test("a resume from a version that is still retained receives only a delta", async () => {
+  test("an agent that resumes from a version that the replica remembers receives only a delta", async () => {
     register("a");
     register("b");
     const before = new TestAgent(plane, "agent").watch();
@@ -167,7 +167,7 @@ describe("resuming", () => {
     expect(again.updateLines).toEqual([expect.stringMatching(/^delta .*-a:deregistered$/)]);
   });
 
-  test("a resume from another epoch receives only a delta if its set matches an earlier version", () => {
+  test("an agent that resumes after a replica restart gets a delta if its endpoints match an earlier version", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch(), 7);
     clock.advance(10);
@@ -177,7 +177,7 @@ describe("resuming", () => {
     expect(again.updateLines).toEqual(["resumed>1 unsettled", "delta 1>2 +b:healthy"]);
   });
 
-  test("a resume from another epoch with an unknown set receives a snapshot", () => {
+  test("an agent that resumes after a replica restart gets a snapshot if its endpoints match no known version", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch(), 7);
     clock.advance(10);
@@ -187,7 +187,7 @@ describe("resuming", () => {
     expect(again.updateLines).toEqual(["snapshot>2 +a:healthy +b:healthy"]);
   });
 
-  test("a resume from a version that is no longer retained receives a snapshot", () => {
+  test("an agent that resumes from a version that the replica no longer remembers receives a snapshot", () => {
     register("a");
     const token = tokenOf(new TestAgent(plane, "agent").watch());
     for (let i = 0; i < 2_000; i++) {
@@ -217,7 +217,7 @@ describe("a slow watcher", () => {
     expect(agent.updateLines.at(-1)).toBe("delta 2>5 +b:healthy +d:healthy +c:healthy");
   });
 
-  test("a watcher may have 64 unacknowledged updates, and receives the rest in one update after it acknowledges", () => {
+  test("a watcher with 64 unacknowledged updates gets further changes as one update after it acknowledges", () => {
     const agent = new TestAgent(plane, "agent").watch();
     agent.ack();
     for (let i = 0; i < 200; i++) {
@@ -257,7 +257,7 @@ describe("settling", () => {
     clock.advance(1);
   };
 
-  test("when a replica settles, pending and unsettled subscriptions receive a settled update", () => {
+  test("when a replica settles, it sends a settled update to every subscription that has not had one", () => {
     register("a");
     const unknown = new TestAgent(plane, "x").watch("carts");
     const known = new TestAgent(plane, "y").watch();

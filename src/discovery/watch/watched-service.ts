@@ -11,7 +11,7 @@ import type { StreamSubscription } from "./watcher.ts";
 /** The number of cached deltas per service. Watchers are rarely at more than a few different versions. */
 const MAX_CACHED_DELTAS = 16;
 
-/** After a reconnect storm, agents are at one of a few recent versions. */
+/** The number of cached `resumed` updates per service. Reconnecting agents are at one of a few recent versions. */
 const MAX_CACHED_FORMERS = 16;
 
 /** A delta is one message, and gRPC clients reject messages over 4 MiB by default. */
@@ -101,7 +101,7 @@ export class WatchedService {
     return this.#record;
   }
 
-  /** Returns a cached notice, because thousands of watchers receive the same `resumed` after a reconnect storm. */
+  /** Encodes an update without endpoints. Cached, because thousands of reconnecting watchers need the same one. */
   noticeFrame(kind: NoticeKind, settled: boolean): Uint8Array {
     this.#useSettled(settled);
     const known = this.#notices.get(kind);

@@ -126,7 +126,7 @@ test("an endpoint is encoded once, however many updates carry it", () => {
   expect(encodeEndpoint({ ...one })).toEqual(encodeEndpoint(one));
 });
 
-test("an update with an unknown type or kind is rejected, and an unknown endpoint state decodes as unhealthy", () => {
+test("decoding rejects an update of an unknown type, but treats an unknown endpoint state as unhealthy", () => {
   const [sent] = fc.sample(endpointsUpdate, 1);
   if (sent === undefined) throw new Error("expected a sample");
   const message = decode(encodeUpdate(sent));

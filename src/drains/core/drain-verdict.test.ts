@@ -25,7 +25,7 @@ const named = ({ pending }: { pending: readonly PendingAgent[] }): string[] =>
   pending.map(({ agentId, kind }) => `${agentId} ${kind}`);
 
 describe("a drain over all replicas", () => {
-  test("a drain is safe when no replica has pending agents, and the verdict counts all agents", () => {
+  test("a drain is safe when no replica reports a blocking agent", () => {
     const verdict = drainVerdict(says({ agentCount: 2 }), [peer(says({ agentCount: 3 }))]);
     expect(verdict).toEqual({ pending: [], agentCount: 5, lostAgentIds: [] });
   });

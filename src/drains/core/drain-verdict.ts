@@ -23,10 +23,10 @@ export interface PeerReport {
 }
 
 export interface DrainVerdict {
-  /** The entries that block the drain, without run ids, for display. Empty when the process may be killed. */
+  /** The agents and replicas that block the drain, for display. Empty when the process may be killed. */
   readonly pending: readonly PendingAgent[];
   readonly agentCount: number;
-  /** The run ids of agents that disconnected from a replica. Other replicas are asked whether they reconnected. */
+  /** The run ids of disconnected agents. The next poll asks each replica whether these agents reconnected there. */
   readonly lostAgentIds: readonly string[];
 }
 

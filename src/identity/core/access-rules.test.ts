@@ -41,7 +41,7 @@ test.each([
   ["ann", "operator/ann", false],
   ["spiffe://weir/operator/ann", "operator/ann", true],
   ["*", "operator/ann", true],
-])("in the namespace shop, the caller pattern %s matches %s: %s", (pattern, path, isNamed) => {
+])("for an access rule in the namespace shop, matching the pattern %s against the caller %s gives %s", (pattern, path, isNamed) => {
   expect(isCallerPattern(pattern)).toBe(true);
   const rules = [{ callers: [pattern] }];
   const service = "shop/orders" as ServiceKey;
@@ -49,7 +49,7 @@ test.each([
   expect(rulesFor(rules, "", service)).toEqual([]);
 });
 
-test("a request must match both the methods and the paths of a rule, and a TCP connection matches neither", () => {
+test("an access rule with methods and paths allows only HTTP requests that match both", () => {
   const rules = [
     { methods: ["GET"], paths: ["/a"] },
     { methods: ["PUT", "CONNECT"] },

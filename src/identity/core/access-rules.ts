@@ -28,7 +28,7 @@ export interface AccessSpec {
   readonly allow?: readonly AccessRule[] | undefined;
 }
 
-/** `web`, `shop/cart`, `shop/*`, `*` for every identity of the mesh, or a SPIFFE ID. */
+/** Whether the text names callers: `web`, `shop/cart`, `shop/*`, `*` (the whole mesh) or a SPIFFE ID. */
 export function isCallerPattern(text: string): boolean {
   if (text === "*" || parseSpiffeId(text) !== undefined) return true;
   const [first = "", second, ...rest] = text.split("/");

@@ -7,13 +7,13 @@ test.each([
   ["/users/.*", 1],
   ["/users/*", 0],
   ["/v1/users:search", 0],
-])("the path %s gets %i warnings", (path, count) => {
+])("the access rule path %s causes %i warnings about unsupported template syntax", (path, count) => {
   expect(
     ineffectivePatternWarnings({ allow: [{ anonymous: true, paths: [path] }] }, "weir"),
   ).toHaveLength(count);
 });
 
-test("a caller from another trust domain causes a warning if the mesh's trust domain is known", () => {
+test("an access rule that names a caller from another trust domain causes a warning", () => {
   const callers = ["web", "spiffe://weir/reader/ann", "spiffe://prod/ns/shop/svc/cart"];
   expect(ineffectivePatternWarnings({ allow: [{ callers }] }, "weir")).toEqual([
     expect.stringContaining("spiffe://prod/ns/shop/svc/cart never matches"),

@@ -2,7 +2,7 @@
 export interface RenewalState {
   /** The time of the handshake, or of the last attempt to renew the connection. */
   readonly triedAtMs: number;
-  /** When the first of the two certificates expires. */
+  /** The earlier expiry time of the connection's two certificates. */
   readonly expiresAtMs: number;
   /** The number of consecutive renewal attempts that the peer has not confirmed. */
   readonly failures: number;
@@ -15,9 +15,9 @@ export interface RenewalState {
 const SHORTEST_MS = 500;
 
 /**
- * Returns when to renew a connection. The caller presents its own new certificate immediately, because the previous
- * root may be removed next. The caller is not notified of the peer's renewals, so it checks whenever half of the
- * remaining validity has passed.
+ * Returns when the client side should renew a connection. A new client certificate is presented immediately, because
+ * the previous root CA may be removed next. The client is not told when the server gets a new certificate, so the
+ * client also renews whenever half of the remaining validity has passed.
  */
 export function renewalDueAtMs(state: RenewalState): number {
   const { triedAtMs, expiresAtMs, failures, isOwnRenewed, isPeerDistrusted } = state;

@@ -155,7 +155,7 @@ function savedOf(
   const trust = trustFromWire(response.trust);
   if (certificates.length === 0)
     throw new MeshError("PROTOCOL_VIOLATION", "the response has no certificate");
-  // Reject an expired certificate. If the replica's clock is a month behind, it could not even be renewed.
+  // Reject an expired certificate. One from a replica whose clock is a month behind could not even be renewed.
   if (Date.parse(certificatesIn(certificates[0] ?? "")[0]?.validTo ?? "") <= clock.wallMs())
     throw new MeshError("NOT_SYNCED", "the new certificate is over already; compare the clocks");
   const { generation } = trust;

@@ -10,7 +10,7 @@ import {
 } from "./identity-client.ts";
 import type { ManagedIdentity } from "./managed-identity.ts";
 
-/** Longer than the 25 s within which a replica answers a long poll. */
+/** The timeout of a long poll. Longer than the 25 s within which a replica answers. */
 const POLL_TIMEOUT_MS = 35_000;
 
 /** Keeps a member's trust data current by long polling, with failover between replicas. @returns a stop function */
@@ -28,7 +28,7 @@ export function followTrust(
   const failed = (error: MeshError): void => {
     connection?.close();
     if (isStopped) return;
-    // A long poll also fails when its old certificate expires, so blame the current certificate only on a retry.
+    // An open long poll also fails when the previous certificate expires, so only a failed retry counts as a refusal.
     if (isCertificateRejection(error) && backoff.failures > 0) identity.markRefusedByReplica();
     cancel = clock.after(backoff.nextMs(), () => void follow().catch(failed));
   };

@@ -52,7 +52,7 @@ export class ManagedIdentity implements MeshIdentity {
     this.#saved = saved;
     this.#svids = svidsOf(saved);
     const { folder, log, clock, save = saveIdentity } = options;
-    // Retry only after `keepFresh` was called. Otherwise nothing stops the retries, and a command never exits.
+    // Retry failed saves only after `keepFresh`, whose stop function ends them. Otherwise a command would never exit.
     const after: Clock["after"] = (delayMs, task) =>
       this.#isKeptFresh ? clock.after(delayMs, task) : () => undefined;
     const onFailure = (error: Error): void => log.warn({}, error.message);
@@ -98,7 +98,7 @@ export class ManagedIdentity implements MeshIdentity {
     const { issuedAtMs } = this.#saved;
     const halfMs = (this.#svids[0].expiresAtMs - issuedAtMs) * this.#dueShare;
     const ageMs = this.#options.clock.wallMs() - issuedAtMs;
-    // After the clock was set back, the certificate may not be valid yet.
+    // Also renew if the clock was set back, because the certificate may then not be valid yet.
     return this.#isRefused || ageMs >= halfMs || ageMs < -Math.min(halfMs, BACKDATE_MS / 2);
   }
 
@@ -133,7 +133,7 @@ export class ManagedIdentity implements MeshIdentity {
 
   /**
    * Applies the trust data and replica addresses from a replica. Outdated trust data is ignored.
-   * @param asked the member's trust when it sent the request
+   * @param asked the trust data that this member had when it sent the request
    */
   learn(sent: MemberTrust, replicas: readonly string[], asked = this.trust()): void {
     const former = this.#saved;
@@ -156,7 +156,7 @@ export class ManagedIdentity implements MeshIdentity {
       const { trust, joinedAt } = this.#saved;
       // A join may reach a reinitialised cluster, whose trust versions start over.
       const isJoin = idAndHolderOf(next).holder !== idAndHolderOf(this.#saved).holder;
-      // Discard a certificate from before the last rotation: it would replace all connections and be due again at once.
+      // Discard a certificate from before the last rotation. It would force reconnects and need renewal at once.
       if (!isJoin && next.generation < trust.generation && !this.#needsAnyCertificate)
         throw new MeshError("NOT_SYNCED", "no replica that answers has heard of the last rotation");
       this.#svids = svidsOf(next);
@@ -183,7 +183,7 @@ export class ManagedIdentity implements MeshIdentity {
     const saved = this.#saved;
     const renew = () => renewSavedIdentity(saved, enrolling);
     if (token === undefined) return renew();
-    // Retry the join if the token failed at startup.
+    // The saved identity is not from this token, so the join failed at startup. Try to join again.
     if (!token.hasMade(idAndHolderOf(saved).holder))
       return joinWithNewKey(token, enrolling, saved).catch((error: Error) =>
         isIdentityMismatchError(error) ? Promise.reject(error) : renew(),

@@ -7,7 +7,7 @@ const SWEEP_MS = 1_000;
 /** Replace a connection this long before its certificate expires, but at most a quarter of the time left. */
 const EXPIRY_MARGIN_MS = 60_000;
 
-/** The grace period for in-flight requests once a peer is distrusted. Longer than the access gate's grace period. */
+/** How long requests may finish once a peer is distrusted. Longer than the grace period of the access rules. */
 const CUT_AFTER_MS = 7_000;
 
 export interface MeshConnection {

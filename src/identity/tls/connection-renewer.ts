@@ -17,7 +17,7 @@ interface Renewal {
   readonly redial: Redial;
   triedAtMs: number;
   failures: number;
-  /** Set for an older agent, which would forward a renewal to its application and is therefore not retried. */
+  /** Set if the peer is an older agent. Renewal is not retried, as that agent would forward it to its application. */
   isUnsupported?: boolean;
 }
 

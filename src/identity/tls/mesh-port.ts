@@ -101,8 +101,9 @@ export class MeshPort {
 }
 
 /**
- * A caller without a certificate, which must reconnect after a rejection. gRPC clients keep their connection after they
- * get a certificate or enable TLS, and Go clients only present a certificate whose root the server names.
+ * A caller without a certificate. After a rejection, the caller is made to reconnect, because it may have a certificate
+ * by then. Otherwise gRPC clients keep their connection, and Go clients present no certificate unless the server named
+ * its root CA.
  */
 class AnonymousCaller implements Caller {
   readonly id = "";

@@ -94,12 +94,12 @@ function readFrom(stream: MuxStream, received: (bytes: Buffer) => boolean): Sock
 export class EndpointConnection implements RequestCarrier {
   user: ConnectionUser | undefined;
   answeredCount = 0;
-  /** Number of the pool's sweeps since the connection became idle. */
+  /** The number of periodic checks by the pool since the connection became idle. */
   idleSweeps = 0;
-  /** The number of idle sweeps after which the pool closes the connection, before the endpoint would. */
+  /** The pool closes the idle connection after this many periodic checks, before the endpoint would close it. */
   maxIdleSweeps = 0;
   isConnected = false;
-  /** Whether opening this connection timed out although the endpoint has accepted or responded on other connections. */
+  /** Whether the connect timeout expired although the endpoint accepts or answers other connections. */
   timedOutWhileBusy = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;

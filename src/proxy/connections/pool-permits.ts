@@ -17,7 +17,7 @@ export class PoolPermits {
     this.#holder = holder;
   }
 
-  /** See `ConnectionPermits.take`. @param reserved the number of connections per process that need no permit */
+  /** Requests a permit; see `ConnectionPermits.take`. @param reserved connections per process that need no permit */
   take(
     { poolSharers = 1, maxConnectionsPerEndpoint }: AttemptLimits,
     reserved = 0,

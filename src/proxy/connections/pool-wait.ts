@@ -1,7 +1,7 @@
 import type { AttemptLimits, AttemptListener } from "../exchange.ts";
 
 export interface PoolWaitState {
-  /** Why the pool allows fewer requests than its settings do. */
+  /** The reason, if the pool currently allows fewer requests than its configured limit. */
   readonly whyLimited?: string | undefined;
   readonly openedCount: number;
   /** Whether a limit makes requests wait. */

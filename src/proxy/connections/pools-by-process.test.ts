@@ -35,7 +35,7 @@ function newPools(): PoolsByProcess<CountingPool> {
   return pools;
 }
 
-test("each port of an endpoint has its own pool, which is retired when the address changes", () => {
+test("each port of an endpoint has its own connection pool, which is replaced when the address changes", () => {
   const pools = newPools();
   const first = pools.poolFor(target(1));
   expect(pools.poolFor(target(2))).not.toBe(first);

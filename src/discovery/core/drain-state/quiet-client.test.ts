@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AppliedVersions, CALLS_END_WITHIN_MS } from "./quiet-client.ts";
 
-test("sinceMs returns when a version or a later version was first applied", () => {
+test("AppliedVersions returns the time at which a client first reached a given version", () => {
   const versions = new AppliedVersions();
   expect(versions.sinceMs(0)).toBeUndefined();
   versions.applied(3, 100);
@@ -13,7 +13,7 @@ test("sinceMs returns when a version or a later version was first applied", () =
   ]);
 });
 
-test("with frequent updates, a version's recorded apply time is never early, and about 2 s late at most while it matters", () => {
+test("the time recorded for a recently applied version is never too early, and at most about 2 s too late", () => {
   const versions = new AppliedVersions();
   for (let nowMs = 0; nowMs <= 60_000; nowMs += 100) versions.applied(nowMs / 100, nowMs);
   for (let version = 0; version <= 600; version += 7) {

@@ -4,7 +4,7 @@
  */
 export const CALLS_END_WITHIN_MS = 10_000;
 
-/** The state of the calls that a non-reporting client started before it applied a version. */
+/** The state of a client's calls from before it applied a version. For clients without in-flight reports. */
 export type EarlierCallsState = "running" | "assumed-over" | "over";
 
 interface Step {
@@ -12,7 +12,7 @@ interface Step {
   readonly atMs: number;
 }
 
-/** Entries closer together than this are merged into the later one, so a client stores about a dozen at most. */
+/** Versions applied within this interval share one entry with the later time, which keeps about a dozen entries. */
 const STEP_MS = 1_000;
 
 /** Records when a client applied each version of a service, for as long as earlier calls may still run. */
@@ -32,7 +32,7 @@ export class AppliedVersions {
     if (version <= this.#version) return;
     const latest = { version: this.#version, atMs: this.#atMs };
     this.#version = version;
-    // Rounded, because V8 stores integers without allocating.
+    // Round up, because V8 stores integers without a heap allocation.
     this.#atMs = Math.ceil(nowMs);
     if (latest.version < 0) return;
     const earlier = this.#earlier ?? [];

@@ -5,7 +5,7 @@ export const WORKLOAD_FILES = {
   cert: "svid.pem",
   key: "svid-key.pem",
   roots: "bundle.pem",
-  /** The SPIFFE Workload API and Envoy's SDS. */
+  /** The socket for the SPIFFE Workload API and Envoy's Secret Discovery Service. */
   api: "api.sock",
   /** A socket that forwards to a control plane replica, authenticated as this identity. */
   xds: "xds.sock",
