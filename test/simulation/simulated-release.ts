@@ -12,7 +12,7 @@ import { aTrafficReport } from "../support/telemetry/traffic-reports.ts";
 
 /** The faults of one version, on top of the service's baseline failures. */
 interface Behaviour {
-  /** A request outcome, and the range from which the share of requests with that outcome is drawn. */
+  /** How the faulty requests end, and the bounds of their randomly chosen share. */
   readonly ends?: readonly [how: keyof ReturnType<typeof resultsOf>, least: number, most: number];
   /** The range from which the latency multiplier is drawn. */
   readonly slowness?: readonly [least: number, most: number];
@@ -24,13 +24,13 @@ interface Release {
   readonly verdict: "promoted" | "rolled-back" | undefined;
   readonly old?: Behaviour;
   readonly fresh?: Behaviour;
-  /** The new version's callers prefer other operations, as with `--sticky`. */
+  /** Whether the new version gets a different mix of operations than the old one, as can happen with `--sticky`. */
   readonly hasOtherMix?: boolean;
   /** Requests per second. Default: random, between 1 and 1,000. */
   readonly perSecond?: number;
   /** Early in the rollout, every request fails at one version, and its retry fails at the other. */
   readonly hasOutage?: boolean;
-  /** The traffic stops this many seconds after the rollout has reached 100 %. */
+  /** The simulated traffic stops this many seconds after the rollout has reached 100 %. */
   readonly secondsAtFull?: number;
   /** The number of connections that stay open at each instance. */
   readonly open?: number;
@@ -91,7 +91,7 @@ export class SimulatedService {
   readonly #versions;
   readonly #failedShare: number;
   readonly #release: Release;
-  /** The outage's start and end, counted in traffic reports. A fractional value falls within a report's period. */
+  /** When the outage starts and ends, measured in reporting periods. May be fractional. */
   readonly #outage: readonly [from: number, to: number];
   #reports = 0;
   #secondsAtFull = 0;

@@ -7,7 +7,7 @@ import { runPlan } from "./run.ts";
 /** Few enough seeds to run in seconds. `npm run simulate` runs more. */
 const SEEDS = Array.from({ length: 10 }, (_, i) => 1_001 + i);
 
-/** Regression seeds in which a wrong clock made a replica forget a removal. No seed in `SEEDS` has that fault. */
+/** Seeds in which a wrong clock made a replica forget a removal. No seed in `SEEDS` simulates a wrong clock. */
 const WRONG_CLOCK_SEEDS = [183, 368];
 
 /** Seed 19 includes the security feature, with its keys and signatures. */
@@ -19,7 +19,7 @@ test.each([3, 19])("simulation seed %d produces the same run each time", async (
   expect(again).toEqual(once);
 });
 
-test("no simulation seed violates an invariant, and every kind of fault occurs", async () => {
+test("the simulation keeps all invariants under every kind of fault", async () => {
   const fired = new Set<string>();
   for (const seed of [...SEEDS, ...WRONG_CLOCK_SEEDS]) {
     const result = await runPlan(planWithFeatures(seed));

@@ -15,7 +15,7 @@ interface Collected {
   readonly removals: Removal[];
 }
 
-/** Checks a Watch stream's ordering: versions increase, deltas match the held version, chunks arrive in order. */
+/** Checks the order of versions, deltas and chunks on a Watch stream. */
 export class StreamOrderCheck {
   readonly #violate: (what: string) => void;
   readonly #versions = new Map<ServiceKey, number>();
@@ -25,7 +25,7 @@ export class StreamOrderCheck {
     this.#violate = violate;
   }
 
-  /** @returns the whole update when this message completes one. */
+  /** Checks one message of the stream. @returns the reassembled update if this message is its last chunk */
   received(
     key: ServiceKey,
     update: EndpointsUpdate,

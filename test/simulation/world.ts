@@ -49,7 +49,7 @@ export class World implements SimWorld {
     this.plan = plan;
     this.planted = options.planted;
     this.#isTracing = options.isTracing;
-    // Use a separate random sequence from the plan's, so that a shortened plan keeps its steps.
+    // Do not share the plan's random sequence, so that shortening a plan does not change its remaining steps.
     this.random = seededRandom(plan.seed ^ 0x5eed);
     this.network = new Network(this.timeline, this.random);
     const { timeline, random } = this;

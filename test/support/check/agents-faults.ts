@@ -23,7 +23,7 @@ const port = (number: number, protocol: Protocol): Port => ({
   protocol,
 });
 
-/** Gives `orders` this instance and a second one, and adds a gRPC client that calls `orders`. */
+/** Makes a gRPC client call `orders`, which has the given instance and one other instance. */
 const called =
   (instance: Parameters<typeof anInstance>[0]): FactsChange =>
   (well) => {

@@ -25,7 +25,7 @@ import {
   aService,
 } from "./facts.ts";
 
-/** The change that a fault makes to the facts of a healthy mesh. */
+/** A function that changes the `weir check` facts of a healthy mesh to simulate a fault. */
 export type FactsChange = (well: CheckFacts) => CheckFacts;
 
 export const withTarget =

@@ -5,7 +5,7 @@ import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 
 type Api = ControlPlaneApi["policies"];
 
-/** A fake API that records calls. `present` holds the existing policies; an empty etag marks a deletion. */
+/** A fake policy API that records calls. `present` holds its policies, where an empty etag means deleted. */
 export class FakePolicyApi implements Api {
   readonly calls: string[] = [];
   present: Policy[] = [];

@@ -26,11 +26,11 @@ interface View {
 
 /** Checks each change in each watcher's endpoint list against the ground truth at that moment. */
 export class WatcherCheck {
-  /** The number of wrong removals: registrations that were removed although they had neither ended nor been superseded. */
+  /** How often a watcher dropped a registration that had neither ended nor been superseded. */
   shrinks = 0;
   /**
-   * The number of leaving registrations that reappeared after removal, or stopped draining. Expired registrations may
-   * reappear, because a late report can show that the client was still alive.
+   * How often a watcher listed an ended registration again, or saw a draining one stop draining. Expired registrations
+   * may reappear, because a late report can show that the client was still alive.
    */
   resurrected = 0;
   readonly #shrinkLines: string[] = [];
@@ -52,7 +52,7 @@ export class WatcherCheck {
     this.#views.set(watcher, { services, seen: new Map(), history: new Map(), ...sets });
   }
 
-  /** @param by describes the source of the changes. */
+  /** Checks the changes that a watcher saw. @param by the source of the changes, for failure reports */
   saw(watcher: string, changes: readonly SeenChange[], by = ""): void {
     const view = this.#views.get(watcher);
     if (view === undefined) return;

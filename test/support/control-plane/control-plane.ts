@@ -33,7 +33,7 @@ export const emptyServerHost: ServerHost = {
   }),
 };
 
-/** xDS dependencies for tests. Every host name resolves to one address, except `none.local`, which fails. */
+/** A fake name resolver. Every host name resolves to the same address, except `none.local`, which fails. */
 export const testResolver = {
   addresses: async (host: string) => {
     if (host === "none.local") throw new Error("no such host");

@@ -11,7 +11,7 @@ import { aControlPlane, aRegisterInput } from "./control-plane.ts";
 const ORDERS = "default/orders" as ServiceKey;
 export const ANN_PRINCIPAL = { name: "ann", peer: "" };
 
-/** One second of an instance's traffic. `ms` is the latency, and `open` the number of open connections. */
+/** One second of an instance's traffic. `ms` is the latency. `open` is the number of open connections. */
 type Second = readonly [
   requests: number,
   failed?: number,

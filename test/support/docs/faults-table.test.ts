@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ALL_FAULTS } from "../../simulation/features/all.ts";
 import { repositoryFile } from "./text-fences.ts";
 
-/** test/faults.md names the tests of each fault in docs/reference/guarantees.md. Every named file must exist. */
+/** The fault ids in docs/reference/guarantees.md. test/faults.md must name existing tests for each fault. */
 
 const WANTED = [
   ...["A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A10"],
@@ -48,7 +48,7 @@ function exists(reference: string): boolean {
   return KINDS[kind]?.(what) ?? false;
 }
 
-test("every fault in guarantees.md has a four-column row that states a guarantee", () => {
+test("every fault in the table of guarantees.md has a stated guarantee", () => {
   expect(rows.map(([id]) => id)).toEqual(WANTED);
   for (const cells of rows) {
     expect(cells, cells[0]).toHaveLength(4);

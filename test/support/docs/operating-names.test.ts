@@ -30,7 +30,7 @@ function found(pattern: RegExp): string[] {
   return [...new Set([...text.matchAll(pattern)].map(([, name = ""]) => name))];
 }
 
-test("every metric in the operations docs is served by a replica", () => {
+test("every metric that the operations docs mention exists in the source", () => {
   // Skip the names of recording rules, which contain colons.
   const names = found(/(?<!:)\b((?:weir|nodejs)_[a-z_]+?)(?:_bucket)?\b/g).filter(
     (name) => name !== "weir_",

@@ -37,7 +37,7 @@ test("a fixture reports a clean-up that hangs, and still stops its processes", a
 });
 
 test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
-  "a test process that receives %s also stops its fixture's detached processes",
+  "a test process that receives %s stops the detached processes that its tests started",
   async (signal) => {
     const program = `
     import { Fixture } from "${new URL("fixture.ts", import.meta.url)}";

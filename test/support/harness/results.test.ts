@@ -29,7 +29,7 @@ test.each([
   { skips: ["c.test.ts"], total: "1 failed, 0 skipped", isGood: false },
   { skips: ["b.test.ts", "b.test.ts"], total: "2 failed, 0 skipped", isGood: false },
 ])(
-  "in CI, when b.test.ts may skip one test, skipped tests in $skips are summarised as $total",
+  "in CI, a skip that is not explicitly allowed counts as a failure (skips in $skips: $total)",
   ({ skips, total, isGood }) => {
     const allowed = [{ file: "b.test.ts", count: 1, reason: "an example" }];
     const summary = summaryOf([PASSED, ...skips.map((file) => skipped(file))], allowed);
@@ -42,7 +42,7 @@ test("the summary of a passing run stays short however many tests are skipped", 
   expect(summaryOf([PASSED, ...skips]).text.split("\n").length).toBeLessThan(25);
 });
 
-test("the test summary shows a failure with its cause, and fails a run without tests", () => {
+test("the test summary shows a failed test with its cause", () => {
   const failure: TestEvent = {
     type: "failed",
     file: "a.test.ts",

@@ -22,7 +22,7 @@ export const anActiveRoot = (name: string): Root => ({
   untilMs: 0,
 });
 
-/** Builds a replica entry with the holder `ID.k`. */
+/** Builds a replica's entry in the CA state. Its certificate holder id is `ID.k`. */
 export const anAuthorityReplica = (id: string) => ({
   replicaId: id,
   holder: `${id}.k`,

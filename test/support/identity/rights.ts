@@ -6,8 +6,8 @@ import { aControlPlane, quietLog } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 
 /**
- * Builds a new principal, as listeners do for each request. @param name `operator/a`, `anonymous`, or services like
- * `shop/cart,shop/pay`
+ * Builds a new principal, as listeners do for each request.
+ * @param name an identity such as `operator/a` or `anonymous`, or a service list such as `shop/cart,shop/pay`
  */
 export function aCaller(name: string, peer = "127.0.0.1:1"): Principal {
   if (!name.includes("/")) return { name, peer };

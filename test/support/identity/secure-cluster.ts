@@ -62,7 +62,7 @@ export async function startSecureCluster(
   const operator = await loadIdentity({ ...deps, folder: operatorFolder });
   /** Opens a new API connection with the operator's current certificate. */
   const api = () => connectTestApi(replica.address, { member: operator });
-  /** @param names `default/orders` for a service */
+  /** Creates a join token. @param names the identities that it grants; a service is named like `default/orders` */
   const token = async (role: string, names: string[], more: Partial<CreateTokenRequest> = {}) => {
     const request = { role, names, bearer: false, uses: 0, ttlSeconds: 0, addresses: [] };
     return (await api().identity.createToken({ ...request, ...more })).token;

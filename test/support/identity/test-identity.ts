@@ -80,7 +80,7 @@ export async function testAuthority(trustDomain = "weir") {
     });
     return { id, cert: leaf + issuer.cert, key, expiresAtMs };
   };
-  /** @param names `orders` or `shop/orders` */
+  /** Issues one certificate per service. @param names service names, such as `orders` or `shop/orders` */
   const svids = (names: string | string[], options?: LeafOptions) => {
     const keys = [names].flat().map((name) => (name.includes("/") ? name : `default/${name}`));
     const all = keys.map((key) => svid(serviceId(trustDomain, key as ServiceKey), options, keys));

@@ -23,7 +23,7 @@ export const GATEWAY_CLASS: GatewayClass = {
 
 export const HTTP_LISTENER: ListenerSpec = { name: "http", port: 80, protocol: "HTTP" };
 
-/** @param secret `NAME` or `NAMESPACE/NAME` */
+/** Builds an HTTPS listener. @param secret the certificate's Secret, as `NAME` or `NAMESPACE/NAME` */
 export function httpsListener(secret: string, more: Partial<ListenerSpec> = {}): ListenerSpec {
   return {
     name: "https",
@@ -46,7 +46,7 @@ export function aGateway(
   return { metadata: named("edge"), spec: { gatewayClassName: "weir", listeners, ...more } };
 }
 
-/** @param services `NAME` or `NAMESPACE/NAME` */
+/** Builds a route rule with these services as backends, each given as `NAME` or `NAMESPACE/NAME`. */
 export function aRuleForServices(...services: string[]): RouteRule {
   return { backendRefs: services.map((key) => ({ ...named(key), port: 80 })) };
 }

@@ -23,7 +23,7 @@ export function aPod(name: string, labels: Texts = {}, annotations: Texts = {}):
   return { metadata: { namespace: "default", name, labels, annotations } };
 }
 
-/** The pod `pN` has the address 192.0.2.N. A final `?` makes it not ready, and a `!` terminating. */
+/** Builds an endpoint for pod `pN` at 192.0.2.N. The suffix `?` means not ready, and `!` means terminating. */
 export function aSliceEndpoint(text: string): SliceEndpoint {
   const name = text.replace(/[?!]$/, "");
   return {

@@ -23,7 +23,7 @@ const ANSWER_TIMEOUT_MS = 20_000;
 /** The number of failures recorded in detail. Further failures are only counted. */
 const MAX_FAILURES_KEPT = 200;
 
-/** nginx.ts responds to `FAST_PATH` immediately, and to `SLOW_PATH` after two seconds. */
+/** The test nginx responds to `FAST_PATH` immediately, and to `SLOW_PATH` after two seconds. */
 const FAST_PATH = "/";
 const SLOW_PATH = "/slow";
 

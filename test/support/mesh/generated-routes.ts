@@ -49,7 +49,7 @@ export const arbitraryMatches: fc.Arbitrary<MatchSpec[]> = fc.array(
   { minLength: 1, maxLength: 2 },
 );
 
-/** A request, whose header and query parameter `v` have the same value. */
+/** A request for routing tests. `v` is sent both as a header and as a query parameter. */
 export interface SampleRequest {
   readonly host: string;
   readonly path: string;

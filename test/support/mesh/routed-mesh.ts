@@ -39,7 +39,7 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
     ...server,
     api,
     seen,
-    /** The statuses of the next responses, from whichever instance; 0 leaves a request unanswered. */
+    /** The statuses of the next responses, whichever instance sends them. The status 0 means no response. */
     statuses: [] as number[],
     /** Additional headers in the responses of all instances. */
     headers: {} as Record<string, string>,

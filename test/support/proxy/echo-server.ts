@@ -104,7 +104,7 @@ export class EchoServer {
     return new Promise((resolve) => this.#listener.listen(port, host, resolve));
   }
 
-  /** Responds to all held calls. */
+  /** Responds to all calls that sent the request `hold`. */
   release(): void {
     for (const answer of this.#held.splice(0)) answer();
   }

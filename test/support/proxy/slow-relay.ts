@@ -3,8 +3,8 @@ import { setImmediate as turn } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 
 /**
- * The number of bytes at each end of a read that are relayed one by one. Relaying every byte that way reaches only
- * about 2 KiB/s on a busy machine, and replicas would never catch up on their digests.
+ * How many bytes at the start and end of each read are relayed one by one. Relaying all bytes that way reaches only
+ * about 2 KiB/s on a busy machine, which is too slow for replicas to synchronize.
  */
 const SINGLE_BYTES = { first: 256, last: 16 };
 

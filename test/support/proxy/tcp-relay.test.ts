@@ -26,7 +26,7 @@ async function dial(port: number): Promise<{ socket: Socket; heard: () => string
   return { socket, heard: () => text };
 }
 
-test("TcpRelay forwards in both directions, holds data while cut, and delivers it after healing", async () => {
+test("TcpRelay delays data during a simulated network cut, and delivers the data afterwards", async () => {
   const relay = await TcpRelay.start(await startEcho());
   onTestFinished(() => relay.stop());
   const before = await dial(relay.port);
@@ -48,7 +48,7 @@ test("TcpRelay forwards in both directions, holds data while cut, and delivers i
   await waitUntil("late answers", () => during.heard() === "C");
 });
 
-test("TcpRelay closes one side of a connection when the other side ends", async () => {
+test("TcpRelay passes on the end of a connection from one side to the other", async () => {
   const relay = await TcpRelay.start(await startEcho());
   onTestFinished(() => relay.stop());
   const { socket } = await dial(relay.port);

@@ -29,13 +29,13 @@ export class TcpRelay {
     return relay;
   }
 
-  /** Holds all data in both directions. Connections stay open, and new ones receive nothing. */
+  /** Stops forwarding in both directions, without losing data. Connections stay open, and new ones receive nothing. */
   cut(): void {
     this.#isCut = true;
     for (const socket of this.#sockets) socket.pause();
   }
 
-  /** Forwards data again, beginning with the held data. */
+  /** Resumes forwarding, beginning with the data that arrived during the cut. */
   heal(): void {
     this.#isCut = false;
     for (const socket of this.#sockets) socket.resume();

@@ -10,7 +10,7 @@ export interface TunnelAnswer {
   readonly text: Promise<string>;
 }
 
-/** @param target `orders.weir:80`. @param headers for example `proxy-authorization`. */
+/** Sends a CONNECT request to a proxy. @param target the destination, such as `orders.weir:80` */
 export function connectThrough(
   proxyPort: number,
   target: string,

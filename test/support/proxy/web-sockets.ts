@@ -7,8 +7,8 @@ import { WebSocket, WebSocketServer } from "ws";
 import type { TestProxy } from "./proxy.ts";
 
 /**
- * An instance's protocols: HTTP/1.1 (`http1`), HTTP/2 with WebSocket streams (`streams`), HTTP/2 without them (`none`),
- * or HTTP/1.1 plus HTTP/2 without them (`both`).
+ * How an instance accepts WebSockets. `http1`: over HTTP/1.1. `streams`: over HTTP/2. `none`: not at all, because it
+ * speaks only HTTP/2 without WebSocket support. `both`: like `none`, but it also speaks HTTP/1.1.
  */
 export type WebSocketSupport = "http1" | "streams" | "both" | "none";
 

@@ -20,7 +20,7 @@ function live(truth: MeshTruth, registrationId: string): void {
 }
 
 describe("a registration in MeshTruth", () => {
-  test("a watcher may list a starting registration, and must list it once it is confirmed", () => {
+  test("a watcher must list a registration once a server has confirmed it", () => {
     const { truth } = aTruth();
     truth.starting(one("r1"));
     expect([truth.judge(KEY, undefined), truth.judge(KEY, "r1")]).toEqual(["right", "right"]);
@@ -29,7 +29,7 @@ describe("a registration in MeshTruth", () => {
     expect(truth.judge(KEY, "r0")).toBe("zombie");
   });
 
-  test("a watcher may list a leaving registration, but not after its removal is confirmed", () => {
+  test("a watcher must not list a registration once its removal is confirmed", () => {
     const { truth } = aTruth();
     live(truth, "r1");
     truth.leaving("r1");
@@ -40,7 +40,7 @@ describe("a registration in MeshTruth", () => {
     expect(truth.unconfirmed()).toEqual([]);
   });
 
-  test("a confirmed registration supersedes its predecessor", () => {
+  test("a confirmed registration replaces the earlier registration of the same instance id", () => {
     const { truth } = aTruth();
     live(truth, "r1");
     truth.starting(one("r2"));
@@ -56,7 +56,7 @@ describe("a registration in MeshTruth", () => {
     expect(truth.liveOf("orders")).toMatchObject([{ registrationId: "r2" }]);
   });
 
-  test("a leaving registration stays in the leaving phase when its confirmation arrives late", () => {
+  test("a late confirmation does not revive a registration whose removal was already requested", () => {
     const { truth } = aTruth();
     truth.starting(one("r1"));
     truth.leaving("r1");
@@ -89,7 +89,7 @@ describe("WatcherCheck", () => {
     return { truth, check, see, counts };
   }
 
-  test("WatcherCheck counts the removal of a live registration as an error, but not that of a leaving one", () => {
+  test("WatcherCheck reports the removal of a registration only if the registration is still live", () => {
     const { truth, see, counts, check } = watching();
     see("removed", "r1");
     expect(counts()).toEqual([1, 0]);
@@ -100,7 +100,7 @@ describe("WatcherCheck", () => {
     expect(counts()).toEqual([1, 0]);
   });
 
-  test("WatcherCheck counts a removed, leaving registration that reappears as resurrected", () => {
+  test("WatcherCheck reports a deregistered instance that reappears in a watcher's list", () => {
     const { truth, see, counts } = watching();
     truth.leaving("r1");
     see("removed", "r1");
@@ -108,7 +108,7 @@ describe("WatcherCheck", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("WatcherCheck allows an expired registration to reappear until its removal is reported", () => {
+  test("WatcherCheck does not report an expired registration that reappears", () => {
     const { truth, check, see, counts } = watching();
     truth.leaving("r1");
     check.saw("w", [{ kind: "removed", isDraining: false, isExpired: true, ...one("r1") }]);
@@ -121,7 +121,7 @@ describe("WatcherCheck", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("WatcherCheck counts a resurrection and a wrong removal when an old registration replaces its successor", () => {
+  test("WatcherCheck reports a superseded registration that replaces its successor", () => {
     const { truth, check, counts, see } = watching();
     live(truth, "r2");
     const swap = (from: string, to: string): void => {
@@ -139,7 +139,7 @@ describe("WatcherCheck", () => {
     expect(counts()).toEqual([1, 1]);
   });
 
-  test("WatcherCheck counts an endpoint that stops draining as resurrected", () => {
+  test("WatcherCheck reports an endpoint that goes from draining back to serving", () => {
     const { see, counts } = watching();
     see("changed", "r1", true);
     see("changed", "r1", true);
@@ -148,7 +148,7 @@ describe("WatcherCheck", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("WatcherCheck lists differences from the ground truth, except for recent changes", () => {
+  test("WatcherCheck reports a wrong endpoint list once the grace period has passed", () => {
     const { truth, check, see } = watching();
     expect(check.mismatches(0)).toEqual([]);
     live(truth, "r2");

@@ -25,7 +25,7 @@ interface Claim {
   changedAtMs: number;
 }
 
-/** A watcher's view of one instance compared with the truth. */
+/** Whether a watcher lists an instance correctly, lacks a live one (`lost`), or lists an ended one (`zombie`). */
 export type ListingVerdict = "right" | "lost" | "zombie";
 
 /** The ground truth about all registrations, against which every endpoint list in the mesh is checked. */
@@ -96,7 +96,7 @@ export class MeshTruth {
     return this.#known.get(registrationId)?.phase;
   }
 
-  /** Whether the instance changed within the last `withinMs`, so that lists may still differ. */
+  /** Whether the instance changed within the last `withinMs`. If so, watchers may not have seen the change yet. */
   isRecent(key: string, withinMs: number): boolean {
     const claim = this.#claims.get(key);
     return claim !== undefined && this.#nowMs() - claim.changedAtMs < withinMs;
@@ -125,7 +125,7 @@ export class MeshTruth {
     );
   }
 
-  /** Compares a watcher's entry with the truth. @param seen the registration id that the watcher lists, if any */
+  /** Judges a watcher's entry for an instance. @param seen the registration id that the watcher lists, if any */
   judge(key: string, seen: string | undefined): ListingVerdict {
     const holders = this.#claims.get(key)?.holders ?? [];
     if (seen !== undefined) {

@@ -72,7 +72,7 @@ test("the fake network drops, duplicates and reorders messages, and counts each 
   expect(network.fired.reordered).toBeGreaterThan(20);
 });
 
-test("a one-way cut leaves the opposite direction open, and does not disconnect the sender", () => {
+test("cutting a fake link in one direction still lets messages pass in the other direction", () => {
   const { network, a, b, got, say, clock } = stage();
   const back: string[] = [];
   a.subscribe("y", ({ payload }) => back.push(Buffer.from(payload).toString()));
@@ -91,7 +91,7 @@ test("a one-way cut leaves the opposite direction open, and does not disconnect 
   expect(got).toEqual(sent);
 });
 
-test("an outage drops messages in flight, and nodes then reconnect unless they were explicitly disconnected", () => {
+test("after an outage of the fake network, nodes reconnect unless the test has disconnected them", () => {
   const { network, a, b, got, clock, say } = stage();
   a.publish("x", Buffer.alloc(4));
   network.outage();
@@ -109,7 +109,7 @@ test("an outage drops messages in flight, and nodes then reconnect unless they w
   expect(network.fired.lostWithConnection).toBe(1);
 });
 
-test("a frozen node receives queued messages after it thaws, unless it was frozen for too long", () => {
+test("a paused node receives its queued messages on resuming, but is disconnected after a long pause", () => {
   const { network, b, got, say, clock } = stage();
   network.freeze("b");
   const sent = say(3);
@@ -127,7 +127,7 @@ test("a frozen node receives queued messages after it thaws, unless it was froze
   expect(b.state).toMatchObject({ isConnected: true, reconnectCount: 1 });
 });
 
-test("a node that rejoins after a crash receives no earlier messages", () => {
+test("a node that rejoins the fake network after a crash receives no earlier messages", () => {
   const { network, b, got, say, clock } = stage();
   say(1);
   got.length = 0;

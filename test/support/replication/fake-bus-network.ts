@@ -6,7 +6,7 @@ import { FakeBus, type FakeNetwork, type Packet } from "./fake-bus.ts";
 export interface LinkFaults {
   /** The share of messages that are silently dropped. */
   dropShare: number;
-  /** The share of messages that arrive twice. */
+  /** The share of messages that are delivered twice. */
   duplicateShare: number;
   /** The share of messages that later messages may overtake. All others keep their order despite delays. */
   reorderShare: number;

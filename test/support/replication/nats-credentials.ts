@@ -2,7 +2,7 @@ import { nkeys } from "nats";
 
 type Key = ReturnType<typeof nkeys.createUser>;
 
-/** Means unlimited in NATS' claims. */
+/** The value that means unlimited in a NATS JWT. */
 const NO_LIMIT = -1;
 
 /**
@@ -58,7 +58,7 @@ ${Buffer.from(user.getSeed()).toString()}
   };
 }
 
-/** Source: github.com/nats-io/jwt, version 2 of its claims. */
+/** Signs a NATS JWT with version 2 claims. Source: github.com/nats-io/jwt. */
 function jwt(issuer: Key, subject: Key, type: string, claims: object): string {
   const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
   const head = part({ typ: "JWT", alg: "ed25519-nkey" });

@@ -78,7 +78,7 @@ describe.each(dashboardsIn())(
     );
 
     test.each(panels.flatMap(({ title, targets }) => targets.map(({ expr }) => ({ title, expr }))))(
-      "in the panel $title, the query $expr filters every metric and applies rate() to counters",
+      "the query $expr of the panel $title uses the dashboard's filters, and rate() for counters",
       ({ expr }) => {
         const metrics = expr.match(METRIC) ?? [];
         const filtered = expr.match(

@@ -21,8 +21,8 @@ export function aTappedRequest(more: Partial<TappedRequest> = {}): TappedRequest
 }
 
 /**
- * Builds one second of counters for `default/orders`, with one request in flight. @param attempts the count per
- * endpoint; all succeed instantly
+ * Builds one second of counters for `default/orders`, with one request in flight.
+ * @param attempts the number of attempts per endpoint id; all succeed instantly
  */
 export function aTappedService(attempts: Readonly<Record<string, number>>): ServiceCounters {
   const counters = (count: number): AttemptCounters => ({
