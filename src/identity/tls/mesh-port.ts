@@ -101,9 +101,8 @@ export class MeshPort {
 }
 
 /**
- * A caller without a certificate. After a rejection, the caller is made to reconnect, because it may have a certificate
- * by then. Otherwise gRPC clients keep their connection, and Go clients present no certificate unless the server named
- * its root CA.
+ * A caller without a certificate. A rejection forces a reconnect, as the caller may have a certificate by then: gRPC
+ * clients otherwise keep their connection, and Go clients only present a certificate whose root the server names.
  */
 class AnonymousCaller implements Caller {
   readonly id = "";
