@@ -100,7 +100,7 @@ function answersWith(agent: { proxy: { port: number } }, name: string) {
 
 const LEASE = { namespace: "default", service: "orders", registrationId: "" };
 
-test("an instance registered by one agent serves another agent's requests until its own agent stops", async () => {
+test("an instance that one agent registers is reachable through another agent", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const provider = await anAgent(server.grpcAddress, instances(application.port));

@@ -41,7 +41,7 @@ for (const { client, isThere, program } of CLIENTS) {
         "--control-plane",
         address,
       ];
-      // Clearing no_proxy makes this machine stand in for a remote host.
+      // Clear no_proxy, so that the request to 127.0.0.1 uses the proxy like a request to a remote host.
       const line = `${program("http://orders.weir/")}; no_proxy= NO_PROXY= ${program(`http://127.0.0.1:${outside.port}/a?b`)}`;
       const agent = new WeirProcess(["agent", ...ports, "--", "sh", "-c", line], {
         cwd: scratchFolder(),

@@ -86,7 +86,7 @@ const PROTOCOL_CASES: readonly ProtocolCase[] = [
 ];
 
 test.each(PROTOCOL_CASES)(
-  "$name: if three of four endpoints are dead, each dead endpoint is tried at most once",
+  "$name: an agent tries each of three dead endpoints at most once",
   async ({ protocol, serve, client }) => {
     const alive = await serve();
     const dead = [await closedPort(), await closedPort(), await closedPort()];

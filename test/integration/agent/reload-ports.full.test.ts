@@ -60,7 +60,7 @@ test("an inbound port serves the old program until the new program listens, and 
   await waitUntil(async () => expect(await call()).toBe("second"));
 });
 
-test("after a reload to a program that never starts, the agent can still revert to or drain the running program", async () => {
+test("after a reload to a program that never starts, the agent can still drain the previous program", async () => {
   let finish: (() => void) | undefined;
   const { port } = await aServer(({ url }, response) => {
     if (url === "/slow") finish = () => response.end("finished");
@@ -148,7 +148,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("the agent identity that first took the default port keeps it, in whichever order the agents restart", async () => {
+test("the same agent gets the default port after a restart, whichever agent starts first", async () => {
   const [{ address: controlPlane }, authority] = [
     await aControlPlaneServer(),
     await testAuthority(),

@@ -109,7 +109,7 @@ test("a server reloads its settings and alarms files, and lists the settings tha
   expect(await page("/alarms")).toMatchObject({ channels: [{ name: "webhook" }] });
 }, 120_000);
 
-test("an agent that reconnected during a reload is no longer listed after it stops [full]", async () => {
+test("an agent that reconnected during a reload disappears from the agent list when it stops [full]", async () => {
   const { listen: controlPlane, page } = await aControlPlane();
   const agent = await anAgent(controlPlane, "subscribe: [app]", { id: "caller" });
   const listed = async () => JSON.stringify(await page("/agents"));

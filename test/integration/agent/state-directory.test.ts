@@ -40,7 +40,7 @@ test("two agents in one state directory each keep their endpoints, in whichever 
 });
 
 test.runIf(IS_LINUX)(
-  "another agent, or a second copy of the same agent, does not modify the hosts file",
+  "a second agent that shares a state directory does not modify the hosts file",
   async () => {
     const { address } = await aControlPlaneServer();
     const stateDir = scratchFolder();

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { EXIT } from "../../../src/apps/cli/exit-code.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 
-/** The limit for the `systemd-analyze security` score, out of 100. Distributions' hardened services score 20 or more. */
+/** The highest allowed `systemd-analyze security` score (0 to 100). Hardened Linux services score 20 or more. */
 const MAX_EXPOSURE = 15;
 
 function systemdAnalyze(...args: string[]) {
@@ -23,7 +23,7 @@ test("the agent's unit sets KillMode=mixed, so systemd does not kill the agent's
 
 test.each([
   { unit: "weir-server", starts: /^ExecStart=\/usr\/bin\/env weir server$/m },
-  // The gateway has a higher limit, because it may bind ports 80 and 443.
+  // The gateway may have a higher exposure score, because it is allowed to bind ports 80 and 443.
   {
     unit: "weir-gateway",
     starts: /^ExecStart=\/usr\/bin\/env weir gateway --config \S+$/m,

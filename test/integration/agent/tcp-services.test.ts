@@ -28,7 +28,7 @@ const settings = (more: object) => JSON.stringify({ timeouts: { connect: "20s" }
 const page = async ({ adminAddress }: { adminAddress: string }, path: string) =>
   (await fetch(`http://${adminAddress}${path}`)).text();
 
-test("an upstream selects a service port by number or name, even behind an inbound port", async () => {
+test("an agent's `upstream` setting selects a service's port by number or by name", async () => {
   const mesh = await aJoinedMesh();
   const site = async (name: string) => ({
     name,
@@ -155,7 +155,7 @@ test.each([
   expect(() => agentConfigFrom({ flags: { upstream }, env: {} })).toThrow(message);
 });
 
-test("an agent marks an instance that is registered as HTTP but does not speak HTTP [full]", async () => {
+test("an agent labels an instance with weir-not-http if its HTTP port speaks another protocol [full]", async () => {
   const mesh = await aJoinedMesh();
   const port = await greeter("220 ready\r\n");
   const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));

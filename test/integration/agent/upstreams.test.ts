@@ -265,7 +265,7 @@ test.skipIf(!hasNftables)(
 );
 
 test.skipIf(!hasNftables)(
-  "each agent has its own nftables table, and an agent reports a leftover table [full]",
+  "an agent reports an nftables table that another agent left behind [full]",
   () => {
     const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
     const script = `ip link set lo up

@@ -169,7 +169,7 @@ test("a worker calls with the agent's identity [full]", async () => {
   await waitUntil("both call as web", async () => (await answers())[web] === MANY);
 }, 180_000);
 
-test("one worker may use the whole connection limit, and both together do not exceed it", async () => {
+test("an agent's workers share one connection limit, which a single worker may use up", async () => {
   const mesh = await aRoutedMesh();
   const held: ServerResponse[] = [];
   let mostHeld = 0;

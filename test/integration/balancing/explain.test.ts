@@ -174,7 +174,7 @@ test("weir explain needs a token and the CA for an agent that uses TLS and token
   expect(out).toContain("100 %");
 });
 
-test("weir explain and weir top fail with an actionable message and a specific exit code [full]", async () => {
+test("weir explain and weir top report each failure with advice and a specific exit code [full]", async () => {
   await anInstance("a");
   const { adminAddress } = await anAgent(controlPlane.address, "subscribe: [orders]");
   const closed = `127.0.0.1:${await freePort()}`;

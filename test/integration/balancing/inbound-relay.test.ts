@@ -90,7 +90,7 @@ test("a client disconnect closes the request at the program", async () => {
   expect(await ended).toBe("closed");
 });
 
-test("a request that the program aborts is retried only if it is idempotent", async () => {
+test("a request whose connection the program resets is retried only if it is idempotent", async () => {
   const breaking = await startRawEndpoint((socket) => socket.resetAndDestroy());
   const { port } = await aServer((_, response) => response.end("answered"));
   const ports = [await startInboundTo(breaking.port), await startInboundTo(port)];

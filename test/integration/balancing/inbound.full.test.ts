@@ -196,7 +196,7 @@ test("a stopping agent completes its inbound requests in flight", async () => {
   await stopped;
 });
 
-test("with inbound: auto, callers reach the program through a port that the agent chose, which reports the load", async () => {
+test("with inbound: auto, an agent forwards requests to its program from a port that the agent chooses", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer((_, response) => response.end("hello"));
   const agent = await anAgent(address, [`id: o-1, port: ${port}, inbound: auto`]);

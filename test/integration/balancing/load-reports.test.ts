@@ -96,7 +96,7 @@ test.each([
   await Promise.all(busy.map(async (answer) => (await answer).body.dump()));
 });
 
-test("the library requests load reports, and hides them unless the application asks for them", async () => {
+test("the library removes load reports from responses unless the application asked for them", async () => {
   const { address } = await aControlPlaneServer();
   const port = await aLoadReportingServer((incoming, response) =>
     response.end(incoming.headers[OPTIONS]),

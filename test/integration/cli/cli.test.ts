@@ -41,7 +41,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test("register, endpoints, drain, undrain and evict manage an instance's lifecycle", async () => {
+test("the CLI can register, list, drain, undrain and evict an instance", async () => {
   const registered = await run("register", "orders", "127.0.0.1:8081", "--id", "o-1", "--once");
   expect(registered.exit).toBe(0);
 

@@ -28,7 +28,7 @@ async function aReplica(id: string, nats: string) {
 }
 
 test.skipIf(findNatsServer() === undefined)(
-  "running commands fail over when their replica is killed",
+  "running CLI commands fail over when their replica is killed",
   { timeout: 4 * LIMIT_MS },
   async () => {
     const { url } = await startNatsServer();

@@ -49,7 +49,7 @@ test("npx weir runs the sources if there is no build", async () => {
   expect(await run()).toBe("sources");
 });
 
-test("npx weir runs the build while it is newer than the sources", async () => {
+test("npx weir runs the built files if they are newer than the sources", async () => {
   build();
   expect(await run()).toBe("built");
 });

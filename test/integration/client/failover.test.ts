@@ -72,7 +72,7 @@ const shown = (listings: readonly InstanceListing[]) =>
     generation,
   }));
 
-test("a registration fails over with the same id and the next generation, and stays when the killed replica returns", async () => {
+test("a client keeps its registration id when it fails over to another replica", async () => {
   const planes = [await aServerProcess("r1"), await aServerProcess("r2")];
   const processes = await Promise.all(planes.map(({ start }) => start()));
   const addresses = planes.map(({ address }) => address);
@@ -198,7 +198,7 @@ async function serversWithAgents(addresses: readonly string[]): Promise<string[]
       const { agents } = await api.admin.listAgents({});
       if (agents.some(({ state }) => state !== "disconnected")) found.push(address);
     } catch {
-      // The server has stopped.
+      // Ignore a server that has stopped.
     } finally {
       api.close();
     }

@@ -23,7 +23,7 @@ async function aConsul(folder: string) {
   return { ask, admin: server.adminAddress, stop: () => server.stop() };
 }
 
-test("a Consul registration is probed, wakes blocking queries, and survives a server restart", async () => {
+test("an instance registered through the Consul API is health-checked and discoverable, even after a restart", async () => {
   const folder = scratchFolder();
   const program = await aServer((_request, response) => response.end("{}"));
   const { ask, stop } = await aConsul(folder);

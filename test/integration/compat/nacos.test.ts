@@ -47,7 +47,7 @@ function aClient(address = "") {
   return { ask, hosts, close };
 }
 
-test("Nacos clients and Weir clients discover each other, and a Nacos client's instance is removed when it disconnects", async () => {
+test("Nacos clients and Weir clients discover each other's instances", async () => {
   const server = await aControlPlaneServer({ nacos: "127.0.0.1:0" });
   const { port } = await aServer((_request, response) => response.end("hello"));
   const client = aClient(server.compatListeners.nacos);

@@ -171,7 +171,7 @@ test("a blocking request ends when more requests are pipelined behind it than th
   expect(String((await once(socket, "data"))[0])).toContain("<wait >");
 });
 
-test("slow and idle clients are disconnected, but a client that awaits a response is not [full]", async () => {
+test("the HTTP API for other registries disconnects slow and idle clients [full]", async () => {
   const { send, first } = await aPort({ timeouts: { idleMs: 1_500, requestMs: 1_000 } });
   const waiting = send(get("/wait"));
   await first();

@@ -81,7 +81,7 @@ test("the server serves all connections of a burst over TLS", async () => {
   expect(await openAll(address, { ca: ca.path })).toEqual(new Set(["welcome"]));
 });
 
-test("clients that reset while waiting for admission do not block other clients", async () => {
+test("clients that reset while their connections are queued do not block other clients", async () => {
   const { address } = await aSecureServer({});
   const port = Number(address.slice(address.lastIndexOf(":") + 1));
   for (let i = 0; i < AT_ONCE; i++) {
@@ -96,7 +96,7 @@ test("a client whose connection is reset makes no diagnostic connection", async 
   expect(diagnoses).toBe(0);
 });
 
-test("a client whose connection is closed without a response makes one diagnostic connection", async () => {
+test("a client connects once more to diagnose why a server closed the connection without a response", async () => {
   const { diagnoses } = await tryOnce((socket) => socket.end());
   expect(diagnoses).toBe(1);
 });

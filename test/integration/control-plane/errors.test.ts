@@ -103,7 +103,7 @@ test.each<{ what: string; resolve: Resolve }>([
     },
   },
 ])(
-  "$what in a handler fails only that call, and the error text is logged but not sent to the client",
+  "$what in a gRPC handler fails only that call, without revealing the error text to the client",
   async ({ resolve }) => {
     const { client, unexpected } = await start(resolve);
     const failed = call(client);

@@ -17,7 +17,7 @@ function lease(id: string, service = "orders") {
   };
 }
 
-test("sixty of a hundred instances that deregister within a minute are all removed immediately", async () => {
+test("self-preservation does not delay removals when 60 of 100 instances deregister", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   clock.advance(10);

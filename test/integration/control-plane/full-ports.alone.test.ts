@@ -66,7 +66,7 @@ test("long polls above the admin port's limit are rejected, and health probes su
   );
 }, 180_000);
 
-test("blocking queries leave capacity for Consul heartbeats, and a full port reports its limit", async () => {
+test("Consul heartbeats are still served when blocking queries reach their limit", async () => {
   const mesh = await aMesh();
   const { consul } = mesh.at;
   const index = (await fetch(`http://${consul}/v1/health/service/b`)).headers.get("x-consul-index");

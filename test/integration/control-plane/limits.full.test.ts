@@ -232,7 +232,7 @@ const LIMITS: readonly (readonly [string, string, () => Promise<string>, string]
 const manual = readFileSync("docs/reference/configuration.md", "utf8");
 
 test.each(LIMITS)(
-  "exceeding the limit for %s (%s) yields a short error that names the limit, and the processes keep running",
+  "exceeding the limit for %s (%s) returns a short error that names the limit",
   async (row, _what, exceed, says) => {
     expect(manual).toContain(`\n| ${row} | `);
     const refusal = await exceed();

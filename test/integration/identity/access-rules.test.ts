@@ -52,7 +52,7 @@ test("Access rules match caller, method and normalised path, and a denial names 
   );
 });
 
-test("audit mode allows requests that the rules deny, but not requests that strict mode denies", async () => {
+test("audit mode lets a denied caller through, but strict mode still rejects a caller without an identity", async () => {
   const { mesh, carts, inbound } = await twoCallers((await aServer(echoRequestAsJson)).port);
   await mesh.apply("Access", { ...ONLY_WEB, audit: true });
   expect((await carts.ask()).status).toBe(200);

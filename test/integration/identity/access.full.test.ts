@@ -112,7 +112,7 @@ test.each(Object.entries(GRPC_METHOD_RIGHTS))(
 );
 
 test.each(STREAM_MESSAGE_RIGHTS)(
-  "a message on %s needs the right to %s",
+  "a message on the stream %s is denied without the %s right",
   async (path, verb, message) => {
     const { client, method } = clientOf(path);
     const before = plane.discovery.version;
@@ -148,7 +148,7 @@ test.each(XDS_SAMPLE_REQUESTS)(
 );
 
 test.each(Object.entries(ADMIN_PAGE_RIGHTS))(
-  "the admin page %s has the access requirement: %s",
+  "the admin page %s requires the access level %s",
   async (path, verb) => {
     const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
     const admin = await startAdmin("127.0.0.1:0", pages);

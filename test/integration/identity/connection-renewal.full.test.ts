@@ -56,7 +56,7 @@ async function aConnection(kind: string) {
       const next = (name: string) => ca.svids(name, { holder: `${name}.1`, lifeMs: 9 * HOUR_MS });
       identities.orders.change({ svids: await next("orders") });
       identities.web.change({ svids: await next("web") });
-      // Applications cannot observe a renewal, so wait for its last step, in which the caller compares certificates.
+      // Applications cannot observe a renewal, so wait until the calling agent has checked the new certificate.
       await waitUntil(() =>
         expect(
           judged.mock.contexts.map((peer) => (peer as VerifiedPeer).identity.holder),

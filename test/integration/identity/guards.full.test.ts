@@ -112,7 +112,7 @@ test("a new replica serves no services until a stream that lacks an Access resou
   await expect(list()).resolves.toEqual({ services: [] });
 }, 180_000);
 
-test("a restored replica rejects all callers until it has read the revocations made since the backup", async () => {
+test("a replica restored from a backup rejects all callers until it has read the newer revocations", async () => {
   const consul = `127.0.0.1:${await freePort()}`;
   const { nats, cluster } = await guardedMesh({ consul });
   const token = await cluster.token("reader", ["consul"], { bearer: true });

@@ -16,7 +16,7 @@ test.each([
   ],
   ["a gateway", "gateway", ["--route=edge", `--http=${ANY}`]],
   ["a replica", "server", ["--nats=127.0.0.1:1", `--listen=${ANY}`]],
-])("SIGTERM stops %s that is waiting to join", async (_, program, flags) => {
+])("SIGTERM stops %s that is still waiting to join the cluster", async (_, program, flags) => {
   const addresses = [`127.0.0.1:${await freePort()}`];
   const token = joinTokenText({
     id: "a".repeat(10),

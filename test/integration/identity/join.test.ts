@@ -85,7 +85,7 @@ test("wrong, deleted and foreign tokens are rejected with the reason, and consum
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
 });
 
-test("a renewal keeps the identity, requires the previous key, and fails after a revocation [full]", async () => {
+test("a certificate renewal keeps the member's identity, and needs the previous private key [full]", async () => {
   const cluster = await startSecureCluster();
   const member = await cluster.member("service", ...ORDERS);
   const [before] = member.svids();
@@ -151,7 +151,7 @@ test.each([
   },
 );
 
-test("a running member renews its certificate automatically, and an expired member can still renew [full]", async () => {
+test("a member renews its certificate automatically, even after the certificate has expired [full]", async () => {
   const cluster = await startSecureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
   // Retry, because on a busy machine the operator's first certificate can expire before it is renewed.
@@ -198,7 +198,7 @@ test("a bearer token grants access to the admin port until it is deleted, and ca
   expect(await (await get("/metrics", headers)).text()).toContain(`token ${id} is not known`);
 });
 
-test("only replica-key.pem contains a private key, and no state file contains a token's secret [full]", async () => {
+test("the state directory contains no token secrets, and no private key outside replica-key.pem [full]", async () => {
   const cluster = await startSecureCluster();
   const { secret } = readJoinToken(await cluster.token("service", ORDERS));
   await cluster.stop();

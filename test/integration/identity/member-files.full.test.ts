@@ -61,7 +61,7 @@ test("renewal preserves the identity files' owner and mode, and the saved join a
   expect(joinedServers({ identity: cluster.operatorFolder })).toEqual([]);
 });
 
-test("a joined member keeps its saved addresses and old rules at startup, and detects its revocation", async () => {
+test("a member that has already joined starts from its saved addresses and rules", async () => {
   const cluster = await startSecureCluster();
   const token = await cluster.token("service", WEB);
   const stateDir = join(cluster.folder, "agent");

@@ -83,7 +83,7 @@ test.each(["http1", "grpc"])(
   },
 );
 
-test("a busy connection is closed before its certificate expires, and an idle connection gets a 403 afterwards", async () => {
+test("an agent serves no request on a connection whose client certificate has expired", async () => {
   const mesh = await aJoinedMesh();
   const orders = await mesh.beside(
     await ca.identity("orders"),

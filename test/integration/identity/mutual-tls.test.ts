@@ -147,7 +147,7 @@ test("each port of an instance gets an inbound port [full]", async () => {
   expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
 });
 
-test("a caller rejects an endpoint with another service's certificate, and sends no request [full]", async () => {
+test("a caller sends no request to an endpoint that presents another service's certificate [full]", async () => {
   let requestCount = 0;
   const { port } = await aServer((_, response) => response.end(String(++requestCount)));
   const mesh = await aJoinedMesh();
@@ -226,7 +226,7 @@ test.each(["plaintext", "TLS"])(
   },
 );
 
-test("a strict caller sends no plaintext unless the service's Access resource is permissive [full]", async () => {
+test("in strict mode, a caller sends plaintext only to a service whose Access resource is permissive [full]", async () => {
   const mesh = await aJoinedMesh();
   await registerEndpoint(mesh.address, "old", (await aServer(echoRequestAsJson)).port);
   const identity = await ca.identity("web");
@@ -261,7 +261,7 @@ test("health probes go directly to the server, so they pass in strict mode [full
   );
 });
 
-test("an agent fails to start with an instance of a service that it has no identity for, unless inbound is none [full]", async () => {
+test("an agent refuses to start with an instance of a service for which it has no certificate [full]", async () => {
   const mesh = await aJoinedMesh();
   const identity = await ca.identity("web");
   await expect(mesh.beside(identity, 8080)).rejects.toThrow(

@@ -11,7 +11,7 @@ import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-clien
 
 const ca = await testAuthority();
 
-test("observed callers are listed in permissive mode, and the suggested rules allow the callers that have an identity", async () => {
+test("the access rules suggested from observed traffic allow every caller that has an identity", async () => {
   const mesh = await aJoinedMesh();
   const { port } = await aServer(echoRequestAsJson);
   const identity = await ca.identity("orders");

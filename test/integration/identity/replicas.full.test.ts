@@ -169,7 +169,7 @@ test("a replica without the CA serves no caller, and a cloned replica is reporte
     connectTestApi(emptied.address).registry.listServices({ namespace: "" }),
   ).rejects.toThrow(/--join|shutting down/);
 
-  // Wait for the replicas to record their ids, so that those writes are not blamed on the cloned replica.
+  // Wait until both replicas have stored their ids, so that any later write must come from the cloned replica.
   await waitUntil("both replicas have recorded their ids", async () => {
     const stored = (await bucket.get("default.mesh.Authority"))?.string() ?? "";
     return ["one", "two"].every((id) =>

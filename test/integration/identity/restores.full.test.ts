@@ -21,7 +21,7 @@ import {
 
 const ONLY = { all: false, validateOnly: false };
 
-test("after a restore from a backup, a member reinstates the lost revocations and receives later changes", async () => {
+test("a cluster restored from a backup recovers lost revocations from a member", async () => {
   const cluster = await startSecureCluster({ mode: "permissive" });
   const agent = await cluster.member("service", "default/orders");
   const departed = await cluster.member("operator", "departed");
@@ -55,7 +55,7 @@ test("after a restore from a backup, a member reinstates the lost revocations an
   });
 });
 
-test("a member that renews at a replica restored from a backup keeps the revocations that the backup lacks", async () => {
+test("a member keeps its known revocations when it renews at a replica restored from an older backup", async () => {
   const cluster = await startSecureCluster();
   const agent = await cluster.member("service", "default/orders");
   const backup = join(cluster.folder, "backup");

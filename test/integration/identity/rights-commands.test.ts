@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aTerminal } from "../../support/programs/commands.ts";
 
-test("a service can query its rights, and applying the grant that a denial suggests gives it the missing right", {
+test("applying the grant that a permission error suggests gives a service the missing right", {
   timeout: 120_000,
 }, async () => {
   const terminal = aTerminal();

@@ -107,7 +107,7 @@ test("during a rotation, a member with the old root and a renewed member trust e
   ).rejects.toThrow(/root|not signed/);
 });
 
-test("a member and a token that missed two rotations can still renew and join [full]", async () => {
+test("a certificate and a join token still work after two root rotations [full]", async () => {
   const cluster = await startSecureCluster();
   const sleeper = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
@@ -193,7 +193,7 @@ test("an expired root can be replaced on the replica's machine, and members reco
   await waitUntilMemberServed(cluster, cluster.operator);
 }, 120_000);
 
-test("a cluster with its own TLS certificates accepts both their clients and mesh members [full]", async () => {
+test("a cluster with externally issued TLS certificates accepts clients of both the external CA and its own CA [full]", async () => {
   const ca = new TestCa(scratchFolder());
   const { cert: tlsCert, key: tlsKey } = ca.issue();
   const cluster = await startSecureCluster(

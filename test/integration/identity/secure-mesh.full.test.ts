@@ -93,7 +93,7 @@ function ask(where: string, path: string, headers: Record<string, string>) {
   });
 }
 
-test("the CLI connects with a certificate and a token, and names whichever is missing", async () => {
+test("the CLI reports whether its certificate or its token is missing", async () => {
   const tokenFile = writeTokens(join(folder, "ops-token"), SERVER_TOKEN);
   const good = start(["services", ...clientFlags, "--token-file", tokenFile]);
   expect(await good.exited).toBe(0);

@@ -84,7 +84,7 @@ test("SDS pushes renewals, and rejects a request for another identity", async ()
   await expect(next()).rejects.toThrow(`this socket has default (${CART})`);
 });
 
-/** Starts a TLS server with the identity `id`, which sends each client both sides' identities. */
+/** Starts a TLS server with the identity `id`. The server tells each client its own and the client's identity. */
 async function aServer(id: string) {
   const { cert, key } = await authority.svid(id);
   const errors: string[] = [];

@@ -33,7 +33,7 @@ function holderOf(identity: ManagedIdentity): string {
 }
 
 describe("a pod", () => {
-  it("a pod's identity is the service named after its account, unless the replicas assign another role", async () => {
+  it("a pod gets the service identity named after its service account, unless kubernetesRoles assigns another role", async () => {
     const { pod, joinAs } = await aMesh({ kubernetesRoles: "weir/controller=operator" });
     const ids = [];
     for (const account of ["shop/orders", "weir/controller", "shop/controller"])
@@ -110,7 +110,7 @@ describe("a pod", () => {
     expect(asking.stdout).toContain("operator/ci.deployer");
   });
 
-  it("a pod without an agent is reported to weir check as plaintext in a strict mesh", async () => {
+  it("a strict mesh reports an instance without an agent as accepting plaintext", async () => {
     const { cluster } = await aMesh();
     const api = cluster.api();
     await api.registry.register({
@@ -125,7 +125,7 @@ describe("a pod", () => {
     expect(await seen()).toMatchObject([{ isStrict: false, plaintextCount: 1 }]);
   });
 
-  it("a pod renews with its current token, even after a rotation, but not after the pod is deleted", async () => {
+  it("a pod can renew its certificate with its current Kubernetes token until the pod is deleted", async () => {
     const { pod, joinAs, cluster } = await aMesh();
     const orders = pod("shop/orders");
     const identity = await joinAs(orders);

@@ -249,7 +249,7 @@ describe("a kubeconfig", () => {
     ["https://10.1.2.3:6443", "10.0.0.0/8", undefined],
     ["https://10.1.2.3:6443", "10.2.0.0/16", "http://proxy:3128"],
     ["https://127.0.0.1:6443", "", undefined],
-  ])("the API server %s with NO_PROXY=%s uses the proxy %s", (server, NO_PROXY, proxy) => {
+  ])("the Kubernetes client picks a proxy from the environment (server %s, NO_PROXY=%s, proxy: %s)", (server, NO_PROXY, proxy) => {
     expect(proxyFromEnvironment(server, { HTTPS_PROXY: "proxy:3128", NO_PROXY })).toBe(proxy);
   });
 

@@ -217,7 +217,7 @@ test("nothing is removed while the API server is down, and pods are registered a
   await inWeir("p2:healthy p3:healthy");
 });
 
-test("EndpointSlices are kept while the control plane is down or unsettled, and while a name does not resolve [full]", async () => {
+test("EndpointSlices are not emptied while the controller cannot get complete endpoint data [full]", async () => {
   const { kubernetes, plane, clock, hosts, warnings, aController, inKubernetes, register } =
     await aFixture();
   kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));
@@ -292,7 +292,7 @@ test("a required Service stays imported until a restarted controller knows which
   await inWeir("");
 });
 
-test("without a controller, the leases of a service's pods expire, but its endpoint list does not become empty", () => {
+test("while the Kubernetes controller is down, a service keeps its last pod after the others expire", () => {
   const clock = new FakeClock();
   const { registry } = aControlPlane(clock).access;
   // The pods register during the minute after the controller's last lease renewal.

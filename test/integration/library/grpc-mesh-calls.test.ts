@@ -22,7 +22,7 @@ test.each([
   { code: status.INTERNAL, counts: "failed", because: "the endpoint is broken" },
   { code: status.CANCELLED, counts: "cancelled", because: "nobody wanted the answer" },
 ] as const)(
-  "the gRPC status $code counts as $counts, because $because",
+  "the library counts a call with gRPC status $code as $counts, because $because",
   async ({ code, counts }) => {
     const { mesh, client } = await oneServer();
     const before = mesh.upstream().stats[counts];
@@ -110,7 +110,7 @@ test("an endpoint that drains while credentials are fetched is not called", asyn
   mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   const before = b.callCount;
   for (const fetched of fetches.splice(0)) fetched();
-  // The call that was assigned to b gets another endpoint, and fetches its credentials again.
+  // The call that was assigned to endpoint b is reassigned, and fetches its credentials again.
   await waitUntil("one waits again", () => fetches.length === 1);
   for (const fetched of fetches.splice(0)) fetched();
   expect(await Promise.all(answers)).toEqual(["a", "a"]);

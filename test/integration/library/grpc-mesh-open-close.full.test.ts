@@ -44,7 +44,7 @@ test("after the mesh closes, calls fail immediately, even with waitForReady, unt
   expect(await client.say()).toBe("a");
 });
 
-test("a gRPC target can name one of several meshes, and otherwise uses the default mesh", async () => {
+test("a gRPC target uses the default mesh unless it names another mesh", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
   const [one, two] = [new ChannelMesh(), new ChannelMesh()];
   const closeOne = one.open("one");
@@ -83,7 +83,7 @@ test("the same service name in another namespace resolves to a different service
   expect(await answer).toMatch(/^4:/);
 });
 
-test("a call to an unregistered service fails with the service's name, and works once an instance registers", async () => {
+test("a gRPC call to an unknown service fails until an instance registers", async () => {
   const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();

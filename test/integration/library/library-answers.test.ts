@@ -135,7 +135,7 @@ test("mesh.fetch decompresses responses, and returns a null body for 204, 205 an
 /** Sends the headers and a first chunk, and never ends the response. */
 const endless: RequestListener = (_, response) => void response.writeHead(200).write("first");
 
-test("a request can be aborted before it is sent, before the response and during the body, with the caller's reason [full]", async () => {
+test("aborting a request at any stage fails it with the caller's abort reason [full]", async () => {
   let closed = 0;
   let begun = 0;
   const counted =

@@ -144,7 +144,7 @@ test("an HTTP/2 response fails with an error if undici silently drops its last d
   await expect(body.bytes()).rejects.toThrow("cannot tell whether an HTTP/2 response is whole");
 });
 
-test("a response that arrives before the upload ends is complete, and the upload stream is destroyed [full]", async () => {
+test("an early response reaches the caller whole, and cancels the unfinished upload [full]", async () => {
   const closed = Promise.withResolvers<void>();
   const { dispatcher } = await meshOf([
     (stream, headers) => {
@@ -201,7 +201,7 @@ test.each<[string, (stream: ServerHttp2Stream, socket?: Socket) => unknown]>([
 );
 
 test.each(["aborted", "broken", "short"])(
-  "an upload that is %s is cancelled instead of ended, and its connection stays open [full]",
+  "an upload that is %s resets its HTTP/2 stream, but not the connection [full]",
   async (how) => {
     const arrived = Promise.withResolvers<ServerHttp2Stream>();
     const { mesh, dispatcher, sockets } = await meshOf([
@@ -292,7 +292,7 @@ test("after a timeout, requests use a new connection [full]", async () => {
   await waitUntil(() => expect(sockets[0]?.destroyed).toBe(true));
 });
 
-test("an HTTP/1.1 server registered as http2 accepts WebSockets, but plain requests to it fail [full]", async () => {
+test("an HTTP/1.1 server that is wrongly registered as http2 still accepts WebSockets [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer((_, response) => response.end());
   new WebSocketServer({ server }).on("connection", (socket) => socket.close(1000, "hello"));

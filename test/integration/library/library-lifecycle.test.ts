@@ -26,7 +26,7 @@ async function states(address: string, service = "orders") {
   }
 }
 
-test("register holds a lease, reports the instance's health, and deregisters on close", async () => {
+test("mesh.register keeps an instance registered until the registration is closed", async () => {
   const { address } = await aControlPlaneServer();
   await registerEndpoint(address, "other", 9_999);
   const mesh = await aMesh(address);
@@ -101,7 +101,7 @@ test("registering one id twice in a process fails until the first registration i
   });
 });
 
-test("when a second process registers the same id, the first is notified that it is superseded [full]", async () => {
+test("a registered process is notified when a second process takes over its instance id [full]", async () => {
   const { address } = await aControlPlaneServer();
   const first = await aMesh(address);
   const second = await aMesh(address);
@@ -118,7 +118,7 @@ test.each([
   { options: { service: "orders" }, says: "port" },
   { options: { service: "orders", port: 1, metadata: { "bad key!": "x" } }, says: "metadata" },
   { options: { service: "orders", port: 1, wieght: 3 }, says: "did you mean weight?" },
-])("register's error names the invalid field: $says [full]", async ({ options, says }) => {
+])("mesh.register rejects invalid options with an error that says $says [full]", async ({ options, says }) => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   await expect(mesh.register(options)).rejects.toMatchObject({
@@ -165,7 +165,7 @@ test("a mesh starts without a control plane from the state that an earlier run s
   expect(await (await second.fetch("http://orders.weir/")).text()).toBe("served");
 });
 
-test("pick waits for an endpoint, counts the request until it ends, and avoids endpoints that were already tried [full]", async () => {
+test("mesh.pick waits for an endpoint and counts the request as in flight until it ends [full]", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   const waiting = mesh.pick("orders", { timeoutMs: WITHIN_MS });

@@ -33,7 +33,7 @@ test.each([
   ["oldest", lowest(engines.node), lowest(dependencies.undici)],
   ["newest", "26.15.1", "8.14.1"],
 ])(
-  "the library and the sockets work with the %s versions: Node %s, undici %s",
+  "the library's tests pass with the %s supported versions: Node %s, undici %s",
   async (_, ...of) => {
     const { node, undici } = await installRuntime(...of);
     const { PATH, HOME, TMPDIR } = process.env;

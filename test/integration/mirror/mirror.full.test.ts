@@ -73,7 +73,7 @@ for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
       await first.end("SIGKILL");
       expect([await inWeir(), await inOther()]).toEqual([`a b ${kind}:x`, `${mark}a ${mark}b x`]);
 
-      // A new mirror adopts the first mirror's entries, and a second concurrent mirror does no harm.
+      // A new mirror takes over the killed mirror's entries. Two mirrors run at once, to show that this is harmless.
       const next = () => aMirror([kind, "--server", server.address, ...pair]);
       await Promise.all([next(), next()]);
       await registerEndpoint(server.address, "c", 8083);

@@ -170,7 +170,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       },
     );
 
-    test("the chart's NATS refuses to run alone on the volume of a cluster", async () => {
+    test("the Helm chart's NATS refuses to start as a single server on a volume that a NATS cluster wrote", async () => {
       const pod = new NatsPod();
       const clustered = await pod.start(3);
       await clustered.line(READY);

@@ -111,7 +111,7 @@ async function addressOf(agent: RunningProcess): Promise<string> {
 }
 
 test.skipIf(!hasPython)(
-  "any program joins the mesh with the documented one-line command, and leaves when its agent stops",
+  "the documented one-line command adds any program to the mesh",
   async () => {
     const agent = startDocumented("any-program", await freePort(), "python");
     const address = await addressOf(agent);

@@ -163,7 +163,7 @@ test("importing the package in an unsupported Node version fails with a clear me
   expect(said).toMatch(/^NODE_TOO_OLD weir-mesh needs Node 22\.19 or newer, this is 22\.18\.0: /);
 });
 
-test("a real outdated Node, if the machine has one, also gets a clear version error", async () => {
+test("an outdated Node installed on this machine gets a clear version error", async () => {
   const candidates = ["/usr/bin/node", "/usr/local/bin/node"].filter((path) => existsSync(path));
   for (const candidate of candidates) {
     const version = await runProgramIn(folder, candidate, ["-p", "process.versions.node"]);

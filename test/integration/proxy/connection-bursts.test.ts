@@ -11,7 +11,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 const BURST = 80;
 
 test.runIf(CAN_SHARE_PORTS)(
-  "a listener with several sockets accepts a burst in few event loop turns, and closes all sockets on stop",
+  "a listener with several sockets accepts a burst of connections in few event loop turns",
   async () => {
     let accepted = 0;
     const port = {

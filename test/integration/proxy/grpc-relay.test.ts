@@ -120,7 +120,7 @@ test("a compressed gRPC message reaches the service intact", async () => {
   expect(await client.say(text)).toBe(text);
 });
 
-test("metadata passes both ways: binary, repeated, and in whatever case it was written", async () => {
+test("the agent relays binary, repeated and mixed-case gRPC metadata in both directions", async () => {
   const everyByte = Buffer.from(Array.from({ length: 256 }, (_, index) => index));
   let received = new Metadata();
   const server = await startTextServer({

@@ -87,7 +87,7 @@ test("HTTP/2 to HTTP/1.1: trailers follow the body", async () => {
 test("HTTP/2 to HTTP/1.1: a response head of the maximum size reaches the client", async () => {
   const value = "a".repeat(MAX_HEAD_BYTES - "HTTP/1.1 200 OK\r\nx: ".length);
   const client = await newToOld(({ socket }) => {
-    // The body has no declared length, so the relay adds a header line to a head that is already at the limit.
+    // The body has no declared length, so the agent must add a header, although the headers are at the size limit.
     socket.end(`HTTP/1.1 200 OK\r\nx: ${value}\r\n\r\ntext`);
   });
   const { headers, body } = await client.ask();

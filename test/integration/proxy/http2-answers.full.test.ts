@@ -83,7 +83,7 @@ test.each([
     answer: [headers(OK), data("abc"), headers(OK, true)],
   },
 ])(
-  "a response with $what does not look complete to HTTP/1.1 or HTTP/2 clients",
+  "a malformed response with $what does not reach HTTP/1.1 or HTTP/2 clients as a complete 200",
   async ({ answer }) => {
     const { proxy } = await proxyTo(answer);
     const isWhole = ({ status }: { readonly status: number }) => status === 200;

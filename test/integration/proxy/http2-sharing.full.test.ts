@@ -243,7 +243,7 @@ test("calls to a frozen instance fail early only for clients that use keepalive"
   await waitUntil("both have arrived", () => proxy.service.stats.inFlight === 2);
   const target = proxy.service.targetOf(orders, "grpc");
   const pool = target && proxy.pools.http2.poolFor(target);
-  // Each sweep simulates one second.
+  // Each call of `sweep` advances the pool's keepalive timers by one second.
   await waitUntil("one has ended", () => {
     pool?.sweep();
     return proxy.service.stats.inFlight < 2;

@@ -68,7 +68,7 @@ test.each([
   { method: "POST", status: 502 },
   { method: "PATCH", status: 502 },
 ])(
-  "a $method request whose upstream connection is reset ends with status $status",
+  "after the endpoint resets the connection, a $method request gets the status $status",
   async ({ method, status }) => {
     const cutting = await server((request) => request.socket.destroy());
     const proxy = await proxyTo([cutting, await server(echoRequestAsJson)]);

@@ -111,7 +111,7 @@ test("an idle connection stays open during the shutdown grace period and serves 
   agent.destroy();
 });
 
-test("a stopping listener without a successor closes idle connections after the idle grace period", async () => {
+test("a listener that stops without a replacement closes idle connections after a grace period", async () => {
   const proxy = await proxyTo(await server());
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   await ask(proxy.port, agent);
@@ -142,7 +142,7 @@ test.each([
   await expect(proxyTo(1, listen)).rejects.toThrow(text);
 });
 
-test("a client whose response completes during shutdown can send one more request", async () => {
+test("a client whose response completes during the agent's shutdown can send one more request on the connection", async () => {
   const waiting: (() => void)[] = [];
   const started = await startServer((request, response) => {
     if (request.url === "/next") response.end("next");
