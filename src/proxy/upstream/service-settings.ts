@@ -10,7 +10,7 @@ export interface ServiceSettings extends Balancing {
   /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
   readonly limitsPoolWait?: boolean;
   readonly requestTimeoutMs: number;
-  /** Whether the request timeout is waived for calls to a service that the agent's settings do not declare. */
+  /** Whether the request timeout is waived for calls to host names that no setting declares as mesh services. */
   readonly sparesUndeclared?: boolean;
   readonly idleTimeoutMs: number;
   /** 0 disables retries. */
