@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { fuzzHttp, newReport } from "./http.ts";
 
-test("the agent and Node's parser parse mutated HTTP messages identically, except for the listed differences", () => {
+test("the agent and Node parse mutated HTTP messages identically, except for known differences", () => {
   const report = newReport();
   fuzzHttp(report, seededRandom(11), 50_000);
   expect(report).toMatchObject({ cases: 50_000, crashes: 0, differences: 0, examples: [] });

@@ -40,7 +40,7 @@ export const RESPONSES_REFUSED_BY_NODE: readonly ListedDifference[] = [
   { rule: "an answer before the answer ends no connection", fault: /Data after/ },
 ];
 
-/** Node's parser reports no error here: it treats the bytes after a 1xx response as its body. Source: RFC 9112, 6.3. */
+/** The rule for a 1xx response with a length, whose following bytes Node parses as a body. Source: RFC 9112, 6.3. */
 export const INTERIM_WITHOUT_BODY = "an interim response has no body, whatever length it names";
 
 /** @returns the rule that explains a parser error, or `undefined`. */

@@ -2,10 +2,10 @@ import type { Random } from "../../src/shared/core/random.ts";
 import { registryApiFuzzCases } from "./registry-ports.ts";
 import { registryStoreFuzzCases } from "./registry-stores.ts";
 
-/** The cases per API that share one control plane, so that later requests see the state left by earlier requests. */
+/** The number of cases per API that share one control plane, so that later requests see earlier requests' state. */
 const CASES_A_ROUND = 100;
 
-/** The number is low, because each session opens a connection. */
+/** The sessions per fuzzing round. The number is low, because each session opens a connection. */
 const SESSIONS_A_ROUND = 10;
 
 /** A generous timeout that only detects hangs. */

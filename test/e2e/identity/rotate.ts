@@ -176,7 +176,7 @@ class Mesh {
     );
     await writeFile(join(this.#stage.directory, "access.yaml"), rules.join("---\n"));
     const callers = [await this.caller(FORBIDDEN, FORBIDDEN), await this.caller("stranger")];
-    // Retries with a short deadline, because a call cannot outlast the operator's short-lived certificate.
+    // Use a short deadline and retry, because the operator's certificate would expire during a long call.
     const apply = () => this.weir("apply", "-f", "access.yaml", "--deadline", "4s");
     await waitUntil("all agents have the rules", apply, { timeoutMs: STEP_MS });
     await this.weir("security", "strict", "--force");

@@ -30,7 +30,7 @@ export interface WorkloadMesh {
   readonly addresses: Readonly<Record<Service, string>>;
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
-  /** Requests that reached `impostor` or `stranger`. */
+  /** Returns the number of requests that reached the servers with a wrong identity, `impostor` and `stranger`. */
   wrongRequests(): number;
   /** Rotates the root CA until the old root is untrusted, and restarts the agent of `echo` to close its connections. */
   replaceRoot(): Promise<void>;

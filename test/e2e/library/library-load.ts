@@ -7,7 +7,7 @@ import { type ClientReport, GRPC_SERVICE, HTTP_SERVICE } from "./library-protoco
 
 const TICK_MS = 5;
 
-/** The periods, in requests, of slow requests and of non-retryable POSTs. */
+/** Every 50th request is slow, and every 5th request is a POST, which cannot be retried. */
 const SLOW_EVERY = 50;
 const POST_EVERY = 5;
 

@@ -33,7 +33,7 @@ export class Deployment {
     this.#random = random;
   }
 
-  /** Starts the instances: two replaceable ones if agents register them, otherwise one plus a fixed one per zone. */
+  /** Starts the instances: two if agents register them, otherwise one plus a permanent instance in each zone. */
   async start(): Promise<void> {
     const way = SERVICES[this.#service];
     const staying = (way === "agent" ? [] : ZONES).map((zone) => {

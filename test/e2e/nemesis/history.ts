@@ -97,7 +97,7 @@ export interface RouteStampRecord extends Span {
 
 /** An operator's credential or CA change at one replica. An unconfirmed change may take effect at any later time. */
 export interface TrustChangeRecord extends Confirmation {
-  /** For `expire`, the token expires at the end of the span. */
+  /** The kind of change. For `expire`, the token expires at the end of the span. */
   readonly action: "issue" | "delete" | "revoke" | "expire" | "rotate";
   /** The ids of the affected tokens and certificate holders. */
   readonly subjects: readonly string[];

@@ -39,7 +39,7 @@ const PAUSES_MS = {
 /** The time allowed to converge after the last repair, including removing the instances of a dead replica. */
 const END_TIMEOUT_MS = 90_000;
 
-/** How long to wait for a final reading that no CPU stall disturbs. */
+/** How long to keep repeating the final reading while CPU stalls disturb it. */
 const BUSY_TIMEOUT_MS = 300_000;
 
 /** The timeout for the initial instances to become ready, which normally takes seconds. */

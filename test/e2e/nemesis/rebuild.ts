@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Mesh } from "./mesh.ts";
 import type { ZoneReplica } from "./zones.ts";
 
-/** The wait for a revoked replica to exit. Two returning NATS servers could elect a leader in this time. */
+/** How long to wait for a revoked replica to exit. Long enough for two revoked NATS servers to elect a leader. */
 const EXIT_TIMEOUT_MS = 30_000;
 
 /**
@@ -36,7 +36,7 @@ export async function rebuildCluster(mesh: Mesh, survivor: ZoneReplica): Promise
     recorder.history.faults.push({ name, wipes: replica.name, startMs, endMs: recorder.nowMs() });
   });
   await Promise.all(joins);
-  // Later joins must not depend on the survivor's address alone.
+  // Create a new token, because the current token contains only the survivor's address.
   await mesh.renewReplicaToken();
 }
 

@@ -9,12 +9,12 @@ test("the schedules of seeds 1 to 5 include every fault kind, and a fault longer
   expect(faults.some(({ forMs }) => forMs > 360_000)).toBe(true);
 });
 
-test("the faults of every seed end within seven minutes", () => {
+test("every generated fault schedule ends within seven minutes", () => {
   const faults = Array.from({ length: 200 }, (_, seed) => inBothModes(seed)).flat();
   expect(faults.filter(({ atMs, forMs }) => atMs + forMs > 420_000)).toEqual([]);
 });
 
-test("a schedule lets a self-managed cluster regain its redundancy between any two disk losses", () => {
+test("a fault schedule gives a cluster with built-in NATS time to recover between two disk losses", () => {
   for (let seed = 0; seed < 500; seed++) {
     let losses = 0;
     for (const { kind, awaitsRedundancy } of scheduleOf(seed, true)) {

@@ -41,7 +41,7 @@ const OTHER_FAULTS = [
   "clock-months-behind",
 ] as const;
 
-/** Partitions in which the minority still has NATS, and so eventually declares the other replicas dead. */
+/** Partitions in which the minority side keeps a NATS server, and so eventually declares the other replicas dead. */
 const LONG_FAULTS = ["split-nats-with-replica", "split-zone", "drop-out-of-zone"] as const;
 
 /** All faults that can be injected. `faults.ts` implements them. */
@@ -67,7 +67,7 @@ export interface PlannedFault {
 /** Fault durations that span the thresholds: lease expiry, replica death, and Consul's critical deregistration. */
 const DURATIONS_MS = [6_000, 20_000, 20_000, 50_000, 100_000];
 
-/** Five minutes for a minority to declare its peers dead, plus the time for Consul's deregistration. */
+/** The duration of a long partition: five minutes until peers count as dead, plus Consul's deregistration time. */
 const LONG_MS = 400_000;
 
 /** A gap between faults after which all earlier changes must have propagated. */
@@ -84,7 +84,7 @@ export const SMALL_SCHEDULE: readonly PlannedFault[] = [
   { kind: "restore-replica", zone: 0, atMs: 5_000, forMs: 2_000 },
 ];
 
-/** Schedules that have found bugs. They are fixed, because a new kind of fault changes what a seed generates. */
+/** Schedules that have found bugs. They are stored in full, because a new fault kind changes what a seed generates. */
 const KEPT_SCHEDULES: Readonly<Record<number, readonly PlannedFault[]>> = {
   // This schedule found that a replica stayed excluded after it started with its clock months ahead.
   4711: [
@@ -106,7 +106,7 @@ const KEPT_SCHEDULES: Readonly<Record<number, readonly PlannedFault[]>> = {
   ],
 };
 
-/** Maps each fault that costs a self-managed cluster a NATS server to a milder substitute. */
+/** The milder substitute for each fault that makes a cluster with built-in NATS lose a NATS server. */
 const MEMBER_LOSSES: Partial<Record<FaultKind, FaultKind>> = {
   "wipe-nats": "kill-nats",
   "wipe-replica": "kill-replica",
@@ -115,7 +115,7 @@ const MEMBER_LOSSES: Partial<Record<FaultKind, FaultKind>> = {
   "rebuild-cluster": "kill-all-replicas",
 };
 
-/** The usual duration of a cluster rebuild, which replaces the longest network fault of a schedule. */
+/** The time that a schedule allows for a cluster rebuild, which takes the place of the longest network fault. */
 const REBUILD_MS = 50_000;
 
 /**
@@ -140,8 +140,8 @@ function afterRebuild(random: Random, seed: number): PlannedFault[] {
 }
 
 /**
- * Substitutes milder faults to keep the schedule survivable. A calm period must separate two NATS server losses. Only
- * one replica moves, because join tokens and the callers' settings hold the original addresses.
+ * Replaces faults that the cluster could not survive with milder ones. Two NATS server losses need a calm period
+ * between them. Only one replica may move, because join tokens and the callers' settings hold the original addresses.
  */
 function survivable(faults: readonly PlannedFault[], hasOwnNats: boolean): PlannedFault[] {
   let isDegraded = false;
@@ -184,14 +184,14 @@ function episodes(random: Random, seed: number, durationsMs = DURATIONS_MS): Pla
     return [
       outer,
       ...[dealt(REPLICA_FAULTS, turn), dealt(OTHER_FAULTS, turn)]
-        // With two overlapping faults on one NATS server, the repair of one would also end the other.
+        // Skip overlapping faults on one NATS server, because repairing one fault would also end the other.
         .filter((kind) => outer.kind !== "kill-all-nats" || !kind.endsWith("-nats"))
         .map((kind) => within(random, outer, kind)),
     ];
   });
 }
 
-/** Draws from a deck that is reshuffled when exhausted, so that a few consecutive seeds cover every item. */
+/** Picks from a list that is shuffled again after each pass, so that a few consecutive seeds cover every item. */
 function dealt<T>(deck: readonly T[], turn: number): T {
   return shuffled(seededRandom(Math.floor(turn / deck.length)), deck)[turn % deck.length] as T;
 }
@@ -208,7 +208,7 @@ function longPartition(random: Random): PlannedFault[] {
     atMs: 0,
     forMs: LONG_MS,
   };
-  // Fail a majority replica, early on. Restarting the minority's replica would reset its five-minute timer.
+  // Fail a replica on the majority side, because restarting the isolated replica would reset its five-minute timer.
   const early = { ...outer, forMs: 50_000 };
   const zone = (outer.zone + pick(random, [1, 2])) % ZONES.length;
   const ofReplica = ["kill-replica", "pause-replica", "restore-replica"] as const;

@@ -12,7 +12,7 @@ import type { OutcomeTestCase } from "./situations.ts";
 
 export const WAIT_TIMEOUT_MS = 120_000;
 
-/** The retention is shorter than the measurement, so the server could forget a service without instances. */
+/** The service retention. It is shorter than the measurement, so a service without instances could be forgotten. */
 const RETENTION = "20s";
 
 export interface OutcomeMesh {

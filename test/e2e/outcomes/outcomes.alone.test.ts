@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runOutcomesScenario } from "./outcomes.ts";
 
 test.skipIf(findPrometheus("prometheus") === undefined)(
-  "weir stat, metrics, alerts and alarms agree with what the callers of an agent count",
+  "weir stat, metrics, alerts and alarms report the same request outcomes that the clients observed",
   async () => {
     const { result, shortfalls } = await runOutcomesScenario(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -13,7 +13,7 @@ const MAX_ERROR = 0.02;
 /** The small run's tolerance. Parallel tests cause stalls, so one time window can differ from the whole run. */
 const MAX_ERROR_WHEN_SMALL = 0.15;
 
-/** The rate per test case. At a lower rate, the edges of `weir stat`'s window would exceed the allowed error. */
+/** The request rate per test case. At a lower rate, the edges of `weir stat`'s window would cause too much error. */
 const REQUESTS_PER_SECOND = 10;
 
 const MEASURE_MS = 40_000;

@@ -18,7 +18,7 @@ const PYTHON_PACKAGES = [
   ...["gunicorn==27.0.1", "uvicorn==0.58.0", "h11==0.16.0"],
 ];
 
-/** The keep-alive time outlasts the run. Without retries, a request fails if it races an idle close. */
+/** The keep-alive time. It outlasts the run, because closing an idle connection could fail a request. */
 const KEEP_ALIVE_SECONDS = "600";
 
 /** Caches downloads between runs. */

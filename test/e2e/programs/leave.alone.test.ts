@@ -6,7 +6,7 @@ import { runSigtermDeploy } from "./leave.ts";
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
 test.skipIf(!hasPython)(
-  "a rolling deploy by SIGTERM alone, without retries, fails no request and leaves no process running",
+  "a rolling deploy that only sends SIGTERM fails no request, even without retries",
   async () => {
     const { result, shortfalls } = await runSigtermDeploy(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { runRegistryFailover, traefikBinary } from "./registry-failover.ts";
 
-test("Traefik keeps following Consul health checks after the replica that ran them is killed, and no request fails", async (context) => {
+test("Traefik still gets Consul health check results after the replica that ran the checks is killed", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   // Skip the test without Traefik even in CI, which does not install micromamba.
   const failure = await traefikBinary().then(() => undefined, String);

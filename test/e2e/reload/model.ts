@@ -26,7 +26,7 @@ const SLOT_COUNT = 7;
 /** The ports per agent: the listener slots, two admin ports, the kubelet's port, and each instance's inbound port. */
 export const PORT_COUNT = SLOT_COUNT + 3 + OWN_SERVICES.length * INSTANCE_IDS.length;
 
-/** What one port is used for. */
+/** The settings of one of the agent's listening ports. */
 export interface PortAssignment {
   kind: "listen" | "upstream" | "named" | "tcp" | "public";
   owner: OwnServiceName;
@@ -55,7 +55,7 @@ export interface SettingsModel {
   fault?: "port in use" | "unknown setting" | "missing certificate";
 }
 
-/** The real ports and directories for a model. */
+/** The actual ports, directories and addresses with which an agent runs a settings model. */
 export interface AgentResources {
   readonly ports: readonly number[];
   readonly stateDir: string;
@@ -106,7 +106,7 @@ export function mutateSettingsModel(
   const model = structuredClone(former);
   const owners = () => OWN_SERVICES.filter((name) => model.owners[name]);
   const services = Object.keys(CALLED_SERVICE_PROTOCOLS) as CalledServiceName[];
-  // Keep the fixed ports: a gateway's first Route names the gateway, and a pod's manifest sets its upstreams.
+  // Never edit the first slots: a gateway's first Route names the gateway, and a pod's manifest sets its upstreams.
   const free = model.slots.flatMap((_, i) =>
     i < { gateway: 1, sidecar: 2 }[role as string as "gateway"] ? [] : i,
   );

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runReloadScenario } from "./reload.ts";
 
 test.runIf(IS_LINUX)(
-  "random config reloads of every agent role do not disturb traffic that the change does not affect",
+  "reloading an agent with random config changes does not disturb unrelated traffic, in any agent role",
   async () => {
     const { result, shortfalls } = await runReloadScenario(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

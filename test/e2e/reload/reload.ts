@@ -255,7 +255,7 @@ class Trial {
     return differences;
   }
 
-  /** Returns the calls that must succeed: through the agent's ports, and from another agent to its instances. */
+  /** Returns the calls that must succeed: outbound calls through the agent, and inbound calls to its instances. */
   #expectations(model: SettingsModel): ExpectedCall[] {
     const { site, mesh } = this.#subject;
     const inbound = ownersWithInstances(model).map((owner) => ({
@@ -313,7 +313,7 @@ class Trial {
     await Promise.all(touched.map(([, flow]) => flow.stop()));
   }
 
-  /** Returns each instance's registration id and state. An instance may re-register only if its key changes. */
+  /** Returns each instance's registration id and state, keyed by the settings whose change allows a new registration. */
   async #registrations(): Promise<Map<string, string>> {
     const listed = ownersWithInstances(this.#model).map(async (owner) =>
       (await this.#subject.mesh.listed(owner)).map(

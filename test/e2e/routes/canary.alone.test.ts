@@ -6,7 +6,7 @@ import { installProgramsOrSkip } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { runCanaryScenario } from "./canary.ts";
 
-test("every kind of client follows a split to a new version and back, and no request fails", async (context) => {
+test("no request from any kind of client fails while traffic shifts to a new version and back", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   await installProgramsOrSkip(context, pythonPrograms, envoyBinary);
   const { result, shortfalls } = await runCanaryScenario(SMALL_SCALE, () => undefined);

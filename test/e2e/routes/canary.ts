@@ -19,8 +19,8 @@ const GRPC_SERVICE = "echo";
 const INSTANCES = ["v1-a", "v1-b", "v2-a"];
 
 /**
- * The new version's traffic share at each step, and the requests per client. The counts make the tolerance at least
- * four standard deviations.
+ * The new version's traffic share at each step, and the requests per client. With these counts, the tolerance is at
+ * least four standard deviations.
  */
 const STEPS = [
   { percent: 1, requests: 40_000 },
@@ -131,7 +131,7 @@ export function runCanaryScenario(scale: Scale, say: (line: string) => void): Pr
   });
 }
 
-/** The larger of the two versions' relative share errors, or 1 if a version with a zero share got a request. */
+/** Returns the share's error relative to the smaller target share, or 1 if a version with no share got a request. */
 function shareError(share: number, wanted: number): number {
   const smaller = Math.min(wanted, 1 - wanted);
   return smaller === 0 ? Number(share !== wanted) : Math.abs(share - wanted) / smaller;

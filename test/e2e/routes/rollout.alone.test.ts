@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { runRolloutScenario } from "./rollout.ts";
 
-test("a good version is promoted though the leader is killed, and a failing one is rolled back", async (context) => {
+test("a rollout promotes a good version despite a killed leader, and rolls back a failing version", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   const { result, shortfalls } = await runRolloutScenario(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -77,7 +77,7 @@ export async function runRolloutScenario(
         );
         stage.note(`${service}: ${JSON.stringify(end)}`);
         all.push(end);
-        // Waits for the leader kill before the next release, because a command fails if its replica dies mid-call.
+        // Start the next release only after the leader is killed, because a command fails if its replica dies mid-call.
         await leaderKilled.promise;
       }
     };

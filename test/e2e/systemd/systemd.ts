@@ -11,7 +11,7 @@ import { Operator } from "./operator.ts";
 
 type Three = readonly [Container, Container, Container];
 
-/** The first two machines also run a gateway, and the last two run the application. */
+/** The test's machines. Of the three `machines`, the first two run a gateway, and the last two run the application. */
 interface Site {
   readonly machines: Three;
   readonly spares: Three;
@@ -95,7 +95,7 @@ async function install({ machines, operator, load }: Site): Promise<void> {
   await provision(operator, machines, "old");
   await operator.follow("first-replica", [a]);
   await operator.follow("join", [b, c]);
-  // Works around the old release: a root-owned identity, a missing directory, and no readiness notification.
+  // Work around the old release's root-owned identity, missing directory and missing readiness notification.
   await operator.run(a, 'sudo chown -R "$USER" .weir');
   for (const machine of [b, c]) await operator.run(machine, "sudo mkdir /etc/weir/programs");
   await operator.verify(machines);
@@ -145,7 +145,7 @@ async function reboot({ machines, operator, load }: Site): Promise<void> {
   }
 }
 
-/** Cuts power to all machines. The first to boot has no quorum, and must start without a restart loop. */
+/** Cuts power to all machines. The first machine to boot has no quorum, and must not enter a restart loop. */
 async function cutPower({ machines, operator, load }: Site): Promise<void> {
   const [a, b, c] = machines;
   await load.without(machines, async () => {
@@ -195,7 +195,7 @@ async function restore(site: Site): Promise<void> {
   await operator.verify(machines);
 }
 
-/** Restores the cluster onto spare machines. Gateways and application stay on the old ones, under load. */
+/** Restores the cluster onto spare machines, while the gateways and the application keep serving on the old ones. */
 async function restoreOntoNewMachines(site: Site): Promise<void> {
   const { machines, spares, operator } = site;
   const [[a, b, c], [d, e, f]] = [machines, spares];
@@ -237,7 +237,7 @@ async function handleTheft({ spares, operator, load }: Site): Promise<void> {
   await operator.verify(spares);
 }
 
-/** Also covers the units that the cluster does not use: a standalone server, and an agent without a control plane. */
+/** Uninstalls and reinstalls Weir, and tests a standalone server and an agent without a control plane. */
 async function uninstall({ machines: [, b], operator }: Site): Promise<void> {
   await operator.follow("uninstall", [b]);
   await operator.run(

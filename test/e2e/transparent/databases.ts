@@ -10,7 +10,7 @@ import {
 
 const AS_POSTGRES = "setpriv --reuid postgres --regid postgres --clear-groups";
 
-/** @param prepare runs in the data directory, which has the default rules of initdb */
+/** Describes a PostgreSQL server. @param prepare a script that runs in the data directory after initdb */
 function postgres(
   service: string,
   host: string,
@@ -184,8 +184,8 @@ export const databases = (): ServerUnderTest[] => [
     "PGSSLMODE=verify-full PGSSLROOTCERT=billing-data/server.crt",
   ),
   mariadb(),
-  // Must run before `redis`. An agent also probes loopback for a stopped cluster node, and would mistake the single
-  // server on the same port for that node.
+  // Runs before `redis`, because an agent that probes a stopped cluster node on loopback would otherwise reach the
+  // single Redis server on the same port.
   redisCluster(),
   redis(),
 ];

@@ -30,7 +30,7 @@ const PACKAGES = [
 /** How long connections are held open: three certificate lifetimes, plus the grace period after expiry. */
 const HOLD_SECONDS = 3 * CERTIFICATE_SECONDS + 10;
 
-/** `ticks` repeats a line. `same` counts equal lines, so a client that reconnects prints two counts. */
+/** Shell helpers: `ticks` repeats a line, and `same` counts equal lines, so a reconnecting client prints two counts. */
 const FUNCTIONS = `ticks() { echo "$1"; for _ in $(seq 2 $COUNT); do sleep $GAP; echo "$1"; done; }
 same() { uniq -c | awk '{ print $1 }'; }`;
 
@@ -136,7 +136,7 @@ class Trial {
       await sleep(1_000);
       await this.#stopServers();
     });
-    // In the mesh, the port closes only when the health check has failed. See "Wait for a database" in the recipes.
+    // In the mesh, the port closes only after the health check fails. See "Wait for a database" in the recipes.
     await this.#compare("the port closes", [
       "while is_up >/dev/null 2>&1; do sleep 0.3; done; sleep 2; is_up",
       /Connection refused|xhr poll error/,

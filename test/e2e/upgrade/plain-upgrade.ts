@@ -123,7 +123,7 @@ async function spread(fleet: Fleet): Promise<void> {
   );
 }
 
-/** Records all missing state as lost, without waiting, because a settled replica must have all state. */
+/** Records all missing state as lost at once, because a settled replica must already have all state. */
 async function audit(fleet: Fleet, when: string): Promise<void> {
   for (const [what, id] of await missingAnywhere(fleet))
     fleet.ledger.lose(what, `missing at ${id} ${when}`);
@@ -162,7 +162,7 @@ async function waitingShortfalls(
   const { members, waiting } = await requestJsonOrThrow<Members>(replica.admin, "/members");
   const older = replicas.slice(replicas.indexOf(replica) + 1).map(({ id }) => id);
   const [own, ...others] = members.map(({ capabilities }) => capabilities.join());
-  // If both builds have the same capabilities, no feature is blocked.
+  // If both releases have the same capabilities, no feature has to wait for the older replicas.
   const expected = others.every((list) => list === own) ? [] : older;
   const named = [...new Set(waiting.flatMap(({ replicaIds }) => replicaIds))];
   return named.join() === expected.join()

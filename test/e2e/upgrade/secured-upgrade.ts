@@ -81,7 +81,7 @@ async function spread(ledger: SecuredLedger): Promise<void> {
   );
 }
 
-/** Records all missing state as lost, without waiting, because a settled replica must have all state. */
+/** Records all missing state as lost at once, because a settled replica must already have all state. */
 async function audit(ledger: SecuredLedger, when: string): Promise<void> {
   for (const [what, id] of await ledger.missing()) ledger.lose(what, `missing at ${id} ${when}`);
 }

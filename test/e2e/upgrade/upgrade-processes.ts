@@ -24,7 +24,7 @@ export async function requestJsonOrThrow<Answer>(
 ): Promise<Answer> {
   const response = await fetch(`http://${at}${path}`, {
     method,
-    // A pooled connection may belong to the process that was just replaced.
+    // Use a new connection, because a pooled connection may lead to the process that was just replaced.
     headers: {
       "content-type": "application/json",
       connection: "close",

@@ -18,7 +18,7 @@ const SLOTS = 8;
 const TIMES_MS = [300, 100, 100, 100, 100];
 const UTILISATION = 0.7;
 
-/** This utilisation is so low that no queue grows, however long the weights take to adapt. */
+/** The utilisation in a small run. It is so low that no queue grows, however long the weights take to adapt. */
 const SMALL_UTILISATION = 0.3;
 
 /** The measurement window. With static weights, the slow instance's queue and the p99 grow throughout it. */

@@ -37,7 +37,7 @@ const RULES = [
   }),
 ];
 
-test("Envoy follows a service's route rules, and no request fails while a rule change adds an Envoy cluster", async (context) => {
+test("no request fails while Envoy applies a change to a service's route rules", async (context) => {
   await installProgramsOrSkip(context, envoyBinary);
   await Stage.run(() => undefined, scenario);
 });

@@ -16,7 +16,7 @@ import { Stage } from "../harness/stage.ts";
 
 const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
-test("gRPC for Python hashes on a header, and keeps sessions until sessionDrain expires", async (context) => {
+test("Python's gRPC client follows header hashing and session affinity settings through xDS", async (context) => {
   await installProgramsOrSkip(context, pythonPrograms);
   await Stage.run(() => undefined, scenario);
 });

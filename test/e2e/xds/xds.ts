@@ -118,7 +118,7 @@ async function ejectsAnOutlier(setting: Setting): Promise<void> {
   await expectShares(setting, "after the outlier left", { c: 1 });
 }
 
-/** Checks that calls without the hash key are hashed per client, and that no client rejects unsupported parameters. */
+/** Checks that each client sends calls without the hash header to one instance, and ignores unsupported parameters. */
 async function hashes(setting: Setting): Promise<void> {
   await apply(setting, "source_hash?hashOn=header:x-user&session=cookie:home");
   const when = "with source_hash";

@@ -49,7 +49,7 @@ test.each([
     command: (server: string) => `sh -c "${server} | cat"; true`,
   },
   { between: "a daemon's way of starting", command: (server: string) => `${server} 600000; true` },
-])("a program started through $between exits with its agent", async ({ command }) => {
+])("stopping an agent also stops a program that was started through $between", async ({ command }) => {
   const { agent, port } = await startAgentWithCommand(command);
   await agent.end("SIGTERM");
   expect(await isListening(port)).toBe(false);
@@ -93,7 +93,7 @@ test("a program receives SIGTERM only once, even if a wrapper such as npm forwar
   expect(agent.stdout.match(/^asked$/gm)).toEqual(["asked"]);
 });
 
-test("a second agent falls back to free ports and logs them, unless its ports were set by flags [full]", async () => {
+test("an agent whose configured port is taken uses a free port, unless the port was set by a flag [full]", async () => {
   const env = { WEIR_LISTEN: `127.0.0.1:${await freePort()}`, WEIR_ADMIN: "127.0.0.1:0" };
   const start = (...args: string[]) => {
     const agent = new WeirProcess(["agent", ...args], { cwd: scratchFolder(), env });
@@ -125,7 +125,7 @@ os.close(terminal)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
 
 test.skipIf(!hasPython).each(["text", "json", "ecs"])(
-  "closing the terminal stops an agent with a %s log, and its program [full]",
+  "closing the terminal stops both an agent and its program (log format: %s) [full]",
   async (format) => {
     const port = await freePort();
     const server = `require("http").createServer().listen(${port}, "127.0.0.1", () => console.log("PROGRAM-LISTENS"))`;

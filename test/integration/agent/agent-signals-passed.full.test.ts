@@ -19,7 +19,7 @@ describe.skipIf(!hasPython)("an agent that runs a program", () => {
   );
 
   test.each([...PASSED, ...NOT_DEADLY])(
-    "$signal is forwarded without a drain to a program that $reaction it",
+    "an agent forwards $signal without draining its instance (the program $reaction)",
     async ({ signal, flags, reaction }) => {
       const { agent, states, answer } = await startAgentUnderLoad(flags, [
         signal,

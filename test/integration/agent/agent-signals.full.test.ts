@@ -23,7 +23,7 @@ describe.skipIf(!hasPython)("an agent that runs a program", () => {
       ["SIGUSR1", "--stop-signals", "SIGUSR1"],
     ]),
   )(
-    "$signal triggers a drain, and is then forwarded to a program that $reaction it",
+    "on $signal, an agent drains its instance before forwarding the signal (the program $reaction)",
     async ({ signal, flags, reaction }) => {
       const timeout = reaction === "ignores" ? ["--stop-timeout", "200ms"] : [];
       const { agent, states, answer } = await startAgentUnderLoad(
@@ -50,7 +50,7 @@ describe.skipIf(!hasPython)("an agent that runs a program", () => {
 });
 
 test.each(["server", "agent"])(
-  "SIGUSR1 opens no debugger in weir %s, and SIGQUIT stops it cleanly",
+  "weir %s opens no debugger on SIGUSR1",
   async (program) => {
     const env = {
       NODE_OPTIONS: "--inspect-port=0",
@@ -84,7 +84,7 @@ test.each([
     between: "a shell that started it with SIGINT ignored",
     line: "sh -c 'echo up; exec sleep 600' & wait",
   },
-])("SIGINT stops a program that runs under $between, without SIGKILL", async ({ line }) => {
+])("SIGINT to an agent stops its program without SIGKILL, even if the program runs under $between", async ({ line }) => {
   const env = { WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
   const agent = new WeirProcess(["agent", ...FREE_PORT_FLAGS, "--", "sh", "-c", line], {
     cwd: scratchFolder(),
@@ -110,7 +110,7 @@ setInterval(() => {
 }, 20);`;
 
 test.skipIf(!canUnshare)(
-  "an agent that runs as PID 1 reaps orphans, and forwards signals, environment variables and the exit code",
+  "an agent that runs as PID 1 acts as an init process for its program",
   async () => {
     const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
     const weir = [

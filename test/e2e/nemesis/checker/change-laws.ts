@@ -53,7 +53,7 @@ function lostAt(
     };
     if (index < owed) broken("change-lost", owed);
     else if (index < seen.index && startMs > seen.atMs) broken("change-undone", seen.index);
-    // All deletions have stamp 0, so a deletion does not show which change the viewer has reached.
+    // Ignore deletions, because they all have stamp 0, and so do not identify the change that the viewer has reached.
     else if (index > seen.index && stamp !== 0) Object.assign(seen, { index, atMs: endMs });
   }
   return violations;

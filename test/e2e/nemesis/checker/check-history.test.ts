@@ -155,7 +155,7 @@ test.each<[string, string, Partial<History>]>([
   ],
   ["never-ready", "a deploy hangs", { processes: [UNREADY] }],
   ["program-ended", "a replica crashes", { exits: [{ atMs: 1, program: "r1", exit: 1 }] }],
-])("the history checker reports %s when %s", (law, _, history) => {
+])("the history checker reports the violation %s when %s", (law, _, history) => {
   expect(lawsBrokenBy(history)).toEqual([law]);
 });
 

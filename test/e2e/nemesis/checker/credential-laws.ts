@@ -58,9 +58,9 @@ function reasonsToRefuse(timeline: Timeline, probes: readonly ProbeRecord[]): Re
 }
 
 /**
- * Finds the first rejection which proves that the probed process knew of a revocation or deletion. Clock and
- * unknown-root errors prove nothing. A deleted token looks like an unknown token, so its rejection counts only if the
- * process accepted it earlier and has kept its disk.
+ * Finds the first rejection which proves that the probed process knew of a revocation or deletion. Errors about clocks
+ * or unknown roots are ignored. An "unknown token" error counts only if the process accepted the token earlier, and has
+ * not lost its disk since.
  */
 function firstRefusal(
   { history }: Timeline,

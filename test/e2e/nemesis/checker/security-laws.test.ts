@@ -105,7 +105,7 @@ test.each<[string, string, Partial<History>]>([
     "a replica refuses the operator at the end",
     atEnd({ attempts: [{ ...ISSUE, ...span(300), failure: "unknown certificate" }] }),
   ],
-])("the history checker reports %s when %s", (law, _, history) => {
+])("the history checker reports the security violation %s when %s", (law, _, history) => {
   expect(lawsBrokenBy(history)).toEqual([law]);
 });
 

@@ -15,7 +15,7 @@ export const RECOVERY_MS = 25_000;
 /** The time allowed for a change to propagate. It normally takes milliseconds; the rest is for a busy machine. */
 export const PROPAGATION_ALLOWANCE_MS = 8_000;
 
-/** Less than the 30 s that a replica waits for its peers, because the replica starts before its fault ends. */
+/** The minimum time that a restarted replica waits for peers: below the real 30 s, as it starts during the fault. */
 const WAITS_FOR_PEERS_MS = 20_000;
 
 /** The fraction of a lease within which a heartbeat counts as on time. */
@@ -55,7 +55,7 @@ export class Timeline {
     return !this.#troubles.some((trouble) => overlap(trouble, span));
   }
 
-  /** The time by which all nodes must know of an event at `atMs`. Faults after that time do not extend it. */
+  /** Returns the time by which every replica and caller must know of an event at `atMs`. Later faults are ignored. */
   knownFrom(atMs: number): number {
     let fromMs = atMs;
     for (const trouble of this.#troubles) {
@@ -65,7 +65,7 @@ export class Timeline {
     return fromMs + PROPAGATION_ALLOWANCE_MS;
   }
 
-  /** Whether the confirming replica lost its disk before the change was guaranteed to have replicated. */
+  /** Whether a confirmed change may be lost, because its replica's disk was wiped before the change had to replicate. */
   mayBeLost({ replica, ...span }: Confirmation): boolean {
     const untold = this.#untilKnown(span);
     return this.history.faults.some(
@@ -84,7 +84,7 @@ export class Timeline {
     );
   }
 
-  /** The live processes that all nodes must know at the start of the span. */
+  /** Returns the service's live processes that every replica and caller must already know when the span starts. */
   due(service: string, span: Span): ProcessRecord[] {
     return this.live(service, span).filter(
       (one) => this.knownFrom(this.#liveSince(one, span) ?? span.endMs) <= span.startMs,
@@ -100,7 +100,7 @@ export class Timeline {
     );
   }
 
-  /** Whether a disk wipe may have lost the process's registration, which its client never repeats. */
+  /** Whether a disk wipe may have lost the process's registration. Only Consul HTTP-check clients never re-register. */
   mayBeForgotten({ way, reports, startedMs }: ProcessRecord, atMs: number): boolean {
     if (way !== "consul-http") return false;
     const wipes = this.history.faults

@@ -14,7 +14,7 @@ export interface Registrant {
 /** Keeps one process registered, and adds the replicas' confirmations to the process's record. */
 export interface Registrar {
   leave(): Promise<void>;
-  /** Stops without deregistering. */
+  /** Stops the client without deregistering the instance. */
   crash(): Promise<void>;
   /** Whether an unanswered call may still take effect, possibly on a later process with the same id. */
   readonly isInDoubt: boolean;

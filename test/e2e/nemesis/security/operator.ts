@@ -23,7 +23,7 @@ type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
  * which replica confirmed it.
  */
 export class Operator {
-  /** The credentials to probe. A join token is added only once deleted, because each use issues a certificate. */
+  /** The credentials to probe. A join token is added only after its deletion, as each use would issue a certificate. */
   readonly tried: ProbeCredential[] = [ANONYMOUS_CREDENTIAL];
   readonly backups: Backups;
   readonly #mesh: Mesh;
@@ -70,7 +70,7 @@ export class Operator {
     await (credential ? this.#withdraw(replica, credential) : this.#issue(replica, grant));
   }
 
-  /** Rotates the root the first time, and later only the issuers, because the old root stays trusted for a day. */
+  /** Rotates the root, or only the intermediate CAs while the previous root rotation, which takes a day, is running. */
   async rotate(): Promise<void> {
     const replica = pick(this.#random, this.#mesh.replicas);
     await this.#record(replica, { action: "rotate", subjects: [] }, async (server) => {
