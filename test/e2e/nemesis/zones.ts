@@ -126,7 +126,7 @@ export interface Zone {
   readonly replica: ZoneReplica;
   readonly nats: Pick<NatsServerProcess, "kill" | "start" | "wipe" | "signal">;
   readonly natsMachine: Machine;
-  /** A machine for clones and moves of the replica. Most partitions leave it on the replica's side. */
+  /** A machine for a clone of the replica. Most partitions leave this machine on the replica's side. */
   readonly spareMachine: Machine;
   readonly callerMachine: Machine;
 }
