@@ -277,7 +277,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     return matchHost(this.#routes, host) === undefined && this.#undeclared?.hasLeft(host) === true;
   }
 
-  /** Whether a request may leave the mesh. Call it before matching path prefixes, which skip forward-proxy requests. */
+  /** Whether a forward-proxy request may leave the mesh. Path prefix routes do not apply to such requests. */
   #mayLeave({ host, clientAddress }: Exchange): boolean {
     if (this.#outside === undefined || matchHost(this.#routes, host) !== undefined) return false;
     return THIS_MACHINE.trusts(clientAddress);
