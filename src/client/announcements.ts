@@ -28,14 +28,14 @@ export class AnnouncementTracker {
     this.#options = options;
   }
 
-  /** Starts waiting for an announcement, after the instance was reported as healthy on the session. */
+  /** Starts waiting until an instance that was just reported as healthy has reached all replicas. */
   expect(entry: LocalRegistration): void {
     this.#waiting.set(entry, this.#sent);
     this.#asksLeft = QUICK_ASKS;
     this.#askIn(0);
   }
 
-  /** Handles an accepted registration. Skips a waiting entry, whose health changed after the request was sent. */
+  /** Handles an accepted registration, unless the instance is already tracked because its health has changed since. */
   registered(entry: LocalRegistration, isUnannounced: boolean): void {
     if (entry.isAnnounced || entry.health !== "healthy" || this.#waiting.has(entry)) return;
     if (isUnannounced) this.expect(entry);

@@ -23,7 +23,7 @@ class TestResolver implements NameResolver {
 
 const heard = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-test("each address of a name is tried, and the name is resolved for each attempt", async () => {
+test("the client resolves a replica's host name for each attempt, and tries each of its addresses", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1", "10.0.0.2"] });
   const { clock, opened } = startConnectionLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
@@ -107,7 +107,7 @@ test("a rejection by one replica does not stop the agent from trying another", (
   expect(opened).toHaveLength(2);
 });
 
-test("an overloaded replica's RetryInfo does not delay the attempt at the next replica", () => {
+test("the retry delay that an overloaded replica requests does not apply to the next replica", () => {
   const { clock, opened, last } = startConnectionLoop(["one:1", "two:2"]);
   last().events.ended(streamEnd(8, { retryAfterMs: 3_000 }));
   clock.advance(200);

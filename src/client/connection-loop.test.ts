@@ -175,7 +175,7 @@ test("no connection is opened after a stop", () => {
   expect(opened[0]?.isClosed).toBe(true);
 });
 
-test("a redirected client tries the named replica even if it failed last, and then falls back to another", () => {
+test("a client that is redirected to a replica tries it first, even if that replica failed recently", () => {
   const told = ["one", "two", "three"].map((replicaId) => ({
     replicaId,
     address: `${replicaId}:1`,

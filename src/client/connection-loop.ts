@@ -22,7 +22,7 @@ export const REFUSED_RETRY_MS = 60_000;
 /** The jitter for reconnects after a server drain, which disconnects all of the server's agents at once. */
 export const DRAIN_SPREAD_MS = 500;
 
-/** Limits warnings, so that an outage of hours does not fill a disk with logs. */
+/** The minimum time between warnings, so that an outage of hours does not fill a disk with logs. */
 const WARN_EVERY_MS = 60_000;
 
 const UNAUTHENTICATED = 16;

@@ -30,7 +30,7 @@ export class ControlPlaneClient {
     return this.#loop.replicas.names;
   }
 
-  /** The watch connects when `start` is called. */
+  /** Creates a watch, which connects when `start` is called. */
   watch(watcher: Watcher, options: WatchOptions): EndpointWatch {
     const { watchSource: source, softwareVersion } = this.#dependencies;
     const hello = { isDataPlane: false, locality: NO_LOCALITY, softwareVersion, ...watcher };

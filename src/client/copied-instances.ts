@@ -65,7 +65,7 @@ async function renew(
       return [];
     }
   }
-  // One instance with a different owner fails the whole batch, so split the batch in half and retry.
+  // One instance that another client owns fails the whole batch, so split the batch in half and retry.
   const lost: LeaseName[] = [];
   for (const half of batches(leases, Math.ceil(leases.length / 2)))
     lost.push(...(await renew(api, half, log)));

@@ -58,7 +58,7 @@ export async function drainInstance(
 }
 
 /**
- * Sends the drain to the other replicas too. Failing over from a frozen or partitioned replica takes longer than the
+ * Sends the drain to the other replicas too. Failing over from a hung or partitioned replica takes longer than the
  * drain, and the other replicas' agents would keep sending requests meanwhile.
  */
 class OtherReplicas {
@@ -122,7 +122,7 @@ async function isConnected(plane: DrainingAgent, clock: Clock, leftMs: number): 
   return plane.connection.isConnected;
 }
 
-/** Reasons for an unfinished drain that involve no request. For a service's last endpoint, waiting is useless. */
+/** The reasons for an unfinished drain that involve no request in flight. A last endpoint does not wait for them. */
 const IDLE_REASONS: ReadonlySet<string> = new Set(["last-endpoint", "not-settled"]);
 
 /** Whether to stop waiting: the drain is safe, or the instance is the last endpoint and has no requests. */

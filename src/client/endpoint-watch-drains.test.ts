@@ -12,7 +12,7 @@ import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { startOrdersWatch, upstreamOf } from "../../test/support/client/watching.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
 
-test("the watch applies a drain, then reports the in-flight count, then sends the ACK", () => {
+test("the watch acknowledges a drain only after applying it and reporting the requests in flight", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([ENDPOINT_A, ENDPOINT_B]));
@@ -50,7 +50,7 @@ test("if a draining endpoint becomes busy again, the watch reports this with its
   expect(source.last.reports.map(({ count }) => count)).toEqual([0, 1, 0]);
 });
 
-test("an endpoint removed with a request in flight is reported before the ACK, and again when it is idle", () => {
+test("the watch reports the requests in flight to a removed endpoint until the endpoint is idle", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));

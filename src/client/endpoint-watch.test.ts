@@ -116,7 +116,7 @@ test("an ACK lists rejected endpoints, and says if the client kept endpoints tha
   expect(holding).toMatchObject({ held: true, nonce: { version: 3 } });
 });
 
-test("a version gap causes a resubscription with the resume token, repeated every 60 s", () => {
+test("a watch that misses a version resubscribes from its last applied version", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([ENDPOINT_A]));
@@ -137,7 +137,7 @@ test("a version gap causes a resubscription with the resume token, repeated ever
   expect(source.last.subscribed).toHaveLength(3);
 });
 
-test("a digest mismatch is reported, and causes a resubscription at most every 60 s", () => {
+test("a watch whose endpoints do not match the server's digest resubscribes at most every 60 s", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   const wrong = (version: number) =>
@@ -175,7 +175,7 @@ test("the watch sends heartbeats at the server's interval, and closes the stream
   expect(source.streams).toHaveLength(1);
 });
 
-test("updates of unwatched services are acknowledged, so that they do not block others", () => {
+test("the watch acknowledges updates of services that it does not watch, so that other updates continue", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update({ ...aSnapshot([ENDPOINT_A]), service: "stranger" });
@@ -185,7 +185,7 @@ test("updates of unwatched services are acknowledged, so that they do not block 
   expect(table.entry(KEY)?.origin).toBe("waiting");
 });
 
-test("the hello after a reconnect contains the replica positions from earlier updates", () => {
+test("after a reconnect, the watch sends the server the version vector of its earlier updates", () => {
   const { clock, source } = startOrdersWatch();
   expect(source.hellos).toMatchObject([{ agentId: "a1", seen: [] }]);
   source.last.welcome();

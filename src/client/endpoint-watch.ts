@@ -156,13 +156,13 @@ export class EndpointWatch {
     this.#loop.stop();
   }
 
-  /** Reopens the stream with a new hello, which is the only message that describes the agent. */
+  /** Reopens the stream with a new hello message, because no other message describes the agent. */
   changeHello(changes: Partial<AgentHello>): void {
     this.#hello = { ...this.#hello, ...changes };
     this.#loop.reconnect();
   }
 
-  /** Closes the stream without a goodbye, because requests continue. Drains then treat this agent as lost. */
+  /** Aborts the stream while the agent still sends requests, so that drains treat the agent as lost, not as stopped. */
   abandon(): void {
     this.#loop.stop();
   }
@@ -172,7 +172,7 @@ export class EndpointWatch {
     if (!this.#options.services.wantsAll) this.askFor(serviceKey(namespace, service));
   }
 
-  /** Subscribes by name, even on a stream of all services, which sends nothing for nonexistent services. */
+  /** Subscribes by name even when watching all services, because that watch sends nothing for a nonexistent service. */
   askFor(key: ServiceKey): void {
     if (this.#loop.isConnected) this.#stream?.subscribe(false, [this.#subscription(key)]);
   }
@@ -199,13 +199,13 @@ export class EndpointWatch {
     if (endpoints.length > 0) this.#reportInFlight(key, endpoints);
   }
 
-  /** @param take called only while connected, so that no counts are lost */
+  /** @param take returns and resets the traffic counts; called only while connected, so that no counts are lost */
   reportTraffic(take: () => readonly ServiceTraffic[]): void {
     if (this.#stream === undefined || !this.#loop.isConnected) return;
     sendTraffic(this.#stream, this.#batcher.pass(take(), this.#options.clock.nowMs()));
   }
 
-  /** @param take is called only while there is a stream */
+  /** @param take returns the demand for shared rate limits; called only while connected */
   reportDemand(take: () => readonly LimitDemand[]): void {
     const demands = this.#loop.isConnected ? take() : [];
     if (demands.length > 0) this.#stream?.reportDemand?.(demands);
@@ -250,7 +250,7 @@ export class EndpointWatch {
     for (let i = 0; i < subscriptions.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
       this.#stream?.subscribe(false, subscriptions.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
     }
-    // Subscribe to `*` after sending the resume tokens, since it covers every service that has no token.
+    // Subscribes to `*` last. Otherwise the server would resend the services that can be resumed.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
     const beat = () => this.#stream?.heartbeat(++this.#beats);
     this.#cancelBeat = repeat(this.#options.clock, heartbeatIntervalMs, beat);
@@ -331,7 +331,7 @@ export class EndpointWatch {
     return this.#hasResources ? update : { ...update, lacksResources: true };
   }
 
-  /** Drains rely on routing having applied the update before this call. */
+  /** Must be called only after routing has applied the update, because drains rely on the acknowledgement. */
   #acknowledge(update: EndpointsUpdate, result: ApplyResult): void {
     const { namespace, service, version, chunk } = update;
     const { rejected, digestMismatch, held } = result;
@@ -342,7 +342,7 @@ export class EndpointWatch {
     const nonce = { type: "endpoints" as const, namespace, service, version, chunk };
     const isUrgent = result.urgent || draining.length > 0 || rejected.length > 0 || digestMismatch;
     const reported = [...draining, ...this.#busyAgain(key, draining)];
-    // Send the counts first: after the ACK, the server would trust a stale count from an earlier drain.
+    // Sends the in-flight counts before the ACK, or the server would trust a stale count from an earlier drain.
     if (reported.length > 0 && this.#hello.isDataPlane) this.#reportInFlight(key, reported);
     this.#acks.add({ nonce, rejected, digestMismatch, held }, isUrgent);
     if (rejected.length > 0) {
@@ -352,8 +352,8 @@ export class EndpointWatch {
   }
 
   /**
-   * Returns busy endpoints that the server considers idle. These are draining endpoints that were used as a last resort
-   * after they were reported idle, and endpoints that were removed while busy.
+   * Returns busy endpoints that the server considers idle: draining endpoints that were used as a last resort after
+   * being reported idle, and endpoints that were removed while busy.
    */
   #busyAgain(key: ServiceKey, told: readonly Endpoint[]): Endpoint[] {
     const draining = this.#reported.size > 0 ? this.#drainingOf(key) : [];

@@ -2,7 +2,7 @@ import type { ControlPlaneApi, ServiceApis } from "../api/control-plane-api.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
 import { combineReplicaFailures, isTransient } from "../shared/core/transient-error.ts";
 
-/** Whether repeating a method is harmless. A change may have been applied although its response was lost. */
+/** Whether each method is safe to repeat. A write may have been applied even though its response was lost. */
 const IS_REPEATABLE: {
   readonly [Service in keyof ServiceApis]: Record<keyof ServiceApis[Service], boolean>;
 } = {
@@ -73,7 +73,7 @@ const NOT_APPLIED: ReadonlySet<string> = new Set(["DRAINING", "NOT_SYNCED", "OVE
 
 type Call = (api: ControlPlaneApi) => Promise<unknown>;
 
-/** Calls go to the first replica that responds, until it fails. */
+/** Builds an API that sends calls to the first replica that responds, until that replica fails. */
 export function withFailover(replicas: readonly ControlPlaneApi[]): ControlPlaneApi {
   const [first] = replicas;
   if (first === undefined) throw new MeshError("INVALID_ARGUMENT", "no control plane is named");
@@ -125,7 +125,7 @@ class Failover {
   }
 }
 
-/** @returns a failure when another replica may be tried. @throws all other errors */
+/** @returns the response, or a failure after which another replica may be tried. @throws all other errors */
 async function attempt(
   api: ControlPlaneApi,
   call: Call,

@@ -88,7 +88,7 @@ test("the health monitor probes immediately, and reports nothing before the firs
   expect(monitor.healthOf("a")).toBe("healthy");
 });
 
-test("the health monitor reports a starting instance's first failure and first success, but no repeats", async () => {
+test("the health monitor reports changes in an instance's health, but not repeated results", async () => {
   const fixture = newFixture();
   fixture.monitor.add("a", PLAN);
   await play(fixture, "xxx..");

@@ -26,7 +26,7 @@ const UNSENT_GRACE_MS = 10_000;
 
 export interface ProbePlan {
   readonly target: ProbeTarget;
-  /** From the start of a probe to the start of the next one. */
+  /** The time from the start of one probe to the start of the next. */
   readonly intervalMs: number;
   readonly timeoutMs: number;
   readonly thresholds: ProbeThresholds;
@@ -109,7 +109,7 @@ export class HealthMonitor {
     const startedAtMs = clock.nowMs();
     prober.probe(target, timeoutMs, watched.abort.signal).then(
       (result) => this.#record(instanceKey, watched, result, startedAtMs),
-      // Probers should not reject. If one does, its instance must not stay healthy without probes.
+      // A prober that throws counts as a failed probe, so that the instance does not stay healthy unchecked.
       (error: unknown) => {
         this.#record(instanceKey, watched, { ok: false, detail: String(error) }, startedAtMs);
       },

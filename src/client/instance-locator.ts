@@ -117,7 +117,7 @@ export class InstanceLocator {
   /** Relocates an instance to `host`. @returns `undefined` if its address is configured or meant for other machines */
   #moved(local: LocalInstance, host: string): LocalInstance | undefined {
     const { programHost, addressChoice, instance, sourceAddress = host } = local;
-    // Reject a different IP family: health checks would pass, but the source address could not connect.
+    // Rejects a host of another IP family: health checks would pass, but `sourceAddress` could not connect to it.
     if (sourceAddress.includes(":") !== host.includes(":")) return undefined;
     if (programHost !== undefined) return { ...probedAt(local, host), programHost: host };
     const isChosenLoopback = addressChoice !== undefined && isThisMachine(instance.address.value);

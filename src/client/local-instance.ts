@@ -15,7 +15,7 @@ export interface LocalInstance {
   readonly addressChoice?: AddressChoice;
   /** The id of the machine, set if the address is valid only on that machine, such as a loopback address. */
   readonly machine?: string;
-  /** The host on which the program listens, if the instance's registered address belongs to its agent. */
+  /** The host on which the program listens; set if the instance registers its agent's address instead. */
   readonly programHost?: string;
   /** The address from which the inbound listener connects to the program. Default: the system chooses, usually 127.0.0.1. */
   readonly sourceAddress?: string;

@@ -5,7 +5,7 @@ import type { RegistrationWarning } from "../shared/core/registration-warning.ts
 import type { LeaseName, Registration } from "./attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
-/** The server rejects larger batches. */
+/** The maximum number of registrations in one batch. The server rejects larger batches. */
 export const MAX_REGISTER_BATCH = 1_000;
 
 /**

@@ -67,7 +67,7 @@ export class OneWayCopy {
     for (let steps = this.#due(); steps !== undefined; steps = this.#due()) {
       const target = this.#target;
       await Promise.all(steps.writes.map((name) => this.#try(name, "wrote", target.write(name))));
-      // Remove after writing, so that a list is never empty while all of its entries are replaced.
+      // Removes entries only after the writes, so that the target is never empty while all entries are replaced.
       await Promise.all(
         steps.removals.map((name) => this.#try(name, "removed", target.remove(name))),
       );

@@ -56,7 +56,7 @@ function memberAccess(member: MeshIdentity, clock: Clock): ControlPlaneAccess {
     ...access,
     usesListedReplicas: true,
     metadata(address) {
-      // Reject an expired certificate locally, with a retryable error. A server's rejection would count as permanent.
+      // Fails locally with a retryable error if the certificate has expired. A server's rejection would seem permanent.
       if (member.svids()[0].expiresAtMs > clock.wallMs()) return access.metadata(address);
       throw new MeshError(
         "UNREACHABLE",

@@ -6,7 +6,7 @@ test.each([
   { route: { source: "127.0.0.1", isLocal: true }, first: "10.0.0.8", expected: "10.0.0.8" },
   { route: undefined, first: "10.0.0.8", expected: "10.0.0.8" },
   { route: undefined, first: undefined, expected: "127.0.0.1" },
-])("the machine's address is $expected with the route $route", async (row) => {
+])("with the route $route to the control plane, the machine's address is $expected", async (row) => {
   const network = {
     machine: "m",
     has: () => false,

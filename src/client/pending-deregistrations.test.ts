@@ -24,7 +24,7 @@ test("stopping the registration client does not hang if the server does not resp
   expect(source.last.deregistered).toHaveLength(1);
 });
 
-test("if the session breaks during a stop, the client deregisters with the next server", async () => {
+test("if the connection breaks while the client is stopping, the client deregisters at the next server", async () => {
   const { clock, source, client } = aRegisteredClient();
   source.last.answersGoodbye = false;
   const stopped = client.stop();

@@ -8,7 +8,7 @@ export const DEREGISTER_WAIT_MS = 2_000;
 /** Limits pending deregistrations while no server responds. At this limit, the oldest leases have already expired. */
 const MAX_UNCONFIRMED = 1_000;
 
-/** A deregistration that was sent in this many lost sessions probably breaks them, and is dropped. */
+/** A deregistration is dropped after this many sessions failed with it, because it probably causes the failures. */
 export const MAX_ATTEMPTS = 5;
 
 interface PendingDeregistration {

@@ -31,7 +31,7 @@ test("the shortest lease sets the heartbeat interval", () => {
   expect(source.last.beats).toBe(3);
 });
 
-test("after a broken session the client re-registers the same process, with its token and the next generation", () => {
+test("after a lost session, the client registers the same process again with its lease token", () => {
   const { clock, source } = aRegistrationClient();
   source.last.welcome();
   source.last.accept("proof");
@@ -161,7 +161,7 @@ test("a superseded instance uses the new registration id that the server assigns
   expect(source.last.deregistered).toMatchObject([{ registrationId: "next" }]);
 });
 
-test("a superseded instance that is removed during a retry is deregistered if the server accepts the retry", () => {
+test("an instance that is removed while its registration is in flight is deregistered once accepted", () => {
   const { clock, source, client } = aRegistrationClient();
   source.last.welcome();
   const refused = { kind: "refused", code: 10, reason: "SUPERSEDED", message: "held" } as const;
@@ -240,7 +240,7 @@ test("an instance becomes announced when the server confirms it, and stays annou
   expect(isAnnounced()).toBe(true);
 });
 
-test("a response to a heartbeat sent before an instance became healthy does not mark it as announced", () => {
+test("only a heartbeat sent after an instance became healthy confirms that all replicas know this", () => {
   const { clock, source, client } = aRegistrationClient([aLocalInstance("orders-1", true)]);
   source.last.welcome();
   client.healthChanged(KEY, "unhealthy", "starting");

@@ -69,7 +69,7 @@ export interface RegistrationClientOptions extends LoopDependencies {
 export class RegistrationClient {
   readonly #options: RegistrationClientOptions;
   readonly #entries = new Map<string, LocalRegistration>();
-  /** Replaced registrations by key. Servers keep them until the key's new process has registered. */
+  /** Previous registrations by instance key. Servers keep them until the instance's new process has registered. */
   readonly #replaced = new Map<string, LeaseName[]>();
   readonly #loop: ConnectionLoop;
   /** Batches that the server has not answered yet, by request id. */

@@ -18,7 +18,7 @@ function tried(list: ReplicaList, times: number): string[] {
 
 const at = (address: string) => ({ name: address, address });
 
-test("a replica that failed comes last, and each is tried in turn", () => {
+test("replicas are tried in turn, and a replica that has failed is tried last", () => {
   expect(tried(listOf("a:1", "b:1", "c:1"), 6)).toEqual(["a:1", "b:1", "c:1", "a:1", "b:1", "c:1"]);
 });
 
@@ -37,7 +37,7 @@ test("a replica that failed earlier is tried first after it has accepted a conne
   expect(tried(list, 2)).toEqual(["b:1", "a:1"]);
 });
 
-test("discovered replicas are kept while servers list them, and configured replicas are always kept", () => {
+test("the client forgets a discovered replica when servers stop listing it, but never a configured one", () => {
   const list = listOf("a:1");
   list.told([
     { replicaId: "r1", address: "a:1" },
@@ -78,7 +78,7 @@ test("an agent with a token uses only configured replicas, and reports the skipp
   expect(tried(list, 4)).toEqual(["a:1", "b:1", "a:1", "b:1"]);
 });
 
-test("a failure moves all addresses of a replica to the end of the order", () => {
+test("when a replica fails, all its addresses are tried after those of other replicas", () => {
   const list = listOf("10.0.0.1:1", "10.0.0.2:1");
   list.told([{ replicaId: "r1", address: "weir-1.example:1" }]);
   list.welcomed(at("10.0.0.1:1"), "r1");
@@ -88,7 +88,7 @@ test("a failure moves all addresses of a replica to the end of the order", () =>
   expect(tried(list, 4)).toEqual(["10.0.0.2:1", "weir-1.example:1", "10.0.0.2:1", "10.0.0.1:1"]);
 });
 
-test("each address of a name is tried, and reported with the name", () => {
+test("the replica list returns each address of a host name, together with that name", () => {
   const list = listOf("weir.example:7400");
   list.resolved("weir.example:7400", ["10.0.0.1", "fd00::1"]);
   expect(list.next()).toEqual({ name: "weir.example:7400", address: "10.0.0.1:7400" });
@@ -98,7 +98,7 @@ test("each address of a name is tried, and reported with the name", () => {
   ]);
 });
 
-test("re-resolving a name adds its new addresses, and keeps the order of known addresses", () => {
+test("resolving a host name again adds new addresses, and keeps the order of the known ones", () => {
   const list = listOf("weir.example:1");
   list.resolved("weir.example:1", ["10.0.0.1", "10.0.0.2"]);
   expect(tried(list, 1)).toEqual(["weir.example:1 (10.0.0.1:1)"]);

@@ -61,9 +61,9 @@ export class ReplicaList {
   }
 
   /**
-   * @param name restricts the choice to the addresses of this name.
-   * @param replicaId the replica to prefer if its address is known, even if it failed recently.
-   * @returns where to connect next.
+   * Returns the address to connect to next.
+   * @param name restricts the choice to the addresses of this host name
+   * @param replicaId the replica to prefer if its address is known, even if it failed recently
    */
   next(name?: string, replicaId = ""): Destination {
     const targets = name === undefined ? this.#targets() : (this.#names.get(name)?.targets ?? []);

@@ -63,7 +63,7 @@ export interface WatchListener {
     replicas: readonly ReplicaAddress[],
     moveTo?: string,
   ): void;
-  /** Called exactly once, as the last call; not called after `close`. */
+  /** The last callback, called exactly once unless the client has called `close`. */
   end(end: StreamEnd): void;
 }
 

@@ -13,7 +13,7 @@ export class RequestError extends Error {
   }
 }
 
-/** An empty string removes the token. */
+/** Saves the admin token for this tab. An empty string removes the token. */
 export function storeToken(token: string): void {
   if (token === "") sessionStorage.removeItem(TOKEN);
   else sessionStorage.setItem(TOKEN, token);

@@ -34,7 +34,7 @@ export interface PortAnswer {
   readonly detail: string;
 }
 
-/** Times are in milliseconds since 1970. */
+/** The details of a TLS certificate. Times are in milliseconds since 1970. */
 export interface CertificateFacts {
   /** The common name, or else the first subject alternative name. */
   readonly subject: string;

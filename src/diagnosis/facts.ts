@@ -24,7 +24,7 @@ export interface MeshFacts {
   readonly wallMs: number;
   readonly target: CheckedReplica;
   readonly server: ServerState | undefined;
-  /** Has no members, or is `undefined`, when the server runs alone. */
+  /** The cluster's state. For a standalone server, it has no members or is `undefined`. */
   readonly cluster: ClusterSummary | undefined;
   /** NATS servers whose monitoring endpoints responded. Only `weir check` queries them. */
   readonly natsServers?: readonly NatsServerFacts[] | undefined;
@@ -39,7 +39,7 @@ export interface MeshFacts {
   readonly ca?: CaExpiryStatus | undefined;
   readonly rollouts?: readonly RolloutFacts[];
   readonly gatewayCertificates?: readonly GatewayCertificateFacts[];
-  /** Routes in which another rule matches requests that should reach a rule with an authorization filter. */
+  /** Routes in which requests can bypass an authorization filter, because another rule matches them first. */
   readonly bypassedRoutes?: MeshFacts["failingRoutes"];
   readonly failingRoutes?: readonly {
     readonly name: string;

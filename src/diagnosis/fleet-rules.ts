@@ -30,7 +30,7 @@ function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): R
 }
 
 function stale(agents: readonly AgentFacts[], facts: MeshFacts): RuleViolation[] {
-  // Only data planes count: `weir watch` may read slowly, and no request or drain depends on it.
+  // Only agents that proxy requests count. `weir watch` may read slowly, and no request or drain depends on it.
   const late = agents.filter(
     ({ isDataPlane, state, lagMs }) => isDataPlane && state === "stale" && lagMs > STALE_AFTER_MS,
   );
@@ -71,7 +71,7 @@ export const FLEET_RULES: readonly Rule[] = [
     title:
       "An agent has not acknowledged an update for more than 5 s, or is no longer connected to any replica",
     why: "The agent may send requests to removed instances, and drains must wait for the agent.",
-    // A lost agent may have moved to another replica, which cannot be queried without NATS.
+    // Paused without NATS, because a lost agent may have moved to another replica that cannot be queried.
     alarm: { forMs: 60_000, isOwn: true, isPaused: isWithoutNats },
     find: ofAgents((agents, facts) => [
       ...stale(agents, facts),

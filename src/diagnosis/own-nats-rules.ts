@@ -60,7 +60,7 @@ export const OWN_NATS_RULES: readonly Rule[] = [
       if (facts.cluster === undefined) return undefined;
       const { name, members, redundancy } = facts.cluster;
       const [fault] = redundancy?.faults ?? [];
-      // Skip a single replica, which the `cluster-alone` rule reports.
+      // Skips a cluster with only one replica, because the `cluster-alone` rule reports that case.
       return findingIf(members.length > 1 && redundancy?.survivesLoss === false, () => ({
         subject: `cluster ${name}`,
         what: toSentence(fault?.description ?? redundancy?.reason ?? ""),

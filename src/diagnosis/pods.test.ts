@@ -17,7 +17,7 @@ function fixes(id: string, hasRules = false): string[] | undefined {
   return rule?.find(facts, 0)?.map(({ what, fix }) => `${what} ${fix}`);
 }
 
-it("a pod's open port is reported only if the service has access rules, and never for a deleted pod", () => {
+it("an open application port of a pod is reported only if the service has access rules", () => {
   expect(fixes("program-port-open")).toEqual([]);
   expect(fixes("program-port-open", true)).toEqual([
     expect.stringMatching(/to p1 at 0.0.0.0:80, unless .* weir.mesh.capture/),

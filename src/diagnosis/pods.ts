@@ -19,7 +19,7 @@ export function instancesOfPods({ services = [] }: MeshFacts): Map<string, Insta
   return byAgent;
 }
 
-/** Splits open ports into those of pods and of machines. In a service with pods, ignores ports of removed instances. */
+/** Separates the open ports of pods from those of machines. If a service has pods, removed instances are skipped. */
 export function openPortsByKind(
   openPorts: readonly string[],
   instances: readonly InstanceFacts[] = [],

@@ -111,7 +111,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     why: "Policies and other resources cannot be changed. Traffic continues under the last known policies.",
     alarm: { forMs: 300_000, isPaused: isWithoutNats },
     find: ofStore((store, facts) => {
-      // Skip a lost NATS connection, which the NATS rules report.
+      // Skips a lost NATS connection, because the NATS rules report it.
       if (store.isWritable || isWithoutNats(facts)) return [];
       const fix = `nats stream info KV_${store.where}    # shows the state of the store; then run weir check again`;
       return troubled(store, ["other", "disconnected"], fix).map((one) => ({

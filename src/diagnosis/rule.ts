@@ -30,11 +30,11 @@ export interface Rule<Facts = MeshFacts> {
   readonly title: string;
   /** Why the fault matters, in one sentence. */
   readonly why: string;
-  /** Makes the rule an alarm of the same severity. Replicas and settings refer to subjects, so keep subjects stable. */
+  /** If set, the rule also raises alarms. Replicas and settings identify alarms by subject, so keep subjects stable. */
   readonly alarm?: AlarmTerms;
   /** The id of a more general rule whose alarm this rule raises. */
   readonly raises?: string;
-  /** @param limit `alarm.limit`, or its override in the alarms file @returns `undefined` if required facts are missing. */
+  /** Returns the violations; `undefined` if facts are missing. `limit` is `alarm.limit` or its configured override. */
   readonly find: (facts: Facts, limit: number) => readonly RuleViolation[] | undefined;
 }
 

@@ -44,7 +44,7 @@ const MIN_CLAIMED_SLOWNESS = 0.85;
 /** The `owedTurns` that offset one request in flight. More than in `TwoChoices`, because reports cover all clients. */
 const TURNS_PER_REQUEST = 20;
 
-/** A default report. Using `?.` instead would make V8 allocate each number that is read. */
+/** The report used for endpoints without one. Using `?.` instead would make V8 allocate each number that is read. */
 const NO_REPORT: LoadReport = { inFlight: 0, idleMs: 0, errorRate: 0 };
 
 /** The fixed-point scale of costs. Costs are integers, because V8 allocates 16 bytes to return any other number. */
@@ -62,7 +62,7 @@ export class ReportPool {
   /** A plain mean. With logarithms, endpoints that claim to be very fast would make honest endpoints seem slow. */
   readonly #usualIdleMs = new Mean();
   readonly #usualLoadPerWeight = new Mean();
-  /** Rises slowly, so that traffic leaves a failing endpoint before its error rate becomes the baseline. */
+  /** The typical error rate. It rises slowly, so that traffic leaves a failing endpoint before its errors seem normal. */
   readonly #usualErrorRate = new Mean(0, REPORTS);
   #maxAgeMs = MAX_AGE_MS;
   /** The time of the current pick. */
@@ -101,7 +101,7 @@ export class ReportPool {
     }
   }
 
-  /** Whether the reports are informative enough to find a better endpoint than `holder`, whose turn it is. */
+  /** Whether the load reports can identify a better endpoint than `holder`, the endpoint whose turn it is. */
   canAdvise(holder: EndpointLoad, nowMs: number): boolean {
     this.#nowMs = nowMs;
     for (let oldest = this.#loads[0]; oldest !== undefined; oldest = this.#loads[0]) {
@@ -113,7 +113,7 @@ export class ReportPool {
     return ((holder.report ?? NO_REPORT).inFlight + 1) * holder.reportedCost >= STRIKING_COST;
   }
 
-  /** @returns the least loaded endpoint of similar weight, or `holder` (whose turn it is) if probably as good */
+  /** Returns the least loaded endpoint of similar weight, or `holder` (whose turn it is) if that is probably as good. */
   take(holder: EndpointLoad, random: Random): EndpointLoad {
     const countsOwed = getsLostTurnsBack(holder);
     const own = this.#loads.indexOf(holder);
@@ -148,7 +148,7 @@ export class ReportPool {
     const requests = Math.max(reported < 1 ? 0 : reported, load.inFlight) + 1;
     const stillFails = load.isFailing && this.#nowMs - load.reportedAtMs <= MAX_AGE_OF_ALL_MS;
     const each = hasReport || stillFails ? load.reportedCost : 1;
-    // This client's own measurements correct for an endpoint that falsely claims to be idle.
+    // Also uses this client's own measurements, in case an endpoint falsely claims to be idle.
     const cost = (requests * each) / (load.reliability * Math.min(1, load.speed));
     // Rounds `owedTurns` toward 0 in steps of half a request, so that a small value does not break a tie.
     const owed = countsOwed ? Math.trunc((2 * load.owedTurns) / TURNS_PER_REQUEST) / 2 : 0;

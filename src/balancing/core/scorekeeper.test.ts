@@ -37,7 +37,7 @@ test.each<Result>([
   expect(first.isFailing).toBe(false);
 });
 
-test("a slow first response costs at most three quarters of the weight, and barely boosts other endpoints", () => {
+test("an endpoint keeps at least a quarter of its weight after a slow first response", () => {
   const { first, second, rounds } = aPair();
   rounds(1, () => ["success", 2_000]);
   rounds(20, () => undefined);

@@ -49,7 +49,7 @@ export class Scorekeeper {
   #candidates: readonly EndpointLoad[] = [];
   #meanWeight = 1;
   #visited = 0;
-  /** Averages over the candidates, not over requests, which an endpoint that fails fast would dominate. */
+  /** Averages over endpoints. An average over requests would be dominated by an endpoint that fails fast. */
   readonly #usualLogTime = new Mean();
   readonly #usualErrors = new Mean();
   /** The variance of an endpoint's log response times. Starts high, since few responses cannot prove a low variance. */

@@ -12,7 +12,7 @@ test("idleMs estimates the request duration without concurrency, even on a busy 
   expect(served.report(2_000).idleMs).toBeCloseTo(10, 5);
 });
 
-test("the reported inFlight blends the current count with its recent average", () => {
+test("a load report blends the current number of requests in flight with the recent average", () => {
   const served = new ServerLoadMeter(0);
   const requests = [served.begin(0), served.begin(0), served.begin(0), served.begin(0)];
   expect(served.report(10_000).inFlight).toBeCloseTo(4, 5);
@@ -21,7 +21,7 @@ test("the reported inFlight blends the current count with its recent average", (
   expect(served.report(20_000).inFlight).toBeCloseTo(0, 5);
 });
 
-test("failures raise the error rate but do not affect idleMs, and cancelled requests affect neither", () => {
+test("failed requests raise the reported error rate, but not the idle response time", () => {
   const served = new ServerLoadMeter(0);
   for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "failure", i + 1);

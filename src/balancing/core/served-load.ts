@@ -13,7 +13,7 @@ const RESPONSES = 30;
 const RECENT_SHARE = 0.25;
 const RECENT_MS = 100;
 
-/** Rates are measured over one to two times this window. */
+/** Rates are measured over a period of between one and two of these windows. */
 const RATE_WINDOW_MS = 5_000;
 
 /** The minimum period for a rate, so that one request in the first millisecond does not count as 1,000 per second. */
@@ -38,7 +38,7 @@ interface Totals {
 export class ServerLoadMeter {
   #inFlight = 0;
   #recentInFlight = 0;
-  /** The time integral of the requests in flight. Its growth during a request gives the mean concurrency. */
+  /** The number of requests in flight, integrated over time. Its growth during a request gives the mean concurrency. */
   #load = 0;
   #changedAtMs: number;
   readonly #logIdleMs = new LogTimeMean();

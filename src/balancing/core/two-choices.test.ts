@@ -58,7 +58,7 @@ test("a low-weight endpoint takes over from a high-weight endpoint that fails or
   expect(shareOf({}, { inFlight: 100, unanswered: 100 }, [5, 95])).toBe(1);
 });
 
-test("when an idle endpoint takes a busy endpoint's turn, the start of the request updates both owedTurns", () => {
+test("the balancer records when an idle endpoint takes a request in place of a busy endpoint", () => {
   const loads = loadsWithWeights(100, 100);
   const [busy, idle] = loads as [EndpointLoad, EndpointLoad];
   busy.inFlight = 5;

@@ -10,9 +10,9 @@ import { isOfSimilarWeight, weightOf, weightsOf, withoutZeroWeights } from "./we
 const PARTS = 65_536;
 
 /**
- * Weighted round robin in which a random challenger takes the turn if it is less loaded or scores better. Equal
- * endpoints win as many turns as they lose, so shares follow the weights. Unlike picking the global minimum, this does
- * not stampede one idle endpoint.
+ * Weighted round robin in which a second, random endpoint takes the request if it is less loaded or scores better.
+ * Equal endpoints gain as many requests as they lose, so shares follow the weights. Always picking the least loaded
+ * endpoint would instead flood one idle endpoint.
  * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001.
  */
 export class TwoChoices implements Policy {
@@ -62,14 +62,14 @@ export class TwoChoices implements Policy {
     const unit = Math.min(weightOf(holder), weightOf(challenger));
     const holderPart = unit / weightOf(holder);
     const challengerPart = unit / weightOf(challenger);
-    // Reuse one random number for three decisions. V8 would not inline more calls, and would allocate their results.
+    // One random number serves three decisions, because V8 would not inline further calls and would allocate results.
     const draw = random();
     const rounding = draw * PARTS - Math.floor(draw * PARTS);
     const held = Math.floor(holder.inFlight * holderPart + rounding);
     const offered = Math.floor(challenger.inFlight * challengerPart + rounding);
     let quality = holder.reliability / challenger.reliability;
     if (this.#usesSpeed) {
-      // Use the noisier `likelySpeed` only between similar weights, where its errors cancel out.
+      // `likelySpeed` is noisier than `speed`, so it is used only between similar weights, where its errors cancel out.
       const isEqual = isOfSimilarWeight(holder, challenger);
       quality *= isEqual
         ? holder.likelySpeed / challenger.likelySpeed
@@ -77,7 +77,7 @@ export class TwoChoices implements Policy {
     }
     if ((offered + 1) * quality > held + 1) return holder;
 
-    // Corrects a bias: the two endpoints are not equally likely to be drawn as challenger (Metropolis-Hastings).
+    // Metropolis-Hastings correction: a low-weight endpoint challenges a high-weight one more often than vice versa.
     const total = this.#totalWeight;
     const chance = Math.min(1, (total - weightOf(holder)) / (total - weightOf(challenger)));
     const weightLost = (1 - quality) * chance;

@@ -18,14 +18,14 @@ export interface ServiceCandidatesView {
   loadOf(id: string): EndpointLoad | undefined;
 }
 
-/** @returns why the connections to an endpoint (even an unlisted one) should be closed now; `""` to keep them. */
+/** Returns why an endpoint's connections should be closed now, or `""` to keep them. The endpoint may be unlisted. */
 export function reasonToCloseConnections(
   load: EndpointLoad,
   service: ServiceCandidatesView,
   occasions: readonly CloseOccasion[],
 ): string {
   const listed = service.loadOf(load.endpoint.id);
-  // After an agent takeover, a server has a new registration. Its state also applies to the old registration.
+  // After an agent takeover, the same server has a new registration, whose state also applies to the old one.
   const now =
     listed !== undefined && isSameServer(listed.endpoint, load.endpoint) ? listed : undefined;
   if (occasions.includes("unhealthy")) {

@@ -55,7 +55,7 @@ export class WeightedRoundRobin implements Policy {
     return this.#candidates[this.next(random)];
   }
 
-  /** Advances to the next turn, and returns its index among the candidates that `withoutZeroWeights` keeps. */
+  /** Advances to the next endpoint, and returns its index among the candidates that `withoutZeroWeights` keeps. */
   next(random: Random): number {
     if (this.#candidates.length < 2) return 0;
     if (this.#phase === undefined) this.#start(random());

@@ -17,7 +17,7 @@ export function weightsOf(candidates: readonly EndpointLoad[]): Float64Array<Arr
   return new Float64Array(candidates.map(weightOf));
 }
 
-/** Weights within this factor are treated as equal. Shares then stay well within 20 % of their targets. */
+/** Weights within this factor count as equal. Traffic shares then stay well within 20 % of their targets. */
 const SIMILAR = 1.15;
 
 export function isOfSimilarWeight(a: EndpointLoad, b: EndpointLoad): boolean {

@@ -12,19 +12,19 @@ const MORE_REQUESTS = 0.25;
 /** The weight of a new report in the moving average of the local or remote load. */
 const NEW_SHARE = 0.1;
 
-/** After more requests than this without a report, the local zone's load counts as unknown. */
+/** After more than this many requests without a load report, the local zone's load counts as unknown. */
 const MAX_UNREPORTED = 8;
 
 /** Caps the count of missing reports, so that zone preference resumes soon after reports return. */
 const MOST_UNREPORTED = 64;
 
-/** How many missing reports one report offsets. 1.25 tolerates a fifth of the reports being missing. */
+/** Each received load report cancels this many missing reports. 1.25 tolerates that a fifth of them are missing. */
 const REPORT_MAKES_UP_FOR = 1.25;
 
 /** After this many consecutive local requests, one request may leave the zone to sample the remote load. */
 const MAX_IN_A_ROW = 64;
 
-/** A floor on the success rate. Without it, a zone would be avoided for minutes after a total failure. */
+/** The lower bound of the success rate. Without it, a zone would be avoided for minutes after a total failure. */
 const MIN_SUCCESSES = 0.3;
 
 /**
@@ -38,14 +38,14 @@ export class ZoneAware implements Policy {
   readonly #all: Policy;
   /** Whether there are endpoints both inside and outside the agent's zone. */
   #hasChoice = false;
-  /** Average loads per weight; 0 before the first report. */
+  /** The average load per unit of weight, in this zone and in other zones; 0 before the first report. */
   #ownLoad = 0;
   #otherLoad = 0;
   #moreLoad = 0;
   #unreported = 0;
   #inARow = 0;
 
-  /** @param newPolicy creates a policy that uses reports; all of them must share the state that `ended` updates */
+  /** @param newPolicy creates a policy that uses load reports; these policies must share the state that `ended` updates */
   constructor(locality: Locality, newPolicy: () => Policy) {
     this.#locality = locality;
     this.#own = newPolicy();

@@ -1,6 +1,6 @@
 /**
- * How long to wait before repairing a difference that no source change explains. Another mirror may be more current,
- * and a disconnected mirror needs up to 25 s to notice. Instances also get time to re-register with a restarted
+ * The delay before repairing a difference that no source change caused. Another mirror may be more current, and a
+ * mirror needs up to 25 s to notice that it is disconnected. Instances also get time to register again with a restarted
  * registry.
  */
 const PATIENCE_MS = 30_000;
@@ -29,7 +29,7 @@ interface Difference {
   readonly former?: string | undefined;
   /** Whether a repair was attempted and has not taken effect yet. */
   readonly isTried?: boolean;
-  /** Until this time, an outdated write or removal may still take effect, so the entry is still checked. */
+  /** Until this time, the entry is still checked, because an outdated write or removal may yet take effect. */
   readonly overtakenUntilMs?: number | undefined;
 }
 
@@ -87,9 +87,9 @@ export class OneWayMirror {
   }
 
   /**
-   * @param present the target's entries that come from this source, whichever mirror wrote them
-   * @param limit the maximum number of steps; the rest follow in the next call, removals last
-   * @param scope `known` skips the search for new differences, so its cost is independent of the list's length
+   * @param present the target's entries that any mirror has copied from this source
+   * @param limit the maximum number of writes and removals; writes come first, and the rest follow in the next call
+   * @param scope `known` compares only entries known to differ, so that the cost does not depend on the list's length
    */
   steps(
     present: EntriesByName,

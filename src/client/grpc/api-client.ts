@@ -10,13 +10,13 @@ import { type ChannelAccess, PLAIN_ACCESS } from "../../shared/grpc/client/chann
 import { systemClock } from "../../shared/timing/system-clock.ts";
 
 const CHANNEL: ClientOptions = {
-  // A command reports a failure immediately, and the user decides whether to retry.
+  // No retries: a command reports a failure immediately, and the user decides whether to retry.
   "grpc.enable_retries": 0,
   // A page of instances, or a batch of previous resource specs, can exceed grpc-js's default limit of 4 MiB.
   "grpc.max_receive_message_length": 64 * 1024 * 1024,
 };
 
-/** Connects with the first call. @param address `host:port` */
+/** Creates an API client that connects on its first call. @param address `host:port` */
 export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS): ControlPlaneApi {
   const client = new Client(address, access.credentials(), CHANNEL);
   const plain = createUnaryCaller(client, address, access);

@@ -27,7 +27,7 @@ import type { AgentHello, WatchListener, WatchSource, WatchStream } from "../wat
 /** The heartbeat interval if the server specifies none. Matches the server's default. */
 const DEFAULT_HEARTBEAT_MS = 10_000;
 
-/** @param access is read for each stream, so certificates and tokens can change */
+/** @param access the credentials; read for each stream, so that certificates and tokens can change */
 export function grpcWatchSource(access: ChannelAccess = PLAIN_ACCESS): WatchSource {
   return {
     open: (destination, hello, listener) => openWatch(access, destination, hello, listener),

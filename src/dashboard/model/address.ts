@@ -15,7 +15,7 @@ export function parseAddress(hash: string): ViewAddress {
   };
 }
 
-/** Omits query parameters with an empty value. */
+/** Builds the URL fragment of a view, omitting query parameters with an empty value. */
 export function addressOf(path: readonly string[], query: Record<string, string> = {}): string {
   const given = Object.entries(query).filter(([, value]) => value !== "");
   const search = given.length === 0 ? "" : `?${new URLSearchParams(given)}`;

@@ -8,7 +8,7 @@ function anAgent(id: string, state: "synced" | "stale" | "held" | "nacked" | "di
   return { ...text, ...stats, isDataPlane: true, state, locality, version: 1 };
 }
 
-test("agents with problems are sorted first, and each has a reason", () => {
+test("the dashboard lists agents with problems first, each with the reason", () => {
   const states = ["synced", "disconnected", "held", "stale", "nacked", "synced"] as const;
   const agents = states.map((state, i) => anAgent(String(9 - i), state));
   const said = sortedAgents(agents).map((agent) => `${agent.id} ${agentState(agent).why}`);

@@ -3,7 +3,7 @@ import { commandFor } from "./command-line.ts";
 
 const orders = { namespace: "default", service: "orders", instance: "a-1", registration: "r" };
 
-test("a command omits the default namespace and the default server", () => {
+test("a command shown in the dashboard omits the default namespace and the default server", () => {
   expect(commandFor({ verb: "drain", ...orders }, "127.0.0.1:7400")).toBe("weir drain orders a-1");
   const elsewhere = { ...orders, namespace: "shop" };
   expect(commandFor({ verb: "evict", ...elsewhere }, "10.0.0.7:7400")).toBe(

@@ -47,7 +47,7 @@ export function commandFor(change: OperatorChange, server: string): string {
   return `echo ${policy} | weir policy apply -f /dev/stdin${at}`;
 }
 
-/** Registered names are untrusted input. */
+/** Quotes text for a shell, because registered names are untrusted input. */
 function shellQuote(text: string): string {
   return /^[\w.:/@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

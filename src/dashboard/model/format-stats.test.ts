@@ -8,7 +8,7 @@ import {
   NO_VALUE,
 } from "./format-stats.ts";
 
-test("a rate has at least three digits, and a missing rate is a dash", () => {
+test("a rate is shown with at least three digits, and a missing rate as a dash", () => {
   expect([undefined, 0, 0.2, 9.876, 12.34, 1234.5].map(formatRate)).toEqual([
     ...[NO_VALUE, "0", "0.20", "9.88", "12.3", "1,235"],
   ]);
@@ -28,7 +28,7 @@ test("a small failure percentage is rounded up, so it is never shown as 0", () =
   expect(formatFailures({ failedShare: 0.5 })).toBe("50 % fail");
 });
 
-test("a missing latency is a dash, and large latencies and counts have no decimals", () => {
+test("a missing latency is shown as a dash, and a large latency without decimals", () => {
   expect([null, undefined, 0.4, 12.3, 4_321].map(formatLatency)).toEqual([
     ...[NO_VALUE, NO_VALUE, "0.4", "12", "4,321"],
   ]);

@@ -27,7 +27,7 @@ const services = [
   aService("loop", "default/loop", "default/cart"),
 ];
 
-test("the map omits idle services, and a focus keeps only a service and its neighbours", () => {
+test("the call map omits idle services, and shows only a focused service's neighbours", () => {
   expect(callGraph(services, "").keys).toEqual([
     ...[OTHER_CLIENTS, "default/cart", "default/loop", "default/orders", "default/web"],
   ]);
@@ -64,7 +64,7 @@ test.each([
   ],
   ["300 services", callGraph(many, "")],
   ["their namespaces", groupByNamespace(callGraph(many, ""), "")],
-])("callers are to the left of their callees, and no two boxes overlap: %s", (_, graph) => {
+])("the call map places callers left of their callees, without overlaps: %s", (_, graph) => {
   const { nodes, lines, width, height } = layOutGraph(graph);
   for (const { from, to } of graph.edges) {
     if (from === to) continue;

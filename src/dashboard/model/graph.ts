@@ -52,7 +52,7 @@ export function namespaceOf(key: string): string {
   return key.slice(0, Math.max(0, key.indexOf("/")));
 }
 
-/** A map with more services does not fit on a screen. */
+/** Above this number of services, the map is grouped by namespace so that it fits on a screen. */
 const MAX_UNGROUPED = 40;
 
 export function needsGroups({ keys }: CallGraph): boolean {

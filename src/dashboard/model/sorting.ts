@@ -20,7 +20,7 @@ export function sortedBy<Row>(
   });
 }
 
-/** `undefined` if there are no requests. */
+/** Returns the share of successful requests; `undefined` if there are no requests. */
 export function successShare({
   perSecond = 0,
   failedShare = 0,

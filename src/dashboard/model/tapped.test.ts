@@ -16,7 +16,7 @@ test("a tap keeps the latest 200 requests, newest first", () => {
   expect(withTapBatch(two, poll(...Array(199).fill("/")), 1_000).rows.at(-1)?.path).toBe("/3");
 });
 
-test("a tap records missed requests after a pause in polling or an unreachable agent", () => {
+test("the tap view notes that requests may be missing after polling paused or an agent was unreachable", () => {
   expect(withTapBatch(withTapBatch(EMPTY_TAP, poll(), 0), poll(), 6_000).missedUntilMs).toBe(6_000);
   const gaps = [{ agentId: "b", replicaId: "r", message: "agent b does not answer" }];
   const during = withTapBatch(EMPTY_TAP, { ...poll(), gaps }, 0);

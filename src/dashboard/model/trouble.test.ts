@@ -53,7 +53,7 @@ test("the displayed state of an instance includes its reason", () => {
   expect(said({ state: "suspect" })).toMatch(/^Suspect: no heartbeat for 15 s/);
 });
 
-test("a service with an alarm has a problem, even if its statistics are healthy", () => {
+test("the dashboard shows a problem for a service with an alarm, even if its statistics look healthy", () => {
   const text = { what: "", why: "", fix: "", startedAtMs: 0 };
   const alarm = { rule: "service-slow", severity: "warning", subject: "orders", ...text } as const;
   const marked = withAlarms([aService({}), aService({ namespace: "shop" })], [alarm]);

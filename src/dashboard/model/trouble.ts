@@ -8,7 +8,7 @@ export type StateText = { readonly urgency: Urgency; readonly word: string; read
 
 const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
 
-/** The failure share from which a service is shown with an error instead of a warning. */
+/** At or above this share of failed requests, a service is shown with an error instead of a warning. */
 const MANY_FAIL = 0.05;
 const SOME_FAIL = 0.01;
 

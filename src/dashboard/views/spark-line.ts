@@ -12,7 +12,7 @@ const STEP = 2;
 const GROUND = 18;
 const HEIGHT = 22;
 
-/** The failure share from which a minute is marked as failing. */
+/** A minute is marked as failing if at least this share of its requests failed. */
 const SOME_FAIL = 0.01;
 
 /** Draws the last hour's request rate as one bar per minute, with the newest on the right. */

@@ -75,7 +75,7 @@ export function TapView({ namespace, name, query }: TapViewProps) {
   ];
 }
 
-/** Changing the filter clears the list. */
+/** Polls a tap and collects its requests. Changing the filter clears the list. */
 function useTap(filter: string, isPaused: boolean) {
   const empty = useMemo(
     () => ({ filter, tapped: EMPTY_TAP, problem: undefined as string | undefined }),

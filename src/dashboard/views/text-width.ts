@@ -4,7 +4,7 @@ const canvas = document.createElement("canvas").getContext("2d");
 
 let family = "";
 
-/** In pixels. `font` is a CSS weight and size, such as `600 14px`. */
+/** Measures text in pixels. `font` is a CSS weight and size, such as `600 14px`. */
 export function textWidth(text: string, font: string): number {
   if (canvas === null) return text.length * 10;
   family ||= getComputedStyle(document.body).fontFamily;
