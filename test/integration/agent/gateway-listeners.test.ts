@@ -77,7 +77,7 @@ test("each gateway port uses its own Route, whose backends can be named ports or
   expect(head["grpc-status"]).toBe("12");
 });
 
-test("a gateway without an identity uses its Route's name as the caller name, and is listed as a gateway", async () => {
+test("a gateway without an identity identifies itself by its Route's name", async () => {
   const mesh = await aJoinedMesh();
   await mesh.apply("Route", { rules: [{ backends: [{ service: "orders" }] }] }, { name: "edge" });
   await mesh.beside(undefined, (await aServer((_, response) => void response.end())).port);

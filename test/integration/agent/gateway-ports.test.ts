@@ -70,7 +70,7 @@ test("a gateway serves the RSA or ECDSA certificate that the client supports, an
   expect(await shown("example.org", { sigalgs: `${RSA.sigalgs}:${ECDSA.sigalgs}` })).toBe("other");
 });
 
-test("expired or unusable certificates do not affect other sites, are reported, and can be repaired [full]", async () => {
+test("a gateway keeps serving other sites while one certificate is expired or unusable [full]", async () => {
   const issue = anIssuer();
   const [missing, late] = [join(scratchFolder(), "late.crt"), issue("late", "late.example.com")];
   const old = issue("old", "old.example.org", { days: -1 });
@@ -114,7 +114,7 @@ test("a reload adds and removes certificates, and changes nothing if a new certi
 });
 
 test.runIf(IS_LINUX)(
-  "all workers serve saved certificates while the ACME server is down, and certificates added by a reload [full]",
+  "all gateway workers serve saved certificates while the ACME server is down [full]",
   async () => {
     const [issue, stateDir] = [anIssuer(), scratchFolder()];
     const directory = `http://127.0.0.1:${await freePort()}/directory`;

@@ -134,7 +134,7 @@ test("a gateway exposes only the rules of its Route, and its errors reveal no in
   );
 });
 
-test("a gateway redirects HTTP to HTTPS, except for ACME and requests that a trusted proxy received over HTTPS", async () => {
+test("a gateway redirects HTTP to HTTPS, except for ACME challenges and requests already secured by a trusted proxy", async () => {
   const direct = await aGateway();
   const headers = { "x-forwarded-proto": "https", "x-forwarded-for": "192.0.2.1" };
   expect(await direct.plain({ path: "/api?a=1", headers })).toMatchObject({
@@ -179,7 +179,7 @@ test("a gateway disconnects slow and idle clients", async () => {
 });
 
 test.runIf(IS_LINUX)(
-  "a gateway with two workers applies its routes on every connection, and never acts as a mesh proxy",
+  "both workers of a gateway apply the gateway's routes",
   async () => {
     const { plain } = await aGateway({ workers: 2, redirect: false });
     for (let i = 0; i < 20; i++) {
@@ -190,7 +190,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("weir gateway reports missing flags, and starts but is not ready without its Route", async () => {
+test("weir gateway is not ready until its Route exists", async () => {
   const terminal = aTerminal();
   const { exit, err } = await terminal.run("gateway --https 127.0.0.1:0");
   expect(exit).not.toBe(0);

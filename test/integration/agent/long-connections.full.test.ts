@@ -45,7 +45,7 @@ async function session(address: string | undefined) {
   return { name: String((await once(socket, "data"))[0]), closed };
 }
 
-test("a database's clients follow a failover, and return to the master", async () => {
+test("database connections move to the standby when the primary fails, and back when it recovers", async () => {
   const { address, register } = await aRegistry();
   const master = await startTcpService((socket) => socket.pipe(socket).write("master"));
   const standby = await startTcpService((socket) => socket.pipe(socket).write("standby"));
@@ -67,7 +67,7 @@ services: [{ name: db, closeConnectionsOn: [unhealthy, failback] }]`,
   await waitUntil("the standby has no connection", () => standby.sockets.size === 0);
 });
 
-test("an eviction closes WebSockets and streams in the agent and the library, but lets a plain request finish", async () => {
+test("evicting an instance closes its WebSockets and streams, but lets a plain request finish", async () => {
   const { address, register, evict } = await aRegistry();
   const held: ServerResponse[] = [];
   const { server, port } = await aServer((request, response) => {
@@ -112,7 +112,7 @@ test("an eviction closes WebSockets and streams in the agent and the library, bu
   await waitUntil("the instance has no WebSocket", () => sockets.clients.size === 0);
 });
 
-test("an agent that missed an eviction learns of it from its next snapshot", async () => {
+test("an agent that missed an eviction learns of it from its next endpoint snapshot", async () => {
   const plane = aControlPlane(new FakeClock());
   for (const id of ["a", "b"])
     plane.replica.register(aRegisterInput({ id, registrationId: id as never }));

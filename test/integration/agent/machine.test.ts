@@ -74,7 +74,7 @@ async function aMachine(programs: object[], common = {}) {
   };
 }
 
-test("each program has its own identity, access rules and metrics, even after a restart without a control plane", async () => {
+test("each program on a machine agent has its own identity, access rules and metrics", async () => {
   const [web, orders] = [await anEntry("web"), await anEntry("orders")];
   const local = { listen: at(await freePort()) };
   const machine = await aMachine([web, { ...orders, upstream: [`web=${local.listen}`] }]);
@@ -159,7 +159,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("a program whose port is in use starts when the port is free, and does not block other programs [full]", async () => {
+test("a program whose port is in use does not keep a machine's other programs from starting [full]", async () => {
   const holder = await aServer(() => undefined);
   const [web, orders] = [await anEntry("web"), { service: "orders", listen: at(holder.port) }];
   const machine = await aMachine([orders, web]);
@@ -180,7 +180,7 @@ test("a program whose port is in use starts when the port is free, and does not 
   expect(await call(orders, "web.weir")).toBe("web for orders");
 });
 
-test("one reload moves a port from one program to another, and the port uses the new program's identity [full]", async () => {
+test("a port that a reload moves to another program uses that program's identity [full]", async () => {
   const [web, orders] = [await anEntry("web"), await anEntry("orders")];
   const [first, second, third] = [web.listen, orders.listen, at(await freePort())];
   const machine = await aMachine([web, orders], { insecure: true });
@@ -219,7 +219,7 @@ test("one reload moves a port from one program to another, and the port uses the
   expect(await machine.page("/metrics")).toContain("programs_reload_applied 0\n");
 });
 
-test("an open TCP connection of a removed program delays no other change, and closes after closeTimeout [full]", async () => {
+test("an open TCP connection of a removed program does not delay later reloads [full]", async () => {
   const [web, orders] = [await anEntry("web"), await anEntry("orders")];
   const [port, localPort] = [await freePort(), await freePort()];
   const echo = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
@@ -242,7 +242,7 @@ test("an open TCP connection of a removed program delays no other change, and cl
   await waitUntil(async () => expect(await call(web, "web.weir")).toBe("web for web"));
   socket.write("b");
   await waitUntil(() => expect(heard).toBe("ab"));
-  // The deadline must stay below the default closeTimeout of 20 s.
+  // Wait less than the default closeTimeout of 20 s, to prove that the configured 8 s applies.
   await waitUntil(() => expect(socket.destroyed).toBe(true), { timeoutMs: 15_000 });
   expect(await call(web, "web.weir")).toBe("web for web");
 });

@@ -89,7 +89,7 @@ test("after a reload to a program that never starts, the agent can still drain t
   await left;
 });
 
-test("a reload can change the service of a port bound by host name, and rejects two listeners on one port", async () => {
+test("a reload can point a listener on localhost at another service", async () => {
   const port = await freePort();
   const tcp = (service: string) => ({ tcp: [{ listen: `localhost:${port}`, service }] });
   const { reload } = await aReloadedAgent(tcp("a"));
@@ -114,7 +114,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("a connection that arrives before a listener starts serving keeps its data and its half-close", async () => {
+test("a connection that arrives before a listener is ready loses no data", async () => {
   const committed = Promise.withResolvers<void>();
   const options = { name: "test", flag: "", serveAfter: committed.promise };
   const listener = await listen("127.0.0.1:0", options, (socket) => {
@@ -182,7 +182,7 @@ test("the same agent gets the default port after a restart, whichever agent star
   expect(await ownerAfter("cart", "web")).toBe("web");
 });
 
-test("a reload applies traces, the locality and the pool limits", async () => {
+test("an agent reload applies new trace, locality and pool settings", async () => {
   const instances = [{ service: "app", id: "app", port: await aProgram("first") }];
   const { agent, reload, call } = await aReloadedAgent({ instances });
   const collector = await aCollector();

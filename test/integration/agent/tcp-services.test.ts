@@ -90,7 +90,7 @@ test.runIf(IS_LINUX).each([
     (at: string) => ({ upstream: [`orders=${at}/tcp`], workers: 2 }),
   ],
 ])(
-  "a port accepts connections only while its service has an instance, and stays reserved: %s [full]",
+  "a TCP upstream's port refuses connections while the service has no instance: %s [full]",
   async (_, declare) => {
     const [mesh, port] = [await aJoinedMesh(), await freePort()];
     const text = settings(declare(`127.0.0.1:${port}`));
@@ -142,7 +142,7 @@ test.each([
   ["sourceAddress: 192.0.2.1", "is not an address of this machine"],
   ["sourceAddress: '::1'", "cannot reach the application at 127.0.0.1"],
   ["sourceAddress: 0.0.0.0", "is not an IP address of this machine"],
-])("an instance with %s is rejected [full]", async (more, message) => {
+])("an agent rejects the instance settings %s [full]", async (more, message) => {
   await expect((await aJoinedMesh()).beside(orders, 1, more)).rejects.toThrow(message);
 });
 
@@ -151,7 +151,7 @@ test.each([
   ["db:=127.0.0.1:1", "the name of a port"],
   ["db@=127.0.0.1:1", "an instance id"],
   ["db:5432/udp", "is no upstream"],
-])("the upstream %s is rejected", (upstream, message) => {
+])("an agent rejects the invalid upstream setting %s", (upstream, message) => {
   expect(() => agentConfigFrom({ flags: { upstream }, env: {} })).toThrow(message);
 });
 
@@ -180,7 +180,7 @@ test("the agent relays all bytes of a transfer that ends on a TLS record boundar
   expect(await Promise.all(echoed)).toEqual([true, true, true, true]);
 });
 
-test("a failback keeps connections that are pinned to the standby, and counts no failure [full]", async () => {
+test("when the primary returns, connections that named the standby instance stay open [full]", async () => {
   const mesh = await aJoinedMesh();
   const [primary, standby] = [await startTcpService(echoSocket), await startTcpService(echoSocket)];
   const [any, only] = [await freePort(), await freePort()];

@@ -84,7 +84,7 @@ test("a client that waits for a server greeting receives it, even if the service
   expect(String(await readUntilEnd(connect(port, "127.0.0.1")))).toBe("hello");
 });
 
-test("an upstream resets a client that waits for a server greeting while the service has no instance [full]", async () => {
+test("an agent resets a TCP connection to an upstream service that has no instance [full]", async () => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);
@@ -109,7 +109,7 @@ test.each([
 );
 
 test.runIf(IS_LINUX)(
-  "an agent without a command writes a hosts file, and two agents have different addresses [full]",
+  "each agent writes a hosts file that maps its upstreams to the agent's own address [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     const addresses = [];
@@ -127,7 +127,7 @@ test.runIf(IS_LINUX)(
 );
 
 test.skipIf(!hasOwnHosts)(
-  "a command reaches upstreams at their original addresses with any client, and keeps its environment [full]",
+  "a command run by an agent reaches upstreams by host name and port, without proxy settings [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     await greeter(controlPlane);
@@ -142,7 +142,7 @@ test.skipIf(!hasOwnHosts)(
 );
 
 test.skipIf(!hasOwnHosts)(
-  "a call to an upstream on the program's own port uses the proxy or fails, and never reaches the program [full]",
+  "a program that calls an upstream on its own port number never reaches itself [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     const script = `${RAW}
@@ -193,7 +193,7 @@ const canBeUser = spawnSync("unshare", [...AS_USER, "ip", "link", "set", "lo", "
 test.skipIf(!canBeUser).each([
   [8080, /^listens; db is 127\./m],
   [80, /could not listen on port 80.*extra_hosts.*^listens$/ms],
-])("an ordinary user's program with upstreams can listen on port %i [full]", (port, output) => {
+])("an agent without root rights lets its program listen on port %i despite having upstreams [full]", (port, output) => {
   const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
   const program = `net.createServer().listen(${port}, () => {
     const [, address] = /^(\\S+) .* db$/m.exec(fs.readFileSync("/etc/hosts", "utf8")) ?? [];
@@ -247,7 +247,7 @@ test.skipIf(!hasNftables)(
 );
 
 test.skipIf(!hasNftables)(
-  "a reload keeps a removed instance's port closed until its drain ends [full]",
+  "after a reload removes an instance, the firewall still protects its port until the drain ends [full]",
   () => {
     const script = `ip link set lo up
     settings() { echo "{ capture: true, instances: [{ service: web, port: $1 }] }" >agent.yaml; }
@@ -265,7 +265,7 @@ test.skipIf(!hasNftables)(
 );
 
 test.skipIf(!hasNftables)(
-  "an agent reports an nftables table that another agent left behind [full]",
+  "an agent reports a leftover nftables table that blocks its upstream [full]",
   () => {
     const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
     const script = `ip link set lo up

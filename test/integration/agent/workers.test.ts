@@ -44,7 +44,7 @@ async function twoWorkers(controlPlane: string, more: string[] = []) {
   return { agent, config, listen, page, metric, worker, answers };
 }
 
-test("metrics, traffic, tap and a reload cover both worker processes, which appear as one agent", async () => {
+test("an agent with two worker processes appears as one agent in metrics, traffic and taps", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { agent, config, page, metric, answers } = await twoWorkers(mesh.address);
@@ -144,7 +144,7 @@ test("a dead worker is replaced even without a control plane, and no counter dec
   await waitUntil("the worker ends with its primary", hasEnded);
 }, 180_000);
 
-test("a worker calls with the agent's identity [full]", async () => {
+test("a worker process sends requests with its agent's identity [full]", async () => {
   const cluster = await startSecureCluster();
   const { port } = await aServer(({ headers }, response) =>
     response.end(String(headers["x-weir-caller"])),

@@ -44,7 +44,7 @@ async function explainAsJson(...args: readonly string[]): Promise<ServiceExplana
   return JSON.parse(out);
 }
 
-test("weir explain shows live statistics from an agent, and a new agent's choices from a control plane", async () => {
+test("weir explain shows an agent's live statistics, or the control plane's prediction", async () => {
   await anInstance("good");
   await registerEndpoint(controlPlane.address, "dead", await freePort());
   const agent = await anAgent(controlPlane.address, "subscribe: [orders]");
@@ -103,7 +103,7 @@ test("weir explain --client shows the endpoint that requests with that key reach
   }
 });
 
-test("weir explain shows that an endpoint without the configured port is picked, and why its requests fail [full]", async () => {
+test("weir explain reports that an endpoint lacks the configured port [full]", async () => {
   await anInstance("a");
   const agent = await anAgent(
     controlPlane.address,

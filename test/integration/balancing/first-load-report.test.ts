@@ -75,7 +75,7 @@ describe.each<[string, (fails: boolean) => Promise<number>, (port: number) => Pr
     { what: "success", fails: false },
     { what: "failure", fails: true },
   ])(
-    "an instance's first load report includes the $what of the request that it answers",
+    "an instance's first load report already counts the $what of the first request",
     async ({ fails }) => {
       const { rpsFractional, eps } = await ask(await start(fails));
       expect(rpsFractional).toBeGreaterThan(0);

@@ -69,7 +69,7 @@ test("an agent requests no load reports for a policy that does not use them", as
 test.each([
   { zone: "", before: "go anywhere", least: 0 },
   { zone: "a", before: "stay in their zone", least: 90 },
-])("requests $before, but avoid an instance that other clients keep busy", async ({ zone, least }) => {
+])("requests normally $before, but avoid an instance that other clients keep busy", async ({ zone, least }) => {
   const waiting: (() => void)[] = [];
   const counts = [0, 0, 0];
   const ports = await Promise.all(

@@ -96,7 +96,7 @@ describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) =
     }
   });
 
-  test("the agent sets the cookie that older agents share between services, and follows their changes to it [full]", async () => {
+  test("an agent also sets and honours the session cookie format of older agents [full]", async () => {
     const { jar, visit, reached } = await aBrowser();
     const first = await visit("shop");
     expect(jar.get("home")).toBe(tokenOf(first));

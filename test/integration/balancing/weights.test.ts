@@ -23,7 +23,7 @@ function aFile(document: object): string {
   return path;
 }
 
-test("an operator's weight reaches the library, DNS and Consul, and survives restarts", async () => {
+test("a weight set by an operator reaches library, DNS and Consul clients", async () => {
   const stateDir = scratchFolder();
   const first = await aControlPlaneServer({ stateDir, dns: "127.0.0.1:0", consul: "127.0.0.1:0" });
   const mesh = await aMesh(first.address, { policy: "weighted_round_robin" });
@@ -78,7 +78,7 @@ test("an operator's weight reaches the library, DNS and Consul, and survives res
   ]);
 });
 
-test("slow start lowers the weights that clients receive, and explain reports missing load data [full]", async () => {
+test("slow start lowers the weight that clients receive for a new instance [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const file = aFile({
     kind: "Policy",

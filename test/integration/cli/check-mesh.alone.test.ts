@@ -160,7 +160,7 @@ test("weir check reports that lease expiry is suspended when all instances stop 
   expect(run.of("lease-overdue")).toContain("overdue for 4 of 4 instances");
 });
 
-test("weir check reports each kind of unhealthy agent", async () => {
+test("weir check reports agents that are failing, lagging, duplicated, outdated or disconnected", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   await api.put({ id: "a" });

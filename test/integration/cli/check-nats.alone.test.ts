@@ -99,7 +99,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     const server = await aReplica("one", nats.url);
     const run = await checkUntil(server, "jetstream-off");
     expect(run.of("jetstream-off")).toMatch(/jetstream \{ store_dir/);
-    // A replica counts as isolated until its next membership check.
+    // Poll, because the replica is also reported as isolated until its next membership check.
     const found = async () =>
       (await runWeirCheck("--server", server.grpcAddress)).ids.filter(
         (id) => !SINGLE_SERVER_FINDINGS.includes(id),

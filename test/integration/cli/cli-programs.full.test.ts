@@ -91,7 +91,7 @@ test("weir agent -- COMMAND passes WEIR_AGENT to the command, and exits with its
   expect(agent.stdout).toContain(`agent=${address}`);
 });
 
-test("a signal reaches the command first, and the agent keeps serving until the command exits", async () => {
+test("an agent forwards a signal to its command, and keeps serving until the command exits", async () => {
   const script = `
     process.on("SIGTERM", () => fetch(process.env.WEIR_AGENT).then((answer) => {
       console.log("last answer " + answer.status);

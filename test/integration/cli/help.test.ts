@@ -113,7 +113,7 @@ describe("examples", () => {
     ["weir agent --timeouts-request soon", /timeouts.request/],
     ["weir config server --listen nowhere", /listen/],
     ["weir can policy shop/*", /shell syntax/],
-  ])("a wrong example is rejected: %s", async (line, message) => {
+  ])("the check of help examples rejects the invalid command %s", async (line, message) => {
     await expect(parse(line)).rejects.toThrow(message);
   });
 });

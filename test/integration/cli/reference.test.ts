@@ -160,7 +160,7 @@ test("docs/reference/metrics.md lists every metric", async () => {
   }
   await expect(page).toMatchFileSnapshot("../../../docs/reference/metrics.md");
 
-  // Verify the source scan against the metrics recorded from running programs.
+  // Check that the metrics found in the source include all metrics recorded from running programs.
   const read = Object.entries(programs).flatMap(([program, metrics]) =>
     metrics.flatMap(({ name, type, labels }) => [
       `source | ${name}`,

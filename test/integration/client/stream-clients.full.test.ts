@@ -182,7 +182,7 @@ test("a Watch stream to a closed port ends with UNAVAILABLE", async () => {
   expect(ends.map(({ code }) => code)).toEqual([14]);
 });
 
-test("a Watch stream ends with OK after the client's goodbye", async () => {
+test("a Watch stream ends with status OK after the client says that it is leaving", async () => {
   const { grpcAddress } = await aServer();
   const { stream, ends, epoch } = watched(grpcAddress);
   await waitUntil("the welcome", () => epoch() !== undefined);

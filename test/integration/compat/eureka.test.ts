@@ -27,7 +27,7 @@ test("Eureka clients and Weir clients discover each other's instances", async ()
   expect(await list.text()).toContain("<instanceId>o-1</instanceId><app>ORDERS</app>");
 });
 
-test("the Eureka API responds with 503 on an unsettled server, and immediately with a list after state is restored", async () => {
+test("an unsettled server answers Eureka queries with 503, unless it has restored its saved state", async () => {
   const settings = { eureka: "127.0.0.1:0", stateDir: scratchFolder(), settleAfter: "30s" };
   const first = await aControlPlaneServer(settings);
   const url = `http://${first.compatListeners.eureka}/eureka/apps`;

@@ -166,7 +166,7 @@ test.each(["destroy", "resetAndDestroy", "stop"] as const)(
   },
 );
 
-test("a blocking request ends when more requests are pipelined behind it than the server buffers", async () => {
+test("a blocking query returns early when too many requests are pipelined behind it", async () => {
   const socket = (await aPort()).send(get("/wait") + get("/a").repeat(2_000));
   expect(String((await once(socket, "data"))[0])).toContain("<wait >");
 });

@@ -90,7 +90,7 @@ test("clients that reset while their connections are queued do not block other c
   expect(await openAll(address, {})).toEqual(new Set(["welcome"]));
 });
 
-test("a client whose connection is reset makes no diagnostic connection", async () => {
+test("a client does not connect again to diagnose a connection reset", async () => {
   const { message, diagnoses } = await tryOnce((socket) => socket.resetAndDestroy());
   expect(message).toContain("ECONNRESET");
   expect(diagnoses).toBe(0);

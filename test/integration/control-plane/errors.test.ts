@@ -260,7 +260,7 @@ test.each<{ what: string; act: (stream: OutgoingStream<WatchResponse>) => void }
   expect(count).toBe(1);
 });
 
-test("a stream that the client half-closes ends normally, unless the listener handles halfClosed", async () => {
+test("the server ends a gRPC stream that the client half-closes, unless the handler takes over", async () => {
   const plain = await start(() => RESPONSE);
   const stream = plain.client.watch();
   stream.resume();

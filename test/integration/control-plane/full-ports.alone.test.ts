@@ -36,7 +36,7 @@ async function crowd(address: string, count: number, bytes: string): Promise<str
   return received;
 }
 
-test("long polls above the admin port's limit are rejected, and health probes succeed on a full port", async () => {
+test("the admin port still answers health probes when it has reached its limits", async () => {
   const mesh = await aMesh();
   const { admin } = mesh.at;
   const { version } = (await (await fetch(`http://${admin}/endpoints?service=a`)).json()) as {
@@ -93,7 +93,7 @@ test("Consul heartbeats are still served when blocking queries reach their limit
   expect(await mesh.isWell()).toBe(true);
 }, 180_000);
 
-test("a full DNS port answers REFUSED", async () => {
+test("the DNS port answers REFUSED when it has reached its limit", async () => {
   const { at } = await aMesh();
   await crowd(at.dns, 256, "");
   const query = encode({ type: "query", questions: [{ type: "A", name: "a.weir" }] });

@@ -28,7 +28,7 @@ test.each([
   ["cancel", AGENTS],
   ["end", 0],
 ])(
-  "after grpc-js agents call %s() on their Watch streams, drains wait for %i of them",
+  "drains wait only for agents whose Watch stream broke (client calls %s(), agents awaited: %i)",
   async (ending, count) => {
     const { access, watches } = aControlPlane(new FakeClock(), { encoder: updateEncoder });
     const handlers = discoveryHandlers(access.watches, access.registry);

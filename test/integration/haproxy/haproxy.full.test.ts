@@ -49,7 +49,7 @@ function settingsOf(controlPlane: string, socket: string): HaproxySettings {
 }
 
 test.skipIf(isMissing)(
-  "HAProxy keeps its servers, whichever of HAProxy, control plane and `weir haproxy` restarts",
+  "HAProxy keeps its server list when HAProxy, the control plane or `weir haproxy` restarts",
   async () => {
     const former = await aControlPlaneServer();
     const haproxy = await aHaproxy((config) => `${config}  server own 127.0.0.1:1\n`);

@@ -34,7 +34,7 @@ async function twoCallers(port: number, more = "") {
   return { mesh, orders, web, carts, inbound };
 }
 
-test("Access rules match caller, method and normalised path, and a denial names the identity, rule and fix", async () => {
+test("Access rules allow requests by caller, method and normalised path", async () => {
   const { mesh, web, carts } = await twoCallers((await aServer(echoRequestAsJson)).port);
   await mesh.apply("Access", {
     allow: [{ callers: ["web"], methods: ["GET"], paths: ["/public/*"] }],
@@ -67,7 +67,7 @@ test("a caller without an identity needs an explicit anonymous rule", async () =
   expect((await sendRequestTo({ port: inbound })).status).toBe(403);
 });
 
-test("a denied gRPC call gets PERMISSION_DENIED, and a rule change ends only the denied streams [full]", async () => {
+test("a change of Access rules ends only the gRPC streams that are now denied [full]", async () => {
   const [server] = await startGrpcEchoServers("a");
   const { mesh, web } = await twoCallers(server.port);
   const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
@@ -111,7 +111,7 @@ test("an open WebSocket is re-authorized when the rules change [full]", async ()
   await Promise.all([waitForClose(socket), mesh.apply("Access", ONLY_WEB)]);
 });
 
-test("without a control plane, an agent restores its rules and inbound port from disk, or else rejects all requests [full]", async () => {
+test("without a control plane, an agent enforces its saved Access rules, or rejects all requests if it has none [full]", async () => {
   const { port } = await aServer(echoRequestAsJson);
   const { mesh, orders, web, carts, inbound } = await twoCallers(port);
   await mesh.apply("Access", ONLY_WEB);

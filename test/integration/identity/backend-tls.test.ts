@@ -32,7 +32,7 @@ test.each([
   ["http1", "1.1"],
   ["http2", "2.0"],
 ] as const)(
-  "agent and library verify an HTTPS backend of %s by CA and name",
+  "the agent and the library check the CA and host name of an HTTPS backend (%s)",
   async (protocol, version) => {
     const { ca, pair } = certified();
     const server = createSecureServer(

@@ -276,7 +276,7 @@ const PORT_IDENTITIES = [
 ] as const;
 
 test.each(PORT_IDENTITIES)(
-  "the Nacos gRPC port grants exactly the rights of its assigned identity: %s",
+  "a Nacos gRPC client has exactly the rights of the identity assigned to the port: %s",
   async (as, nacos) => {
     const { plane, clock, apply } = aSecuredPlane("strict");
     await apply({ ports: { nacos } });

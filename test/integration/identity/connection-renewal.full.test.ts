@@ -88,7 +88,7 @@ test.each(["TCP", "WebSocket"])(
   },
 );
 
-test("a connection renewal extends only that connection, and a revocation still closes it", async () => {
+test("a certificate renewal keeps only the renewing agent's connection open, not others with the old certificate", async () => {
   const { socket, inbound, identities, renew, judgeAfter } = await aConnection("TCP");
   const [{ cert, key }] = identities.web.svids();
   const options = { cert, key, rejectUnauthorized: false, ALPNProtocols: ["weir-tcp"] };

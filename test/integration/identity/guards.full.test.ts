@@ -84,7 +84,7 @@ test("a NATS client can neither delete an Access resource nor restore an older v
   );
 }, 180_000);
 
-test("a new replica serves no services until a stream that lacks an Access resource is repaired", async () => {
+test("a new replica serves nothing while NATS has lost an Access resource, until the store is repaired", async () => {
   const { cluster, another, streams } = await guardedMesh();
   const agent = await cluster.member("service", "default/orders");
   const second = await another("two");

@@ -16,7 +16,7 @@ import { connectTestApi, startSecureCluster } from "../../support/identity/secur
 
 const ORDERS = ["default/orders"];
 
-test("a join token can be redeemed once, for an SVID for each of its services", async () => {
+test("a join token can be used once, and yields a certificate for each of its services", async () => {
   const cluster = await startSecureCluster();
   const token = await cluster.token("service", ["default/orders", "shop/cart"]);
   const member = await cluster.joinWith(token);
@@ -48,7 +48,7 @@ test("among concurrent joins, exactly as many succeed as the token allows", asyn
   expect(tokens).toMatchObject([{ used: 5, uses: 5, createdBy: "spiffe://weir/operator/admin" }]);
 });
 
-test("a join whose response was lost can be retried, and a restart needs no new token [full]", async () => {
+test("a join can be retried with the same token after its response was lost [full]", async () => {
   const cluster = await startSecureCluster();
   const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
   const same = { key: generateKey(), replicaId: "" };
@@ -151,7 +151,7 @@ test.each([
   },
 );
 
-test("a member renews its certificate automatically, even after the certificate has expired [full]", async () => {
+test("a member renews its certificate automatically, and can still renew an expired certificate [full]", async () => {
   const cluster = await startSecureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
   // Retry, because on a busy machine the operator's first certificate can expire before it is renewed.

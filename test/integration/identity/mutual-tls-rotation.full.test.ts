@@ -112,7 +112,7 @@ test("an agent serves no request on a connection whose client certificate has ex
 test.each([
   ["its holder is revoked", { revoked: ["web"] }],
   ["its root is removed", { roots: next.trust.roots }],
-])("an open tunnel survives a renewal, and closes when %s", async (_, change) => {
+])("an open TCP tunnel survives a certificate renewal, and closes when %s", async (_, change) => {
   const mesh = await aJoinedMesh();
   const both = {
     web: await ca.identity("web", { holder: "web.1" }),

@@ -34,7 +34,7 @@ async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
   return { nats, cluster, second, flags, token, heard, bucket };
 }
 
-test("any replica issues certificates, a token's uses are counted cluster-wide, and no private key crosses NATS", async () => {
+test("a single-use join token works only once across all replicas", async () => {
   const { cluster, second, heard } = await twoReplicas("strict");
   const token = await cluster.token("service", ["default/orders"]);
   const joinAt = (address: string, name: string) =>
@@ -98,7 +98,7 @@ test("a NATS client can forge neither Rights resources nor the CA", async () => 
   );
 }, 180_000);
 
-test("strict mode requires all replicas to have joined, and keeps the resources written before that", async () => {
+test("strict mode is refused while a replica without a cluster identity is running", async () => {
   const { cluster, second, flags, token } = await twoReplicas("permissive", false);
   const policy = { kind: "Policy", namespace: "default", name: "orders" };
   const spec = JSON.stringify({ balancing: "round_robin" });
@@ -158,7 +158,7 @@ test("a revoked replica cannot decrypt the next root, and a second weir init is 
   expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
 }, 180_000);
 
-test("a replica without the CA serves no caller, and a cloned replica is reported and changes nothing", async () => {
+test("a replica without the CA serves no caller, and a replica cloned from another cannot change the CA", async () => {
   const { nats, cluster, second, bucket } = await twoReplicas("strict");
   const emptied = await startReplicaIn(join(cluster.folder, "empty"), {
     nats: nats.url,

@@ -112,7 +112,7 @@ test("a rotation after a compromise gives the only replica a new key, even if it
   expect([existsSync(nextPath), cluster.local.read()?.authority.roots.length]).toEqual([false, 3]);
 });
 
-test("the list of certificate holders includes the operator from weir init, who cannot revoke itself", async () => {
+test("the operator created by weir init is listed as a certificate holder, and cannot revoke itself", async () => {
   const cluster = await startSecureCluster();
   await cluster.member("reader", "ann");
   await refreshIdentityOnce(cluster.operator);

@@ -118,7 +118,7 @@ test("a certificate and a join token still work after two root rotations [full]"
   expect(await trustEachOther(sleeper, await cluster.joinWith(token))).toBe(true);
 });
 
-test("after a compromise, certificates of the old root cannot renew, and the state directory can issue a new operator [full]", async () => {
+test("after a root rotation for a compromise, certificates of the old root cannot be renewed [full]", async () => {
   const cluster = await startSecureCluster();
   const member = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
@@ -155,7 +155,7 @@ test("a CA with name constraints and a long chain works with the names that it p
   await waitUntilMemberServed(cluster, await cluster.member("service", ORDERS));
 }, 120_000);
 
-test("an unusable CA is rejected with the reason [full]", async () => {
+test("a user-supplied CA that is unusable is rejected with the reason [full]", async () => {
   const cluster = await startSecureCluster();
   const good = ownCa();
   const refusals = [

@@ -18,7 +18,7 @@ async function afterRotation() {
   return { cluster, member };
 }
 
-test("a member skips a stale replica, and renews at a replica that knows of the rotation", async () => {
+test("a member renews its certificate at a replica that knows of the latest root rotation", async () => {
   const { member } = await afterRotation();
   expect(member.isDue).toBe(true);
   await member.renew();

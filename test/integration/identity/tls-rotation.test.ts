@@ -104,7 +104,7 @@ async function openStream({ address }: SecureServer) {
   return { ends };
 }
 
-test("a half-finished certificate swap rejects no connection and ends no stream [full]", async () => {
+test("a server keeps serving while its certificate file is replaced before its key file [full]", async () => {
   const server = await aSecureServer({ tls: live });
   const stream = await openStream(server);
   const clients = connecting(server.address);

@@ -28,7 +28,7 @@ async function open(replicas: string[] = [], root = scratchFolder()) {
   return { identity, stop, renew, root, cart: (file: string) => join(root, "shop/cart", file) };
 }
 
-test("each identity has a private folder whose files follow renewals and new roots", async () => {
+test("each identity's certificate files are updated after a renewal or a new root", async () => {
   const { identity, renew, cart } = await open();
   await renew();
   identity.change({ roots: identity.trust().roots + (await testAuthority()).trust.roots });
@@ -99,7 +99,7 @@ async function aServer(id: string) {
   return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, errors };
 }
 
-test("the xDS socket connects only to replicas, uses its own identity, and resets its connections on stop", async () => {
+test("the agent's xDS socket forwards connections only to servers with a replica identity", async () => {
   const impostor = await aServer("spiffe://weir/ns/default/svc/web");
   const replica = await aServer("spiffe://weir/replica/a");
   const { cart, stop } = await open([impostor.address, replica.address]);

@@ -45,7 +45,7 @@ describe("a pod", () => {
     ]);
   });
 
-  it("a pod with a shared service account also gets its service's identity, and its readiness is reported", async () => {
+  it("a pod with a shared service account also gets the identity of its own service", async () => {
     const { pod, joinAs, cluster, server } = await aMesh();
     const [stock, other] = [pod("shop/default", "stock-1"), pod("shop/default", "cart-1")];
     stock.put("stock");
@@ -174,7 +174,7 @@ describe("a pod", () => {
     await expect(joinAs(pod("shop/orders"))).rejects.toThrow("was revoked");
   });
 
-  it("a pod with a token for another audience is rejected, and a pod sends no token to the wrong CA", async () => {
+  it("a pod's join fails if its token has the wrong audience or the server has the wrong CA", async () => {
     const { pod, joinAs, server } = await aMesh();
     await expect(joinAs(pod("shop/orders"), "x".repeat(43))).rejects.toThrow("nothing was sent");
     expect(server.requests).toEqual([]);
@@ -204,6 +204,6 @@ it.each([
     { kubernetesAccounts: true, stateDir: "s", kubernetesFounder: "a" },
     "kubernetesPinMap: is missing",
   ],
-])("a replica rejects the settings %j", (flags, message) => {
+])("a replica rejects the invalid Kubernetes settings %j", (flags, message) => {
   expect(() => serverConfigFrom({ flags, env: {} })).toThrow(message);
 });

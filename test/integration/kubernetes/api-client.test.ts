@@ -67,7 +67,7 @@ describe("following a Kubernetes resource kind", () => {
     expect(changes.slice(250)).toEqual(["shop/p1=broken", "shop/p2=undefined"]);
   });
 
-  test("a Kubernetes watch keeps all objects while the API server is down, and reports only differences after a 410", async () => {
+  test("after an API server outage, the Kubernetes client reports only the objects that changed", async () => {
     const { server, followed, changes, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
@@ -102,7 +102,7 @@ describe("following a Kubernetes resource kind", () => {
     expect(followed.problem).toBeDefined();
   });
 
-  test("the Kubernetes client replaces a silent watch", async () => {
+  test("the Kubernetes client restarts a watch that has gone silent", async () => {
     const { server, followed, until } = await startFollowingPods(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.silenceWatches();
@@ -111,7 +111,7 @@ describe("following a Kubernetes resource kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/a", "shop/b"]);
   });
 
-  test("an idle Kubernetes watch lists again only if the server's resource versions went backwards", async () => {
+  test("the Kubernetes client lists all objects again only if the server's resource versions went backwards", async () => {
     const { server, followed, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.endWatches();

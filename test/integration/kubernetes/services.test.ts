@@ -157,7 +157,7 @@ test("two controllers sync a service's pods and machines in both directions, wit
   await inWeir("");
 });
 
-test("a controller removes instances that ended while no controller ran, and keeps those of another cluster [full]", async () => {
+test("a restarted controller removes its own ended pods, but not the pods of another cluster [full]", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
   for (const name of ["shop", "cart"]) {
@@ -196,7 +196,7 @@ test("a controller removes instances that ended while no controller ran, and kee
   await inKubernetes("");
 });
 
-test("nothing is removed while the API server is down, and pods are registered again after the control plane loses its state [full]", async () => {
+test("the controller keeps its pods registered while the Kubernetes API server is down [full]", async () => {
   const { kubernetes, plane, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE_KIND, aService("shop"));
   kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1 p2"));

@@ -10,7 +10,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 
-test("the webhook patches a pod that is created before its Service, and rejects invalid requests", async () => {
+test("the admission webhook patches a pod even if the pod's Service does not exist yet", async () => {
   const ca = new TestCa(scratchFolder());
   const { cert: webhookCert, key: webhookKey } = ca.issue();
   const webhook = `127.0.0.1:${await freePort()}`;
@@ -73,6 +73,6 @@ test.each([
   [{ agentResources: "{ limits: [" }, "agent-resources"],
   [{ agentVolume: "none" }, "has no effect without --webhook"],
   [{ webhookKey: "key.pem" }, "has no effect without --webhook"],
-])("the controller rejects the settings %j", (flags, message) => {
+])("the Kubernetes controller rejects the invalid settings %j", (flags, message) => {
   expect(() => controllerConfigFrom({ flags, env: {} })).toThrow(message);
 });

@@ -91,7 +91,7 @@ test("no call remains in flight after its server is killed", async () => {
   );
 });
 
-test("an endpoint that drains while credentials are fetched is not called", async () => {
+test("a gRPC call avoids an endpoint that starts draining while the call waits for credentials", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();

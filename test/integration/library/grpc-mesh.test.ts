@@ -46,7 +46,7 @@ test("gRPC channels respect weights, and a weight change opens no new connection
   expect([a.connectionCount, b.connectionCount]).toEqual([1, 1]);
 });
 
-test("least_request counts calls that start concurrently", async () => {
+test("least_request spreads gRPC calls evenly even when they start at the same time", async () => {
   const servers = await startGrpcEchoServers("a", "b", "c");
   const mesh = new ChannelMesh("least_request_full_scan");
   mesh.open();

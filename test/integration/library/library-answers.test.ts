@@ -178,7 +178,7 @@ test("a timeout signal and a signal without a reason produce the standard Timeou
   await expect(aborted).rejects.toMatchObject({ name: "AbortError" });
 });
 
-test("a transport failure rejects with a MeshError, which is the cause of the error if the body fails [full]", async () => {
+test("mesh.fetch reports a transport failure as a MeshError [full]", async () => {
   const mesh = await aMeshOf({
     reset: (request) => request.socket.destroy(),
     silent: () => undefined,

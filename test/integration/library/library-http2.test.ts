@@ -120,7 +120,7 @@ test("an HTTP/2 response that is read late is complete, and has its trailers", a
   expect(trailers).toMatchObject({ checksum: "abc" });
 });
 
-test("an HTTP/2 response fails with an error if undici silently drops its last data [full]", async () => {
+test("the library fails an HTTP/2 response if undici silently drops the end of the body [full]", async () => {
   const { dispatcher } = await meshOf([
     (stream) => {
       stream.respond({}, { waitForTrailers: true });
@@ -249,7 +249,7 @@ test.each([
   ["resets", "PUT", resets, ["sent", "sent"]],
   ["resets", "POST", resets, ["ENDPOINT_FAILED", "sent"]],
 ])(
-  "if one of two instances %s streams, %s requests are retried only when a retry is safe [full]",
+  "if an instance %s HTTP/2 streams, the library retries a %s request only when that is safe [full]",
   async (_, method, serve, expected) => {
     const { mesh } = await meshOf([serve, echo]);
     const send = () =>

@@ -40,7 +40,7 @@ test("mesh.register keeps an instance registered until the registration is close
   expect(await states(address)).toEqual(["other healthy"]);
 });
 
-test("close waits until another client's request to the instance has finished", async () => {
+test("closing a registration waits until another client's request to the instance has finished", async () => {
   const { address } = await aControlPlaneServer();
   let finish = () => undefined as unknown;
   const { port } = await aServer((_, response) => {
@@ -76,7 +76,7 @@ test("close waits until another client's request to the instance has finished", 
   expect(await closed).toMatchObject({ outcome: "safe" });
 });
 
-test("closing the last instance of a service does not wait for the drain deadline", async () => {
+test("closing the registration of a service's last instance does not wait for the drain deadline", async () => {
   const { address } = await aControlPlaneServer();
   await aMesh(address, { subscribe: ["orders"] });
   const mesh = await aMesh(address);
@@ -118,7 +118,7 @@ test.each([
   { options: { service: "orders" }, says: "port" },
   { options: { service: "orders", port: 1, metadata: { "bad key!": "x" } }, says: "metadata" },
   { options: { service: "orders", port: 1, wieght: 3 }, says: "did you mean weight?" },
-])("mesh.register rejects invalid options with an error that says $says [full]", async ({ options, says }) => {
+])("mesh.register names the invalid option in its error: $says [full]", async ({ options, says }) => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   await expect(mesh.register(options)).rejects.toMatchObject({
@@ -132,14 +132,14 @@ test.each([
   { options: { controlPlane: ["nowhere"] }, says: "controlPlane" },
   { options: { timeouts: { connect: 5 } }, says: "timeouts.connect" },
   { options: { servces: [] }, says: "did you mean services?" },
-])("connect's error names the invalid option: $says", async ({ options, says }) => {
+])("Mesh.connect names the invalid option in its error: $says", async ({ options, says }) => {
   await expect(Mesh.connect(options as object)).rejects.toMatchObject({
     code: "INVALID_ARGUMENT",
     message: expect.stringContaining(says),
   });
 });
 
-test("without a control plane, connect times out and explains how to start one", async () => {
+test("without a control plane, Mesh.connect times out and explains how to start one", async () => {
   const controlPlane = [`127.0.0.1:${await freePort()}`];
   const failed = Mesh.connect({ controlPlane, timeoutMs: 300, log: quietLog });
   await expect(failed).rejects.toMatchObject({
@@ -188,7 +188,7 @@ test("mesh.pick waits for an endpoint and counts the request as in flight until 
   expect(first.load.inFlight).toBe(0);
 });
 
-test("pick rejects for an unknown service, for a service without endpoints, and when aborted [full]", async () => {
+test("mesh.pick rejects when no endpoint is available or the call is aborted [full]", async () => {
   const { address } = await aControlPlaneServer();
   await registerEndpoint(address, "a", 8_080);
   const api = connectApi(address);
@@ -265,7 +265,7 @@ test("a request that outlasts the close timeout fails with a clear error, and is
   expect(mesh.inFlight).toBe(0);
 });
 
-test("after close nothing keeps the process alive [full]", async () => {
+test("a process exits by itself after it closes its mesh [full]", async () => {
   const { address } = await aControlPlaneServer();
   const program = fileURLToPath(new URL("../../support/mesh/closing-program.ts", import.meta.url));
   const running = new RunningProcess(process.execPath, [program, address], {});

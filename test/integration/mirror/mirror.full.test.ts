@@ -36,7 +36,7 @@ async function aMirror(args: readonly string[]): Promise<WeirProcess> {
 
 for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
   test.skipIf(!isInstalled)(
-    `${kind}: a mirror keeps both registries in sync through a crash of the mirror or the other registry`,
+    `${kind}: a mirror keeps both registries in sync after the mirror or the other registry crashes`,
     async () => {
       const [other, server] = await Promise.all([start(), aControlPlaneServer()]);
       const api = await registerEndpoint(server.address, "a", 8081);

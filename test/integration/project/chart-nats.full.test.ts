@@ -103,7 +103,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       ["several lines of Unicode", "pässwört\n密码🔑à"],
       ["the maximum length", "\u0001".repeat(4096)],
     ])(
-      "the chart's NATS accepts a password with %s, and no other password",
+      "the Helm chart's NATS accepts exactly its configured password, even one with %s",
       async (_, password) => {
         const pod = new NatsPod(password);
         await (await pod.start()).line(READY);
@@ -117,14 +117,14 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       ["is longer than 4096 bytes", "a".repeat(4097)],
       ["is not UTF-8 text", Buffer.from([0x61, 0xff])],
       ["is a bcrypt hash", `$2a$11$${"a".repeat(53)}`],
-    ])("the chart's NATS does not start with a password that %s", async (reason, password) => {
+    ])("the Helm chart's NATS does not start with a password that %s", async (reason, password) => {
       const server = await new NatsPod(password).start();
       expect(await server.exited).toBe(1);
       expect(server.stderr).toContain(reason);
     });
 
     test.each([1, 3])(
-      "the chart's NATS reloads its certificate and password with nats.replicas=%i",
+      "the Helm chart's NATS reloads its certificate and password with nats.replicas=%i",
       async (replicas) => {
         const pod = new NatsPod();
         const server = await pod.start(replicas);
@@ -136,7 +136,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       },
     );
 
-    test("the chart's NATS keeps its password and its clients when a renewed Secret has an invalid password", async () => {
+    test("the Helm chart's NATS keeps its old password when the Secret is updated with an invalid one", async () => {
       const pod = new NatsPod();
       const server = await pod.start();
       await server.line(READY);
@@ -147,7 +147,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
       await pod.connect("plain");
     });
 
-    test("the chart's NATS refuses to cluster the volume of a single server, and keeps its data", async () => {
+    test("the Helm chart's NATS refuses to start as a cluster on a volume that a single server wrote", async () => {
       const pod = new NatsPod();
       const bucket = async () => (await pod.connect()).jetstream().views.kv("resources");
       const single = await pod.start(1);
@@ -162,7 +162,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
     });
 
     test.skipIf(!findProgram(OLD_NATS_SERVER))(
-      "the chart's NATS refuses to add an empty NATS 2.10 server to a cluster",
+      "the Helm chart refuses to add an empty NATS 2.10 server to a cluster",
       async () => {
         const server = await new NatsPod().start(3, findProgram(OLD_NATS_SERVER));
         expect(await server.exited).toBe(1);

@@ -64,7 +64,7 @@ test("every link leads to an existing file and heading", () => {
   expect(broken).toEqual([]);
 });
 
-test("every page that a message, a comment or a packaged file names exists", () => {
+test("every documentation page named in a message, comment or packaged file exists", () => {
   const broken = FILES.flatMap((path) =>
     (readFileSync(path, "utf8").match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? [])
       .filter((link) => !resolves(link))

@@ -35,7 +35,7 @@ test("requests are shed without parsing their headers, and later requests keep a
   const { proxy, client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
   const ask = (id: number) =>
     client.ask({ method: "POST", path: `/items/${id}`, headers: { "x-id": String(id) } });
-  // The client stops using its HPACK dynamic table once it has received the proxy's settings.
+  // Warm up, so that the client has received the proxy's settings and stopped using its HPACK dynamic table.
   await ask(0);
   await ask(0);
   const hasRoom = vi.spyOn(proxy.admission.streams, "hasRoomWithin").mockReturnValue(false);
@@ -76,7 +76,7 @@ test("a shed request is checked against its own host and token, not those of an 
 test.each([
   { caller: "that has requests in flight limits", isBusy: true },
   { caller: "that has become idle no longer limits", isBusy: false },
-])("a caller $caller its streams to an instance that sheds load", async ({ isBusy }) => {
+])("a caller $caller its concurrent streams to an overloaded instance", async ({ isBusy }) => {
   let [open, mostOpen] = [0, 0];
   const held: (() => void)[] = [];
   const { port } = await startHttp2Server(({ url }, response) => {
@@ -165,7 +165,7 @@ test("an HTTP/1.1 pool connects again when a busy instance has not accepted a co
   expect((await taken).isUsable).toBe(true);
 });
 
-test("a request head buffered in the write batch is sent before its body and before the connection closes", async () => {
+test("an HTTP/1.1 connection writes buffered headers, body and close in order", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(WriteBatch.prototype, "add").mockReturnValue();
   const received = Promise.withResolvers<string>();

@@ -89,7 +89,7 @@ test.each([
   { connection: "a new", isWarm: false },
   { connection: "a known", isWarm: true },
 ])(
-  "calls above a server's concurrent stream limit all succeed on $connection connection",
+  "gRPC calls beyond the server's stream limit wait and succeed on $connection connection",
   async (way) => {
     const held: (() => void)[] = [];
     const server = await startTextServer(
@@ -171,7 +171,7 @@ test.runIf(IS_LINUX)("an agent that hands its port over fails no call", async ()
   await stopped;
 });
 
-test("new streams of a client with too many unread responses are refused until it reads them", async () => {
+test("the proxy refuses new streams from a client that has too many unread responses", async () => {
   const answer = "x".repeat(60_000);
   const proxy = await proxyTo((_request, response) => void response.end(answer));
   const client = new Http2Client(proxy, { initialWindowSize: 0 });

@@ -38,7 +38,7 @@ test("an event loop stall in the agent while it awaits the response does not cau
 test.each([
   [false, "failure"],
   [true, "cancelled"],
-])("a missed deadline of a request that the agent delayed (%s) counts as %s", async (isDelayed, outcome) => {
+])("a request timeout is not blamed on the endpoint if the agent delayed the request (delayed: %s, outcome: %s)", async (isDelayed, outcome) => {
   const { path, port, handle, service } = await aProxy(504);
   const end = vi.spyOn(service, "end");
   path.handle = (exchange) => handle(Object.assign(exchange, { isDelayed }));

@@ -111,7 +111,7 @@ test("a TCP connection does not wait while another instance has capacity", async
   expect(services.map(({ acceptedCount }) => acceptedCount)).toEqual([1, 1]);
 });
 
-test("an evicted instance gets none of the waiting TCP connections", async () => {
+test("TCP connections that wait for an instance are reset when the instance is evicted", async () => {
   const { proxy, services, open } = await aFullTcpPool([0]);
   const rejected = readUntilEnd(open("second")).catch(String);
   await waitUntil(() => expect(proxy.service.stats.inFlight).toBe(2));
