@@ -21,9 +21,9 @@ const nothing = (): (() => void) => () => undefined;
 
 /** The planted faults, keyed by the names that `--break` accepts. */
 export const BASE_PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = {
-  /** A registry forgets which instances were deregistered, superseded, evicted or expired. */
+  /** Injected bug: a registry forgets which instances were deregistered, superseded, evicted or expired. */
   tombstones: { plant: () => patchMember(Tombstones.prototype, "get", () => undefined) },
-  /** A client attaches again without raising its generation. */
+  /** Injected bug: a client attaches again without raising its generation. */
   generation: {
     plant: nothing,
     registration: ({ instance, ...rest }) => ({
@@ -31,21 +31,21 @@ export const BASE_PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = {
       instance: { ...instance, generation: 1 },
     }),
   },
-  /** A replica does not request the messages that it missed from a peer. */
+  /** Injected bug: a replica does not request the messages that it missed from a peer. */
   "gap-pull": {
     plant: () => patchMember(PullScheduler.prototype, "schedulePull", () => undefined),
   },
-  /** A restarted replica treats its own instances that are missing from its disk as expired. */
+  /** Injected bug: a restarted replica treats its own instances as expired if they are missing from its disk. */
   "epoch-swap": { plant: plantEpochSwap },
-  /** An agent accepts any later update for an endpoint that it has seen draining or removed. */
+  /** Injected bug: an agent accepts any later update for an endpoint that it has seen draining or removed. */
   "drain-merge": {
     plant: () => patchMember(RetiredRegistrations.prototype, "judge", () => "allowed"),
   },
-  /** An agent accepts outdated endpoint data from a lagging replica. */
+  /** Injected bug: an agent accepts outdated endpoint data from a lagging replica. */
   "older-state": { plant: plantOlderState },
-  /** An agent that cannot parse an endpoint's update drops the endpoint instead of keeping the previous version. */
+  /** Injected bug: an agent drops an endpoint whose update it cannot parse, instead of keeping the old version. */
   "nack-cursor": { plant: plantNackCursor },
-  /** Replicas use the time at which they learn of a process as its first registration time. */
+  /** Injected bug: a replica dates a process's first registration to the time at which it learns of the process. */
   "join-first": {
     plant: () =>
       plantMerge((theirs, ours, { hlc }) => ({
@@ -53,16 +53,16 @@ export const BASE_PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = {
         firstHlc: ours?.firstHlc ?? hlc.last + 1,
       })),
   },
-  /** Replicas do not merge a client's attachment. */
+  /** Injected bug: replicas do not merge a client's attachment. */
   "join-attachment": {
     plant: () =>
       plantMerge((theirs, ours = theirs) => ({ ...theirs, attachment: ours.attachment })),
   },
-  /** Replicas do not merge operator decisions, such as drains. */
+  /** Injected bug: replicas do not merge operator decisions, such as drains. */
   "join-decision": {
     plant: () => plantMerge((theirs, ours = theirs) => ({ ...theirs, decision: ours.decision })),
   },
-  /** Replicas do not merge the end of a registration. */
+  /** Injected bug: replicas do not merge the end of a registration. */
   "join-end": {
     plant: () => plantMerge((theirs, ours = theirs) => ({ ...theirs, end: ours.end })),
   },

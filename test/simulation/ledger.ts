@@ -15,7 +15,7 @@ export interface LedgerEntry {
   isLeaving: boolean;
   /** Whether an operator asked to evict the process. */
   isEvicted: boolean;
-  /** Whether a replica confirmed the removal. The process must not reappear while any replica remembers that. */
+  /** Whether a replica confirmed the removal. The process must not reappear while a replica knows of the removal. */
   isOut: boolean;
   /** When an operator last undrained the process. */
   undrainedAtMs: number;
@@ -67,7 +67,7 @@ export class RegistrationLedger {
     this.#successors.set(former, registrationId);
   }
 
-  /** Marks a registration as leaving, along with any successor id that its client has not received yet. */
+  /** Marks a registration as leaving. Also marks its successor ids, which the client may not have received yet. */
   leaves(registrationId: string): void {
     const entry = this.#entries.get(registrationId);
     if (entry === undefined || entry.isLeaving) return;

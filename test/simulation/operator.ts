@@ -31,7 +31,7 @@ export function drain(world: World, { who, what, durationMs }: Step): void {
     const startedMs = world.timeline.nowMs;
     const result = await plane.replica.drain(lease, durationMs, new AbortController().signal);
     world.say(`drain of ${lease.registrationId}: ${result.outcome}`);
-    // The result is stale if the instance was undrained meanwhile, possibly at an unreachable replica.
+    // The drain result is stale if the instance was undrained meanwhile, possibly at an unreachable replica.
     const { undrainedAtMs = 0 } = world.ledger.find(lease.registrationId) ?? {};
     const isOver = replica.plane !== plane || undrainedAtMs >= startedMs;
     if (result.outcome === "safe" && !isOver) checkSafe(world, replica, lease);
@@ -67,7 +67,7 @@ export function evict(world: World, { who, what }: Step): void {
 /** Checks a SAFE drain result: no agent that the drain waits for may still send requests to the process. */
 function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
   const record = asked.plane?.replica.registry.find(lease);
-  // The result is stale if the instance was undrained or removed meanwhile.
+  // The drain result is stale if the instance was undrained or removed meanwhile.
   if (record?.isDraining !== true || isUndrained(world, record, lease)) return;
   const replicas = world.replicas.filter((replica) => isCounted(asked, replica));
   for (const agent of world.agents) {
@@ -81,7 +81,7 @@ function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
     if (!its.every((replica) => canUseOthers(replica, agent, lease))) continue;
     // Skip if the other instances have left. They may have existed when each replica responded to the drain.
     if (world.replicas.length > 1 && !its.every((replica) => hasOthers(replica, lease))) continue;
-    // Likewise, the agent may have lost the other instances before it received their replacements.
+    // Also skip an agent that lost the other instances before it received their replacements.
     const isAlone = !entry.set.endpoints().some(isEligibleForRequests);
     if (isAlone && !its.includes(asked)) continue;
     const isPicked = upstream.candidates.some(({ endpoint }) => isOf(endpoint, lease));
@@ -105,7 +105,7 @@ function isUndrained(world: World, { operatorRevision }: InstanceRecord, lease: 
   });
 }
 
-/** Whether drains had given up on the agent, and it reconnected only after its replica had answered the drain. */
+/** Whether the drain had given up on the agent, which reconnected only after its replica had answered the drain. */
 function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: ServiceKey): boolean {
   if (asked.countedAgents(key).has(agent.name)) return false;
   return world.replicas.every((replica) => {
@@ -114,7 +114,7 @@ function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: Servi
   });
 }
 
-/** Whether a drain at `asked` waits for the other replica and its agents. It stops after `LOST_AGENT_MS` of silence. */
+/** Whether a drain at `asked` waits for the other replica. A drain stops waiting after `LOST_AGENT_MS` of silence. */
 function isCounted(asked: SimReplica, { name, plane }: SimReplica): boolean {
   if (plane === undefined) return false;
   if (name === asked.name) return true;

@@ -41,7 +41,7 @@ export type StepKind = SimFaultKind | (typeof OPERATIONS)[number];
 
 /** One action and the delay before it. `who` and `what` are random numbers that select its target at run time. */
 export interface Step {
-  /** A `StepKind`, or a step kind that a feature defines. */
+  /** The step's kind: a `StepKind`, or a kind that a feature defines. */
   readonly kind: string;
   readonly waitMs: number;
   readonly who: number;
@@ -61,7 +61,7 @@ export interface Plan {
   readonly steps: readonly Step[];
 }
 
-/** The number of steps in a run without long silences. Fewer steps would test too little per seed. */
+/** The number of steps in a run without long outages. Fewer steps would test too little per seed. */
 export const STEPS_PER_RUN = 520;
 
 /** The fraction of steps that are operations rather than faults. */
@@ -78,10 +78,10 @@ const OPERATION_WEIGHTS: Readonly<Record<(typeof OPERATIONS)[number], number>> =
   evict: 1,
 };
 
-/** The number of steps in runs with long silences, whose steps are fewer and further apart. */
+/** The number of steps in a run with long outages, in which steps are fewer and further apart. */
 const SLOW_STEPS = 200;
 
-/** The faults that are always enabled in runs with long silences. */
+/** The faults that are always enabled in runs with long outages. */
 const SLOW_FAULTS: readonly SimFaultKind[] = [
   "vanished_client",
   "twin_client",

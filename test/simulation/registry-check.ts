@@ -87,7 +87,7 @@ export class RegistryCheck implements Follower {
     }
     if (reason !== "expired") this.#world.ledger.ended(registrationId, this.#name);
     if (isDecision) entry.hasExpired = true;
-    // The expiry budget covers only instances that still run while their client or network is silent.
+    // The limit on expiries covers only instances that are still running, but whose client or network is silent.
     const isCounted = isDecision && entry.isRunning() && !entry.isEvicted;
     if (isCounted) this.#expiries.push({ atMs: this.#world.timeline.nowMs, key });
     return isCounted;
@@ -102,7 +102,8 @@ export class RegistryCheck implements Follower {
       case "superseded":
         return this.#world.ledger.hasRival(entry);
       case "expired":
-        // Any earlier valid expiry counts: it may reach this replica much later, or its replica may have lost its disk.
+        // Any earlier valid expiry counts. It may arrive here late, or the replica that decided it may have lost its
+        // disk.
         return entry.hasExpired || !entry.isRunning();
     }
   }

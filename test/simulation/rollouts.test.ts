@@ -14,8 +14,8 @@ test.each(KINDS)("rollouts of kind %s get the expected verdict", (kind) => {
 test.each(KINDS)("none of 50 rollouts of kind %s gets the wrong verdict [full]", (kind) => {
   const { wrong, stalled } = simulateRollouts(50, kind);
   expect(wrong).toBe(0);
-  // Some `other_mix` rollouts stall: with up to 33 % errors and low traffic, ruling out a 3-point rise takes over an
-  // hour.
+  // Some `other_mix` rollouts stall. With up to 33 % errors and low traffic, it takes over an hour to rule out a rise
+  // of 3 percentage points.
   expect(stalled).toBeLessThanOrEqual(kind === "other_mix" ? 8 : 0);
 });
 

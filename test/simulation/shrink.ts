@@ -13,8 +13,8 @@ export interface ShrunkPlan {
 }
 
 /**
- * Looks for a shorter plan that fails in the same way: whole kinds of steps first, then halves, quarters
- * and so on. Source: Zeller, "Simplifying and Isolating Failure-Inducing Input", 2002.
+ * Looks for a shorter plan that fails in the same way. Removes whole kinds of steps first, then halves, quarters and so
+ * on. Source: Zeller, "Simplifying and Isolating Failure-Inducing Input", 2002.
  */
 export async function shrinkPlan(
   plan: Plan,

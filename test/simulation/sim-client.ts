@@ -171,7 +171,7 @@ export class SimClient {
     const view = plane.instances().find((one) => one.key === key);
     if (view !== undefined) this.#world.ledger.leaves(view.registrationId);
     this.#world.say(`${this.name} deregisters ${view?.registrationId}`);
-    // Do not await this promise, which also resolves without a response. The replica records the confirmation.
+    // Do not await this promise, because it resolves even without a response. The replica records the confirmation.
     void plane.remove(key);
   }
 }

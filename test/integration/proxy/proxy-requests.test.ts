@@ -237,7 +237,7 @@ test.each([
   },
 );
 
-test("a unix socket can be an endpoint", async () => {
+test("the proxy reaches an endpoint on a Unix socket", async () => {
   const socketPath = `/tmp/weir-proxy-${process.pid}.sock`;
   const unix = createServer(echoRequestAsJson);
   await new Promise<void>((resolve) => unix.listen(socketPath, resolve));
@@ -247,7 +247,7 @@ test("a unix socket can be an endpoint", async () => {
   expect((await sendRequestTo(proxy)).status).toBe(200);
 });
 
-test("a host name can be an endpoint", async () => {
+test("the proxy reaches an endpoint whose address is a host name", async () => {
   const port = await server(echoRequestAsJson);
   const proxy = await startProxy([endpointAt("h", port, { kind: "hostname", value: "localhost" })]);
   cleanups.push(proxy.stop);

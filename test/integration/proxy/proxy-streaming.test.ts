@@ -150,7 +150,7 @@ test("an event stream's headers and each of its events are forwarded immediately
   response.destroy();
 });
 
-test("a response before the upload's end leaves the connection usable", async () => {
+test("a connection stays usable when the response arrives before the upload has ended", async () => {
   const proxy = await proxyTo((request, response) => {
     response.end(request.method === "GET" ? "next" : "too large");
   });

@@ -157,7 +157,7 @@ test("an upstream failure after the 200 response to CONNECT resets the client's 
   await waitUntilProxyIdle(proxy);
 });
 
-test("a CONNECT's token authorizes all requests in the tunnel, and revoking the token closes the tunnel", async () => {
+test("revoking the token of a CONNECT request closes its tunnel", async () => {
   let right = "right";
   let changed = (): void => undefined;
   const tokens = {

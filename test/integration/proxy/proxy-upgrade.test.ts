@@ -95,7 +95,7 @@ test("a WebSocket upgrade gets a 502 with a reason if no endpoint accepts the co
   expect(answer).toEqual({ status: 502, reason: "UF" });
 });
 
-test("a rejected upgrade is relayed to the client, and the bytes after it are parsed as a new request", async () => {
+test("after a rejected upgrade, the following bytes are parsed as a new request", async () => {
   const paths: string[] = [];
   const { port, stop } = await startServer((request, response) => {
     paths.push(request.url ?? "");

@@ -159,7 +159,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     }
   });
 
-  test("request trailers are forwarded, except to gRPC servers, which reject them", async () => {
+  test("request trailers are forwarded to HTTP servers, but not to gRPC servers", async () => {
     const { call } = await meshOf(way, describing);
     const trailers = { "x-sum": "42" };
     const declared = { trailer: "x-sum", "content-length": "4" };
@@ -187,7 +187,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     }
   });
 
-  test("an empty POST has Content-Length: 0 if either side uses HTTP/1.1, and an empty response completes", async () => {
+  test("an empty POST is forwarded with Content-Length: 0 if the client or the instance uses HTTP/1.1", async () => {
     const { call } = await meshOf(way, ({ headers }, response) => {
       response.setHeader("x-length", headers["content-length"] ?? "none");
       response.end();
@@ -239,7 +239,7 @@ describe.each(WAYS.filter(({ client }) => client === "grpc"))("gRPC, $agents age
     expect(statuses).toEqual([13, 13, 14, 1, 8, 7, 13]);
   });
 
-  test("a call whose instance dies is UNAVAILABLE", async () => {
+  test("a gRPC call fails with UNAVAILABLE when its instance dies", async () => {
     const { call } = await meshOf(way, (_, { stream }) => stream && rawSocketOf(stream).destroy());
     expect(grpcStatusOf(await call().result)).toBe(14);
   });
@@ -263,7 +263,7 @@ describe.each(WAYS.filter(({ client }) => client === "http1"))(
     const accepted: WebSocketSupport[] = way.instance === "http1" ? ["http1"] : ["streams", "both"];
 
     test.each(accepted)(
-      "a WebSocket relays messages and closes cleanly if the instance's upgrade support is %s",
+      "a WebSocket relays messages to an instance whose WebSocket support is %s",
       async (upgrades) => {
         const proxy = await proxyTo(way, await startWebSocketServer(upgrades));
         const text = "x".repeat(500_000);

@@ -126,7 +126,7 @@ test.each([
   ["an unknown type", [0, 0, 0, 99, 0, 0, 0, 0, 1]],
   ["a frame that is too long", [255, 0, 0, 0, 0, 0, 0, 0, 1]],
   ["a stream that is opened twice", [0, 0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 1]],
-])("the agent closes a multiplexed connection on %s", async (_, bytes) => {
+])("the agent closes a multiplexed connection when it receives %s", async (_, bytes) => {
   const port = await startInboundTo(1, "http1", identity);
   const options = { rejectUnauthorized: false, ALPNProtocols: [MUX_PROTOCOL] };
   const socket = connectTls({ host: "127.0.0.1", port, ...options }).on("error", () => {});
@@ -134,7 +134,7 @@ test.each([
   await waitForClose(socket);
 });
 
-test("no request fails while an agent stops, and the agent does not wait for its callers to disconnect [full]", async () => {
+test("no request fails while an agent with multiplexed connections stops [full]", async () => {
   const mesh = await aJoinedMesh();
   const program = () =>
     aServer((incoming, response) => incoming.resume().on("end", () => response.end("ok")));

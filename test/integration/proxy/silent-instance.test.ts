@@ -14,7 +14,7 @@ async function pass(ms: number): Promise<void> {
 }
 
 test.each(["http1", "tcp"] as const)(
-  "a frozen primary is ejected when clients close their unanswered %s connections",
+  "a frozen primary instance is ejected when clients close their unanswered %s connections",
   async (protocol) => {
     let isFrozen = false;
     const serve = (socket: Socket) => socket.on("data", () => isFrozen || socket.write(RESPONSE));

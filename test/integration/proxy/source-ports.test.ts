@@ -30,7 +30,7 @@ test("consecutive connections from a source address occupy few local ports", asy
   expect(ports.size).toBeLessThan(5);
 });
 
-test("a connection uses another source port if a program has bound the previous port", async () => {
+test("the proxy connects from another source port when a program has bound the port that it used before", async () => {
   const { port } = await startTcpService(echoSocket);
   const first = await connectOnce(port, "127.0.0.22");
   const other = createServer().listen(first, "127.0.0.22");

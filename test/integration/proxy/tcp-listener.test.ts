@@ -21,7 +21,7 @@ import { openListener } from "../../support/proxy/tcp-test-listener.ts";
 /** A payload size that exceeds all buffers between client and instance. */
 const MANY_BYTES = 10 * 1024 * 1024;
 
-test("TCP connections go to the instance with the fewest connections, and refused connections are retried", async () => {
+test("a new TCP connection goes to the instance with the fewest connections", async () => {
   const services = [await startTcpService(greet), await startTcpService(greet)];
   const proxy = await proxyTo([await closedPort(), ...services.map(({ port }) => port)]);
   const { open } = await openListener(proxy);
@@ -134,7 +134,7 @@ test("a TCP connection stays open after its instance is removed from the service
   await waitUntilProxyIdle(proxy);
 });
 
-test("a connection that its instance has closed completely is released, although the client keeps its socket", async () => {
+test("a TCP connection is released when the instance has closed it, even if the client keeps its socket open", async () => {
   const service = await startTcpService((socket) => socket.end("bye"));
   const proxy = await proxyTo([service.port]);
   const socket = (await openListener(proxy)).open();
@@ -146,7 +146,7 @@ test("a connection that its instance has closed completely is released, although
   await waitUntil(() => expect(proxy.service.stats).toMatchObject({ inFlight: 0, failed: 0 }));
 });
 
-test("with an explicit connect timeout, a connection beyond the limit is reset", async () => {
+test("a TCP connection beyond the per-endpoint limit is reset if a connect timeout is configured", async () => {
   const service = await startTcpService(greet);
   const proxy = await proxyTo([service.port], {
     settings: { maxConnectionsPerEndpoint: 1, limitsPoolWait: true },

@@ -29,7 +29,7 @@ async function idsAt(at: readonly string[]): Promise<string[]> {
 }
 
 test.skipIf(!canMountTmpfs())(
-  "a server with a full disk keeps serving, reports the problem, keeps its state intact, and recovers",
+  "a server with a full disk keeps serving without losing its state",
   async () => {
     const disk = join(scratchFolder(), "disk");
     const small = new SmallDisk(disk);

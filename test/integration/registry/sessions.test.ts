@@ -81,7 +81,7 @@ test("an invalid session cookie is treated as absent", async () => {
   }
 });
 
-test("a session cookie works at another agent, and after the instance restarts", async () => {
+test("a session cookie keeps selecting the same instance at another agent", async () => {
   const { proxy, endpoints } = await withSessions("cookie:cart");
   const first = await ask(proxy);
   const cookie = pairOf(first.cookie);
@@ -94,7 +94,7 @@ test("a session cookie works at another agent, and after the instance restarts",
   expect(await answersTo(proxy, { cookie })).toEqual([first.id]);
 });
 
-test("a session stays on an instance with weight 0, and moves when the instance is removed", async () => {
+test("a sticky session stays on an instance whose weight is 0", async () => {
   const { proxy, endpoints } = await withSessions("cookie:cart");
   const first = await ask(proxy);
   const cookie = pairOf(first.cookie);

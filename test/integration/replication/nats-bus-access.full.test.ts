@@ -36,7 +36,7 @@ function users(forbidden: string): string {
 const NOTHING_FORBIDDEN = `publish: { allow: [">"] }`;
 
 describe.skipIf(findNatsServer() === undefined)("NATS bus authentication and permissions", () => {
-  test("a wrong password is reported without revealing it, and a corrected file is used without a restart", async () => {
+  test("the bus logs in after a wrong password file is corrected, without a restart", async () => {
     const server = await startNatsServer({ config: users(NOTHING_FORBIDDEN) });
     const passwordFile = fileOf("w0rd-of-secrecy\n");
     const { bus, log, changes, problem, connected } = openNatsBus({

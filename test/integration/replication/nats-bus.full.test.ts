@@ -28,7 +28,7 @@ function openSockets(): number {
 }
 
 describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that fails", () => {
-  test("a NATS restart under load drops messages but duplicates none, and is reported", async () => {
+  test("a NATS restart under load duplicates no messages", async () => {
     const server = await startNatsServer();
     const a = openNatsBus({ servers: [server.url], name: "a" });
     const b = openNatsBus({ servers: [server.url], name: "b" });
@@ -181,7 +181,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     });
   });
 
-  test("the bus does not reply to a message whose reply subject is outside the inbox", async () => {
+  test("the bus sends no reply to a subject outside its reply inbox prefix", async () => {
     const server = await startNatsServer();
     const us = openNatsBus({ servers: [server.url] });
     const foreign = openNatsBus({ servers: [server.url], inboxPrefix: "weir.test.v1.0.delta" });
@@ -249,7 +249,7 @@ describe("a server that is not NATS", () => {
     ["endless words", `INFO ${"x".repeat(70_000)}`, /does not speak NATS/],
     ["a silent one", "", /accepts connections but sends nothing/],
     ["broken words", "INFO {broken\r\n", /its greeting cannot be parsed: is the port right/],
-  ])("the bus reports a peer that is not NATS, and retries: %s", async (_, text, pattern) => {
+  ])("the bus reports a server that does not speak NATS, and tries again: %s", async (_, text, pattern) => {
     const { bus, changes, problem } = openNatsBus({
       servers: [await answering(text)],
       dialTimeoutMs: 100,

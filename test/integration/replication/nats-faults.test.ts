@@ -55,7 +55,7 @@ async function anUnrelatedNatsClient(server: NatsServerProcess) {
 describe.skipIf(findNatsServer() === undefined)(
   "foreign messages on the replication subjects",
   () => {
-    test("replicas classify and ignore garbage, messages of other clusters and messages of newer versions", async () => {
+    test("replicas ignore malformed messages, and messages from other clusters or newer versions", async () => {
       const server = await startNatsServer();
       const replicas = await twoAgreeingReplicas(server);
       const { bus, heard } = await anUnrelatedNatsClient(server);
@@ -148,7 +148,7 @@ describe.skipIf(findNatsServer() === undefined)(
 );
 
 describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
-  test("a replica that starts without NATS serves alone, removes no endpoints, and settles after it meets its peer [full]", async () => {
+  test("a replica that starts without NATS serves its own instances, and settles only after reaching its peer [full]", async () => {
     const port = await freePort();
     const options = { servers: [`nats://127.0.0.1:${port}`], clock: fastClock(FAST) };
     const one = startNatsReplica("one", options);
@@ -169,7 +169,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(removalsIn(agent)).toBe(0);
   });
 
-  test("during a one-minute NATS outage, both replicas keep their instances and accept new ones, then converge [full]", async () => {
+  test("replicas keep serving during a one-minute NATS outage, and converge afterwards [full]", async () => {
     const server = await startNatsServer();
     const clock = fastClock(FAST);
     const replicas = await twoAgreeingReplicas(server, { clock });
@@ -242,7 +242,7 @@ describe.skipIf(findNatsServer() === undefined)("a skewed wall clock", () => {
     { what: "an hour late", aheadMs: -HOUR_MS },
     { what: "an hour ahead", aheadMs: HOUR_MS },
   ])(
-    "a wall clock that is $what on one of three replicas removes no instance, and all replicas agree [full]",
+    "no instance is removed when the clock of one of three replicas is $what [full]",
     async ({ aheadMs }) => {
       const { off, right } = await withClockOff(aheadMs);
       const agents = [off, ...right].map(({ plane }) => new TestAgent(plane, "agent-1").watch());

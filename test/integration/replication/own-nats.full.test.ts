@@ -50,7 +50,7 @@ function admits(address: string, member: ReturnType<typeof natsMemberOf>) {
 
 describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   test.skipIf(!findProgram(OLD_NATS_SERVER))(
-    "a new cluster rejects NATS 2.10, but an existing cluster runs on it and can upgrade its data",
+    "only an existing cluster may run on NATS 2.10; a new cluster rejects that version",
     async () => {
       const { cwd, weir, start, found, apply, resources } = await anOwnNatsClusterHarness();
       const oldNats = `--nats-program=${findProgram(OLD_NATS_SERVER)}`;
@@ -74,7 +74,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   );
 
   test(
-    "a single server's revisions survive migration to a cluster, and later crashes and losses of replicas",
+    "a single server's resources survive its migration to a cluster",
     async () => {
       const { cwd, at, weir, start, found, ask, apply, resources } =
         await anOwnNatsClusterHarness();
@@ -157,7 +157,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
   );
 
   test(
-    "a cluster of five replicas keeps five copies, notifies a stopped replica of its revocation, and lets a replica move",
+    "a cluster of five replicas with its own NATS keeps five copies of its data",
     async () => {
       const { cwd, at, weir, start, found, ask, apply } = await anOwnNatsClusterHarness();
       await found();

@@ -150,7 +150,7 @@ test.each([
   },
   { what: "with the operators' CA", settings: { token: TOKEN, ca: "own" }, isUsed: true },
 ])(
-  "$what, a client uses the replica addresses that servers announce: $isUsed",
+  "a client that connects $what uses the replica addresses that servers announce (expected: $isUsed)",
   ({ settings, isUsed }) => {
     const ca = settings.ca === "own" ? new TestCa(scratchFolder()).path : settings.ca;
     const access = controlPlaneAccess({ ...settings, ca }, systemClock, quietLog);

@@ -20,7 +20,7 @@ async function aReplica(id: string, nats: string) {
 }
 
 test.skipIf(findNatsServer() === undefined)(
-  "an agent balances over instances that registered at other replicas, and follows changes after its replica is killed",
+  "an agent keeps receiving endpoint changes after its replica is killed",
   async () => {
     const { url } = await startNatsServer();
     const replicas = await Promise.all([

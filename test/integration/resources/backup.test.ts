@@ -10,7 +10,7 @@ import { findNatsServer, NatsServerProcess } from "../../support/replication/nat
 const policy = (balancing: string) =>
   `kind: Policy\nname: orders\nspec: { balancing: ${balancing} }\n`;
 
-test("a single server is restored from its backup, and restore rejects existing state and damaged files", async () => {
+test("a single server is restored from its backup", async () => {
   const { server, run, write, folder } = aTerminal();
   const first = await server("--state-dir", "state", "--replica-id", "one");
   write("p.yaml", policy("random"));
@@ -33,7 +33,7 @@ test("a single server is restored from its backup, and restore rejects existing 
 });
 
 describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
-  test("apply waits for the agents of every replica, and a backup restores the cluster after a total loss [full]", async () => {
+  test("a backup restores a cluster after all of its data was lost [full]", async () => {
     const nats = await startNatsServer({ hasJetStream: true });
     const terminal = aTerminal();
     const { run, write, folder } = terminal;

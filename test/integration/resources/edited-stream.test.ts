@@ -64,7 +64,7 @@ describe.skipIf(findNatsServer() === undefined)(
   "JetStream data modified with the NATS tools",
   () => {
     test.each(["delete", "purge"] as const)(
-      "a %s of a KV key deletes the resource on running and newly started replicas",
+      "a %s of a NATS KV key deletes the resource on all replicas",
       async (verb) => {
         const { first, replica, kv } = await stage();
         await kv[verb]("default.orders");
@@ -88,7 +88,7 @@ describe.skipIf(findNatsServer() === undefined)(
     test.each([
       ["purged", "lacks revision 1 of the Policy of default/orders"],
       ["deleted", "was recreated"],
-    ])("a running replica detects a %s stream, and can repair it", async (what, why) => {
+    ])("a running replica detects that its JetStream stream was %s, and can repair the stream", async (what, why) => {
       const { first, replica, streams } = await stage();
       await (what === "purged" ? streams.purge(STREAM) : streams.delete(STREAM));
       await until("it is noticed", () => first.state.problem.includes(why));
@@ -99,7 +99,7 @@ describe.skipIf(findNatsServer() === undefined)(
       );
     });
 
-    test("a replica distrusts a stream restored from an old backup even after new writes, and repair merges both histories", async () => {
+    test("a replica detects a stream that was restored from an old backup, even after new writes", async () => {
       const { connection, first, path, replica, streams } = await stage();
       const backup = await dumpBucket(connection, BUCKET);
       await first.write(policyChange(orders, "source_hash"));
@@ -126,7 +126,7 @@ describe.skipIf(findNatsServer() === undefined)(
       }
     });
 
-    test("the store and the leader lease work in a NATS account that requires max_bytes, even after a bucket is deleted", async () => {
+    test("the store and the leader lease work in a NATS account that requires max_bytes", async () => {
       const config =
         "accounts { A { jetstream { max_bytes_required: true }, users: [{ user: a, password: b }] } }";
       const server = await startNatsServer({ hasJetStream: true, config });

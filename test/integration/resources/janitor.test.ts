@@ -166,7 +166,7 @@ async function storedIn(bucket: NatsBucket): Promise<Revision[]> {
 }
 
 describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
-  test("the leader clears a deleted policy's history on all replicas, and keeps active policies", async () => {
+  test("the leader erases a deleted policy's history on all replicas", async () => {
     const server = await startNatsServer({ hasJetStream: true });
     const store = await openWritableNatsStore({ server, path: copy() });
     await removed(store, orders);
@@ -188,7 +188,7 @@ describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
     expect(stored[1]?.clearedInTerm).toBeGreaterThan(0);
   });
 
-  test("a cleared policy is also gone on a replica that was offline, and can be created again", async () => {
+  test("a deleted policy's history is also erased on a replica that was offline at the time", async () => {
     const server = await startNatsServer({ hasJetStream: true });
     const path = copy();
     const away = await openWritableNatsStore({ server, path });
@@ -205,7 +205,7 @@ describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
     expect(await historyOf(replica.store, orders)).toEqual(["peak_ewma"]);
   });
 
-  test("a leader that froze before clearing a policy does not delete newer data when it resumes", async () => {
+  test("a paused leader that was about to erase a policy's history deletes no newer data when it resumes", async () => {
     const server = await startNatsServer({ hasJetStream: true });
     const a = await Replica.start("a", server);
     await waitUntil("a leads", () => a.lease.term());
@@ -231,7 +231,7 @@ describe.skipIf(findNatsServer() === undefined)("deleted policies", () => {
     for (const { store } of [a, b]) expect(await historyOf(store, orders)).toEqual(["peak_ewma"]);
   });
 
-  test("all replicas ignore a former leader's clear operation, and accept the current leader's", async () => {
+  test("replicas erase a deleted policy's history only on the current leader's request", async () => {
     const server = await startNatsServer({ hasJetStream: true });
     const a = await openWritableNatsStore({ server, path: copy() });
     const b = await openWritableNatsStore({ server, path: copy() });

@@ -36,7 +36,7 @@ function split(servers: readonly NatsServerProcess[], name: string | undefined) 
 }
 
 describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its quorum", () => {
-  test("repeated writes to the surviving stream leader fail with a quorum error, not a conflict", async () => {
+  test("without a NATS quorum, repeated writes fail with a quorum error instead of a conflict", async () => {
     const servers = await startNatsCluster();
     await storeAt(split(servers, "n0").survivor);
     const { cluster } = await (await clientOf(servers)).manager.streams.info(STREAM);
@@ -49,9 +49,9 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
     }
   });
 
-  // After such an outage, NATS 2.10 deletes only its local consumer. The consumer's assignment remains, so /healthz
+  // After a lost quorum, NATS 2.10 deletes only its local consumer. The consumer's assignment remains, so /healthz
   // fails with "consumer not found".
-  test("an abandoned watch consumer is removed even if its create request is repeated after the outage", async () => {
+  test("an unused JetStream consumer is removed even if its creation is repeated after a NATS outage", async () => {
     const servers = await startNatsCluster();
     const store = await storeAt(split(servers, "n0").survivor);
     const consumers = await (await clientOf(servers)).manager.consumers.list(STREAM).next();
@@ -63,8 +63,8 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
     await connection.flush();
     await store.close();
     for (const server of others) await server.kill();
-    // Wait until the surviving NATS server steps down (20 s), so that its request to remove the consumer, 5 s after the
-    // unsubscribe, is lost.
+    // Wait until the surviving NATS server steps down (20 s). It tries to remove the consumer 5 s after the
+    // unsubscribe, and that request is then lost.
     await delay(22_000);
     interest.unsubscribe();
     await delay(8_000);

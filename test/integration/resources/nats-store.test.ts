@@ -55,7 +55,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     expect(second.state.problem).toBe("");
   });
 
-  test("a recreated stream is distrusted: the store keeps its policies and rejects writes", async () => {
+  test("after its stream is recreated, the store keeps its policies and rejects writes", async () => {
     const server = await startNatsServer({ hasJetStream: true });
     const path = copy();
     const store = createNatsStore({ server, path }, { verifyIntervalMs: 50 });
@@ -95,7 +95,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     await write(store, "peak_ewma");
   });
 
-  test("the store reports a subject that NATS forbids, even if the denial only stalls reading", async () => {
+  test("the store reports that NATS forbids its flow control subject", async () => {
     const permissions = '{ publish: { deny: ["$JS.FC.>"] } }';
     const users = `[{ user: a, password: b, permissions: ${permissions} }]`;
     const config = `authorization { users: ${users} }`;

@@ -26,7 +26,7 @@ const GREETING = {
 const resourcesAt = async (admin: string) =>
   ((await (await fetch(`http://${admin}/resources`)).json()) as { resources: object[] }).resources;
 
-test("a resource of a new kind is applied, reaches the subscribed agents, and survives their restart", async () => {
+test("a resource of a new kind reaches the subscribed agents", async () => {
   const kinds = [...RESOURCE_KINDS, GREETING];
   const plane = aControlPlane(new FakeClock(), {
     kinds,

@@ -74,7 +74,7 @@ async function release(store: NatsStore, count: number): Promise<void> {
 }
 
 describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", () => {
-  test("old revisions stay within their byte budget, and a replica that was offline trusts the trimmed stream", async () => {
+  test("a replica that was offline accepts a stream from which old revisions were trimmed", async () => {
     const { replica, info } = await stage();
     const path = join(scratchFolder(), "copy");
     const away = await replica({}, path);

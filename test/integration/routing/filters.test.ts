@@ -35,7 +35,7 @@ async function aSite(spec: object, settings: object = {}, protocol: "http1" | "h
   return { mesh, gateway, ask, last: () => mesh.seen.at(-1)?.headers ?? {} };
 }
 
-test("a JWT authenticates a request, supplies claim headers and rate limit keys, and works after an offline restart", async () => {
+test("a gateway authenticates requests by JWT, and passes the claims to the backend as headers", async () => {
   const key = await aSigningKey("k1");
   const keys = await aKeyServer([key.jwk]);
   onTestFinished(keys.stop);
@@ -232,7 +232,7 @@ test("every gateway response has the Route's headers, a request id and CORS head
   expect(await ask("/a", { headers })).toMatchObject({ status: 429, headers: expected });
 });
 
-test("neither a retry nor the library bypasses another backend's guard [full]", async () => {
+test("a retry does not bypass the access filter of another backend service [full]", async () => {
   const backends = [{ service: "orders", weight: 1_000_000 }, { service: "vault" }];
   const { mesh, ask } = await aSite({ rules: [{ backends, retries: { attempts: 1, on: [500] } }] });
   await mesh.instance("secret", "vault");
@@ -245,7 +245,7 @@ test("neither a retry nor the library bypasses another backend's guard [full]", 
   await expect(library.pick("vault", { timeoutMs: 1 })).rejects.toThrow(/has a filter/);
 });
 
-test("a request must pass every guard that matches its path, and its rule's filters apply [full]", async () => {
+test("a request must pass every guard that matches its path [full]", async () => {
   const key = await aSigningKey("k1");
   const keys = await aKeyServer([key.jwk]);
   onTestFinished(keys.stop);

@@ -11,7 +11,7 @@ const BETA = { matches: [{ headers: { "x-beta": "yes" } }], backends: [v("v2")] 
 const beta = { headers: { "x-beta": "yes" } };
 
 describe.each(["http1", "http2"] as const)("fetch to %s instances", (protocol) => {
-  test("the library's fetch applies a rule's matches, rewrites, redirects, retries, faults and mirror", async () => {
+  test("the library's fetch follows a service's route rules", async () => {
     const mesh = await aRoutedMesh(protocol);
     for (const id of ["v1", "v2"]) await mesh.instance(id);
     const library = await aMesh(mesh.address, { subscribe: ["orders"] });
@@ -62,7 +62,7 @@ describe.each(["http1", "http2"] as const)("fetch to %s instances", (protocol) =
   });
 });
 
-test("pick routes by the request option, and by the key option in a sticky split", async () => {
+test("the library's pick applies route rules to the given request, and keeps a key on one version", async () => {
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.instance("carts", "carts");
@@ -79,7 +79,7 @@ test("pick routes by the request option, and by the key option in a sticky split
   expect(Object.keys(await countResults(20, (i) => pick({ key: `user-${i}` })))).toHaveLength(2);
 });
 
-test("gRPC calls follow a Route's subsets, backend services, retries, timeouts and faults", async () => {
+test("the library's gRPC calls follow a service's route rules", async () => {
   const mesh = await aRoutedMesh();
   const servers = await startGrpcEchoServers("v1", "v2", "carts");
   for (const { name, port } of servers)

@@ -12,7 +12,7 @@ import { aRoutedMesh, askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.
 
 const ONCE = { rates: [{ name: "once", perSecond: 0.001, matches: [{ path: { prefix: "/a" } }] }] };
 
-test("an agent rejects HTTP and gRPC requests over a rate limit, even after a restart without a control plane", async () => {
+test("an agent rejects HTTP and gRPC requests over a rate limit", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const flags = { stateDir: scratchFolder() };
@@ -90,7 +90,7 @@ test("an inbound listener applies its service's concurrency limit, and queues re
   expect((await Promise.all(answers)).map(({ status }) => status).sort()).toEqual([200, 200, 429]);
 });
 
-test("instances rate-limit each gateway client separately, and rejections reveal no mesh internals", async () => {
+test("instances apply a per-IP rate limit to each client of a gateway separately", async () => {
   const mesh = await aRoutedMesh();
   const { port } = await aServer((_, response) => response.end());
   const inbound = `127.0.0.1:${await freePort()}`;

@@ -34,7 +34,7 @@ spec:
       timeout: 2s
 `;
 
-test("apply warns about likely mistakes, explain shows the matching rule, and an invalid Route changes nothing [full]", async () => {
+test("`weir apply` warns about likely mistakes in a Route, and rejects an invalid Route [full]", async () => {
   const { mesh, terminal } = await anOperator();
   const agent = await anAgent(mesh.address, "subscribe: [orders]");
   terminal.write("route.yaml", ROUTE);
@@ -74,7 +74,7 @@ test("apply warns about likely mistakes, explain shows the matching rule, and an
   ]);
 });
 
-test("a rollout without traffic is reported as stalled, and an operator can pause and promote it", async () => {
+test("a rollout without traffic is reported as stalled", async () => {
   const { terminal } = await anOperator();
   const start = "rollout start orders --to version=v2";
   expect(await terminal.run(`${start} --steps 50,10`)).toMatchObject({

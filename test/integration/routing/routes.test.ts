@@ -122,7 +122,7 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
     expect((await ask("/hangs")).status).toBe(200);
   });
 
-  test("requests fall back to another version when a version has no live instance, unless whenEmpty is fail [full]", async () => {
+  test("requests for a version without live instances go to another version, unless whenEmpty is \"fail\" [full]", async () => {
     const { mesh, instances, bodies, ask } = await aMeshFor(client, protocol);
     await mesh.route({ backends: [v("v1"), v("v3", 99)] });
     expect(await bodies(10)).toEqual({ v1: 10 });
@@ -137,7 +137,7 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
   });
 });
 
-test("a service without instances routes to other services and applies their rules, even after an offline restart [full]", async () => {
+test("a service without instances can route its requests to other services, whose rules then apply [full]", async () => {
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.instance("carts", "carts");
@@ -184,7 +184,7 @@ test("a rule's caller match uses the service that the calling agent hosts [full]
   expect([await answerOf("web"), await answerOf("shop")]).toEqual(["v2", "v1"]);
 });
 
-test("a session stays on its instance in a traffic split, until its version's weight is zero [full]", async () => {
+test("a sticky session stays on its instance until the weight of its version is zero [full]", async () => {
   const mesh = await aRoutedMesh();
   for (const id of ["v1", "v2"]) await mesh.instance(id);
   await mesh.route({ backends: [v("v2")] });
@@ -202,7 +202,7 @@ test("a session stays on its instance in a traffic split, until its version's we
 });
 
 test.each(WAYS)(
-  "the visitor cookie keeps %s on its first version of a traffic split (%s instances) [full]",
+  "a visitor cookie keeps %s on the same version of a traffic split (%s instances) [full]",
   async (client, protocol) => {
     const mesh = await aRoutedMesh(protocol);
     for (const id of ["v1", "v2"]) await mesh.instance(id);
@@ -219,7 +219,7 @@ test.each(WAYS)(
   },
 );
 
-test("a session stays on a retired version for the sessionDrain period, unless a rule selects another version [full]", async () => {
+test("a sticky session stays on a retired version during the sessionDrain period [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const policy = "policy: adaptive?session=header:x-session&sessionDrain=1h";
@@ -238,7 +238,7 @@ test("a session stays on a retired version for the sessionDrain period, unless a
   expect(await bodyOf("/beta", { headers })).toBe("v2");
 });
 
-test("even the first POST reaches a fallback service when a dozen instances are dead", async () => {
+test("the first POST reaches a fallback service when all instances of the main service are dead", async () => {
   const mesh = await aRoutedMesh();
   for (let i = 0; i < 12; i++) await mesh.register(`dead-${i}`, await freePort(), {});
   await mesh.instance("spare", "fallback");

@@ -50,7 +50,7 @@ test("POST requests drain, undrain and evict an instance, and each action is rec
   ]);
 });
 
-test("a policy is set and deleted by POST", async () => {
+test("the dashboard's API sets and deletes a policy", async () => {
   const { adminAddress } = await aControlPlaneServer();
   const policy = async () => (await fetch(`http://${adminAddress}/policy?service=orders`)).json();
   expect(await policy()).toEqual({});

@@ -32,6 +32,6 @@ test.each([
   JSON.stringify({ error: "a text", quoted: JSON.parse(lineOf("weir-agent")) }),
   lineOf("weir-agent-tests"),
   "listening on 8080",
-])("Filebeat does not decode a log line from the application that Weir wraps: %#", (line) => {
+])("Filebeat does not decode the log lines of an application that runs under Weir (case %#)", (line) => {
   expect(line).not.toMatch(UNPACKED);
 });

@@ -30,7 +30,7 @@ async function anAgent(fileText = "") {
   };
 }
 
-test("a joined agent serves its metrics, and nothing else, to readers and operators only", async () => {
+test("a joined agent's metrics port serves only readers and operators", async () => {
   const { authority, identity, address } = await anAgent();
   const as = (svid: Partial<Svid>, path = "/metrics") =>
     scrape(`https://${address}${path}`, authority.trust.roots, svid);
@@ -52,7 +52,7 @@ test("a joined agent serves its metrics, and nothing else, to readers and operat
   expect(await as(reader)).toMatch(/^403 .*was revoked/);
 });
 
-test("the agent's metrics port can be disabled, and requires an identity", async () => {
+test("the agent rejects a metrics port unless the agent has an identity", async () => {
   const { mesh, address } = await anAgent("metrics: none");
   expect(address).toBeUndefined();
   await expect(mesh.agent(undefined, "metrics: 127.0.0.1:0")).rejects.toThrow(

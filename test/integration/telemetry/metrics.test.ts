@@ -90,7 +90,7 @@ function callPath(path: string): Promise<ServiceError | null> {
   });
 }
 
-test("calls are counted by method and status, and unknown methods not at all", async () => {
+test("the metrics count calls by method and status, and omit unknown methods", async () => {
   const named = (code: string) => `{method="weir.v1.RegistryService/Register",code="${code}"}`;
   await register(registration());
   await register(registration({ id: "b" }));

@@ -266,7 +266,7 @@ describe.skipIf(findPrometheus("promtool") === undefined)("promtool", () => {
     expect(promtool("check", "rules", ALERTS)).toBe("");
   });
 
-  test("every fault fires its alert, and a healthy cluster fires none", () => {
+  test("every simulated fault fires its Prometheus alert, and a healthy cluster fires none", () => {
     const faults = [{ "": {} }, FAULTS, WITH_CONSEQUENCES, WITH_FEWER_SERIES, WITH_OTHERS].flatMap(
       Object.entries,
     );

@@ -110,7 +110,7 @@ beforeEach(() => {
 const isInstalled = findPrometheus("prometheus") !== undefined && findNatsServer() !== undefined;
 
 describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-server)", () => {
-  test("Prometheus discovers all targets, fills the dashboard panels, and fires no alert for a healthy mesh", async () => {
+  test("a real Prometheus with the shipped configuration scrapes a healthy mesh and fires no alert", async () => {
     const nats = await NatsServerProcess.start({ hasJetStream: true });
     onTestFinished(() => nats.stop());
     const replicas = [await aReplica("one", nats.url), await aReplica("two", nats.url)];

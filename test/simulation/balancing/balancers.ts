@@ -86,7 +86,7 @@ export class OracleBalancer implements Balancer {
   update(): void {}
 
   begin(): { host: number; end: EndRequestCallback } {
-    // Starts at a random host, so that ties are broken evenly.
+    // Start at a random host, so that ties are broken evenly.
     const first = Math.floor(this.#random() * this.#hosts.length);
     let [best, least] = [first, Number.POSITIVE_INFINITY];
     for (let i = 0; i < this.#hosts.length; i++) {

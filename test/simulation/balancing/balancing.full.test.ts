@@ -41,7 +41,7 @@ test.each([
   "masters_lost",
   "zones",
   "zone_lost",
-])("in the scenario %s, adaptive is no worse than round_robin and least_request", (scenario) => {
+])("in the scenario %s, the adaptive policy is no worse than round_robin and least_request", (scenario) => {
   const adaptive = figuresOf("adaptive", scenario);
   for (const simple of ["round_robin", "least_request"] as const) {
     const other = figuresOf(simple, scenario);
@@ -55,14 +55,14 @@ test.each([
   { scenario: "zones", mostPercent: 25 },
   { scenario: "zone_lost", mostPercent: 40 },
 ])(
-  "in the scenario $scenario, adaptive sends few requests to other zones",
+  "in the scenario $scenario, the adaptive policy sends few requests to other zones",
   ({ scenario, mostPercent }) => {
     expect(figuresOf("adaptive", scenario).awayPercent).toBeLessThan(mostPercent);
   },
 );
 /** A policy that trusted these load reports would have 1.6 to 3.6 times the latency of `least_request`. */
 test.each(["wrong_unit", "wrong_count", "late"])(
-  "in the scenario %s, adaptive ignores misleading load reports",
+  "in the scenario %s, the adaptive policy ignores misleading load reports",
   (scenario) => {
     const adaptive = figuresOf("adaptive", scenario);
     const simple = figuresOf("least_request", scenario);

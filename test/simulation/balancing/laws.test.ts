@@ -25,33 +25,33 @@ function breaches(law: BalancingLaw, policy: PolicyName, fleets: number): string
 }
 
 test.each(FLEETS)(
-  "%s gives identical instances traffic in proportion to their weights",
+  "the policy %s gives identical instances traffic in proportion to their weights",
   (policy, fleets) => {
     expect(breaches(sharesFollowWeights, policy, fleets)).toEqual([]);
   },
 );
 
 test.each(FLEETS)(
-  "%s sends no extra traffic to an instance that fails or rejects quickly [full]",
+  "the policy %s sends no extra traffic to an instance that fails or rejects quickly [full]",
   (policy, fleets) => {
     expect(breaches(errorsAreNotRewarded, policy, fleets)).toEqual([]);
   },
 );
 
 test.each(FLEETS)(
-  "%s does not starve an instance after one bad response [full]",
+  "the policy %s does not starve an instance after one bad response [full]",
   (policy, fleets) => {
     expect(breaches(oneSampleNeverStarves, policy, fleets)).toEqual([]);
   },
 );
 
 test.each(FLEETS)(
-  "%s sends traffic again to an instance that has recovered [full]",
+  "the policy %s sends traffic again to an instance that has recovered [full]",
   (policy, fleets) => {
     expect(breaches(recoveredInstanceReturns, policy, fleets)).toEqual([]);
   },
 );
 
-test("adaptive is never clearly worse than weighted round robin [full]", () => {
+test("the adaptive policy is never clearly worse than weighted round robin [full]", () => {
   expect(breaches(noWorseThanRoundRobin, "adaptive", 30)).toEqual([]);
 });

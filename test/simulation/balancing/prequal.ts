@@ -67,7 +67,7 @@ export class Prequal implements Balancer {
     while (probed.size < Math.min(PROBES_PER_REQUEST, this.#hosts.length))
       probed.add(this.#anyHost());
     this.#pool = this.#pool.filter(({ host }) => !probed.has(host));
-    // How often a probe may be reused. The paper's formula is undefined if the pool has room for all servers.
+    // The reuse budget of a probe. The paper's formula is undefined if the pool has room for all servers.
     const spare = (1 - MAX_POOL / this.#hosts.length) * PROBES_PER_REQUEST - 1;
     const budget = spare > 0 ? Math.max(1, 2 / spare) : 1;
     for (const host of probed) {

@@ -113,7 +113,7 @@ export const MAIN_SCENARIOS = {
   antagonists,
   black_hole: { ...equal, fault: "fails" },
   cold_restart: { ...equal, restarted: 5 },
-  /** Each client sends only two requests a second, so the load reports that it has are stale. */
+  /** Each client sends only two requests a second, so its load reports from the servers are stale. */
   many_clients: {
     ...equal,
     clients: 200,

@@ -7,8 +7,8 @@ import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 const FORGOTTEN_MS = 90_000;
 
 /**
- * Builds a cluster in which `two` has forgotten `three`, a client has since registered at `three`, and `one` reaches
- * both.
+ * Builds a cluster in which replica `two` has forgotten replica `three`. A client has since registered at `three`, and
+ * replica `one` reaches both.
  */
 async function forgotten() {
   const cluster = new FakeCluster();
@@ -41,7 +41,7 @@ test("an agent keeps an instance after moving to a replica that has forgotten th
   expect(moved.updateLines.slice(0, forGood + 1).join(" ")).toContain("+a:healthy");
 });
 
-test("a replica adopts a forgotten replica's instance when all other replicas are dead", async () => {
+test("the last running replica adopts an instance whose owner it had forgotten", async () => {
   const { cluster, two } = await forgotten();
   await cluster.pass(5_000);
   cluster.network.kill("one");

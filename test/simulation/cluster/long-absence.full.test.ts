@@ -25,7 +25,7 @@ function idsAt({ replica }: Plane): string[] {
 }
 
 test(
-  "a replica that was offline for hours removes an instance evicted meanwhile, when the owner is dead",
+  "a replica that was offline for hours removes an instance evicted meanwhile, even if the owner is dead",
   PATIENCE,
   async () => {
     const { cluster, one, two, three } = await four();
@@ -43,7 +43,7 @@ test(
 );
 
 test(
-  "a replica that was offline for hours removes an instance evicted meanwhile, when the owner has restarted",
+  "a replica that was offline for hours removes an instance evicted meanwhile, even if the owner has restarted",
   PATIENCE,
   async () => {
     const { cluster, one, two, three } = await four();

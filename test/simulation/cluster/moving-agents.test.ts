@@ -26,7 +26,7 @@ function join(network: FakeBusNetwork, a: string, b: string): void {
   network.link(b, a).isCut = false;
 }
 
-test("an urgent update's replication position covers changes that are not replicated yet", async () => {
+test("an agent that moves to a lagging replica keeps an instance that it received before replication", async () => {
   const cluster = new FakeCluster();
   cluster.network.everyLink({ delayMs: [0, 0] });
   const one = cluster.replica("one");
@@ -35,7 +35,7 @@ test("an urgent update's replication position covers changes that are not replic
   const agent = new TestAgent(one, "agent-1").watch();
   one.replica.register(aRegisterInput({ id: "a", registrationId: "r-a" as never }));
   cluster.clock.advance(0.1);
-  // `b` follows `a` so closely that it is batched, but a deregistration is sent to agents immediately.
+  // The registration of `b` is batched for replication, but the deregistration sends it to agents immediately.
   one.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
   const lease = { service: "default/orders", instanceId: "a", registrationId: "r-a" } as never;
   await one.replica.deregister(lease);
@@ -107,7 +107,7 @@ test("a replica that starts without its peers does not remove endpoints that an 
   expect(back.updates.at(-1)).toMatchObject({ settled: true });
 });
 
-test("a replica that cannot fetch the changes it missed does not send settled updates", async () => {
+test("a replica marks its updates as not settled while it cannot fetch the changes that it missed", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -154,7 +154,7 @@ test("a partitioned replica sends no settled update until it has received the ch
   expect(agent.updates.at(-1)).toMatchObject({ settled: true });
 });
 
-test("a replica that copies incomplete records from a peer does not consider itself caught up", async () => {
+test("a replica does not count as caught up after copying incomplete records from a peer", async () => {
   const cluster = new FakeCluster();
   const { network } = cluster;
   const one = cluster.replica("one");
@@ -171,8 +171,8 @@ test("a replica that copies incomplete records from a peer does not consider its
   attach(two, 2);
   join(network, "one", "two");
   await cluster.pass(3_000);
-  // `three` knows that the instance left `one`, but not where it went. `four` gets this state from `three`, because it
-  // cannot reach `one` or `two`.
+  // Replica `three` knows that the instance left `one`, but not where it went. Replica `four` cannot reach `one` or
+  // `two`, so it copies this state from `three`.
   join(network, "three", "four");
   join(network, "three", "five");
   const moved = new TestAgent(four, "agent-1", true, seen).watch();
@@ -185,7 +185,7 @@ test("a replica that copies incomplete records from a peer does not consider its
   expect(toldForGood(moved)).toContain("+a:");
 });
 
-test("a partitioned replica publishes a new content version when a process registers again unchanged", async () => {
+test("a partitioned replica tells agents when an unchanged instance registers again", async () => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   cluster.replica("two");

@@ -88,7 +88,7 @@ beforeEach(async () => {
 });
 
 describe("a replica and its clients die", () => {
-  test("a dead replica's instance is adopted as suspect if it accepts connections, and is removed everywhere otherwise", async () => {
+  test("a dead replica's instance is kept as suspect only if it accepts connections", async () => {
     const client = new Client(10);
     client.attach(one);
     await pass(1_000, client);
@@ -105,7 +105,7 @@ describe("a replica and its clients die", () => {
     expect(viewOf(two).match(/1\+1 suspect/g)).toHaveLength(9);
   });
 
-  test("an orphaned instance that refuses connections is removed even if it is the service's last endpoint", async () => {
+  test("a dead replica's instance that refuses connections is removed even if it is the service's last endpoint", async () => {
     const client = new Client(1);
     client.attach(one);
     await pass(1_000, client);
@@ -116,7 +116,7 @@ describe("a replica and its clients die", () => {
     expect(viewOf(two)).toBe("");
   });
 
-  test("when many orphaned instances refuse connections at once, at least half are kept as suspect", async () => {
+  test("when many instances of a dead replica refuse connections at once, at least half are kept as suspect", async () => {
     const client = new Client(12);
     client.attach(one);
     await pass(1_000, client);
@@ -142,7 +142,7 @@ describe("a replica and its clients die", () => {
 });
 
 describe("a replica dies, and its clients attach elsewhere", () => {
-  test("instances whose client reattaches promptly after its replica dies are never adopted or marked suspect", async () => {
+  test("an instance is never marked suspect if its client reconnects promptly after its replica dies", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -155,7 +155,7 @@ describe("a replica dies, and its clients attach elsewhere", () => {
     expect(client.notices).toEqual([]);
   });
 
-  test("a client that reattaches after the adoption gets its instances back as healthy immediately", async () => {
+  test("instances that were adopted as suspect become healthy as soon as their client reconnects", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -169,7 +169,7 @@ describe("a replica dies, and its clients attach elsewhere", () => {
 });
 
 describe("a replica that was thought dead returns", () => {
-  test("a replica that returns with its clients reclaims their instances without notifying the clients", async () => {
+  test("a replica that rejoins after a partition takes back its instances without involving their clients", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);
@@ -213,7 +213,7 @@ describe("a replica that was thought dead returns", () => {
     expect(viewOf(two).match(/2\+0 healthy@one/g)).toHaveLength(6);
   });
 
-  test("a replica's instances survive two consecutive restarts without state", async () => {
+  test("instances stay registered when their replica restarts twice without its state", async () => {
     const client = new Client(2);
     client.attach(one);
     await pass(1_000, client);
@@ -227,7 +227,7 @@ describe("a replica that was thought dead returns", () => {
     expect(agree(one, two, three, four)).toBe(true);
   });
 
-  test("a replica that restarts without state or clients reclaims its former instances as suspect", async () => {
+  test("a replica that restarts without its state keeps its former instances as suspect if no client returns", async () => {
     const client = new Client(6);
     client.attach(one);
     await pass(1_000, client);

@@ -17,7 +17,7 @@ const NAMES = ["one", "two", "three", "four"] as const;
 /** The seeds 161 and 313 are regression cases for a drain that was lost when the owner changed. */
 const SEEDS = [...Array.from({ length: 40 }, (_, i) => i + 1), 161, 313];
 
-/** The time to wait for convergence. It includes the wait for a new owner to claim a released registration. */
+/** The time to wait for convergence, including the time for a new owner to claim a released registration. */
 const SETTLED_MS = 45_000;
 
 class World {

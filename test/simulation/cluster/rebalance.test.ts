@@ -105,7 +105,7 @@ test.each(["watch", "attach"] as const)(
 );
 
 test.each([0, 4_000, 20_000])(
-  "a rolling restart with pauses of %i ms ends balanced, with at most 1.5 times the minimum of 500 moves",
+  "after a rolling restart with pauses of %i ms, clients are spread evenly without many extra reconnects",
   async (pauseMs) => {
     const fleet = new Fleet();
     await fleet.start("a", "b", "c");
@@ -135,7 +135,7 @@ test.each(["xds", "watch"] as const)(
   },
 );
 
-test("rebalancing stops after two small attempts if clients always reconnect to the same replica", async () => {
+test("rebalancing stops after two rounds if clients always reconnect to the same replica", async () => {
   const fleet = new Fleet((_moveTo, from) => from);
   await fleet.start("a");
   fleet.add("xds", 300, "a");
@@ -155,7 +155,7 @@ test("a replica gets no clients before it has settled", async () => {
   expect(fleet.counts("watch")).toEqual([5, 5]);
 });
 
-test("the shortest lease survives a slow move between replicas, and expires if the client never reconnects", async () => {
+test("an instance with a short lease gets extra time while its client moves to another replica", async () => {
   const cluster = new FakeCluster();
   const plane = cluster.replica("a");
   cluster.replica("b");
@@ -179,7 +179,7 @@ test("the shortest lease survives a slow move between replicas, and expires if t
   expect(plane.replica.registry.find(aLeaseKey("moved"))).toBeUndefined();
 });
 
-test("a drain treats an xDS client that was moved away as disconnected, and waits for it", async () => {
+test("a drain waits for an xDS client that was told to move to another replica", async () => {
   const cluster = new FakeCluster();
   const plane = cluster.replica("a");
   cluster.replica("b");

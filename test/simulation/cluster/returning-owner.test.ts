@@ -48,7 +48,7 @@ function recordAt({ replica }: ControlPlane) {
   return record;
 }
 
-test("a live client whose registration was adopted is asked to reattach, and its replica regains ownership", async () => {
+test("a client is asked to register again when another replica has wrongly adopted its instance", async () => {
   const { cluster, one, two, three, session, notices, heal } = await cutOff();
   const { registry } = two.replica;
   registry.adopt(recordAt(two), registry.unowned.group, cluster.clock.nowMs());
@@ -73,7 +73,7 @@ test("a registration that another replica expired survives if its owner is still
   expect(views(one, two, three)).toEqual(new Set(["1+1@one"]));
 });
 
-test("a replica in contact with an instance's owner ignores another replica's provisional state", async () => {
+test("a replica that reaches an instance's owner ignores an expiry that another replica guessed", async () => {
   const { cluster, one, two, three } = await cutOff();
   cluster.network.calm();
   cluster.network.partition(["one"], ["two"]);
@@ -86,7 +86,7 @@ test("a replica in contact with an instance's owner ignores another replica's pr
   expect(views(one, three)).toEqual(new Set(["1+0@one"]));
 });
 
-test("a silent client whose registration another replica expired is asked to reattach", async () => {
+test("a silent client is asked to register again when another replica has expired its registration", async () => {
   const { cluster, one, two, three, session, notices, heal } = await cutOff();
   await cluster.pass(16_000, 100);
   const { registry } = two.replica;
@@ -121,7 +121,7 @@ test("a dead replica's last changes are propagated by the replicas that received
   expect(notices).toEqual(["evicted"]);
 });
 
-test("a deregistration just before a replica loses its state still reaches the peer that missed it", async () => {
+test("a deregistration reaches a peer that missed it, even if the original replica has lost its state", async () => {
   const { cluster, one, two, three } = await cutOff();
   cluster.network.calm();
   await cluster.pass(2_000);
@@ -135,7 +135,7 @@ test("a deregistration just before a replica loses its state still reaches the p
   expect(views(again, two, three)).toEqual(new Set(["gone"]));
 });
 
-test("an outdated attachment that a replica restores from an old disk is removed", async () => {
+test("an outdated registration that a replica restores from an old disk is removed", async () => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   const two = cluster.replica("two");

@@ -68,7 +68,7 @@ async function settledPair() {
   return { cluster, one, two };
 }
 
-test("a lagging replica rejects a simple-mode agent until it catches up, but counts the agent for drains", async () => {
+test("a lagging replica rejects an agent in simple mode until the replica has caught up", async () => {
   const { cluster, one, two } = await settledPair();
   const first = simpleAgent(one);
   cluster.network.partition(["one"], ["two"]);
@@ -94,7 +94,7 @@ test("a lagging replica rejects a simple-mode agent until it catches up, but cou
   expect(moved).toMatchObject({ lists: ["b"], error: "" });
 });
 
-test("a replica serves a simple-mode agent after waiting 30 s for changes that never arrive", async () => {
+test("a replica serves an agent in simple mode after waiting 30 s for changes that never arrive", async () => {
   const { cluster, one } = await settledPair();
   const lost = simpleAgent(one).cursor.map((position) => ({ ...position, sequence: 99 }));
   const early = simpleAgent(one, lost);
@@ -104,7 +104,7 @@ test("a replica serves a simple-mode agent after waiting 30 s for changes that n
   expect([early.lists, late.lists]).toEqual([[], ["ab"]]);
 });
 
-test("the majority serves a simple-mode agent that comes from a replica that has been silent for 30 s", async () => {
+test("an agent in simple mode is served by the majority once its former replica has been silent for 30 s", async () => {
   const { cluster, one, two } = await settledPair();
   cluster.replica("three");
   await cluster.pass(5_000, 100);

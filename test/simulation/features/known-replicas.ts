@@ -1,6 +1,6 @@
 import type { World } from "../world.ts";
 
-/** Whether replica `name` knows of `other`. False if it lost its disk, or stopped after `other` had left. */
+/** Whether replica `name` knows of `other`. False if `name` lost its disk, or stopped after `other` had left. */
 export function replicaKnowsPeer({ replicas }: World, name: string, other: string): boolean {
   const { plane, formerPeers = [] } = replicas.find((one) => one.name === name) ?? {};
   const members = plane?.admin.cluster()?.members ?? [];

@@ -34,7 +34,7 @@ export const LIMITS_FEATURE: Feature<"shift_demand"> = {
   isIn: (seed) => seed % 12 === 2 || seed % 12 === 5,
   steps: { shift_demand: 5 },
   breaks: {
-    /** Each replica divides the whole rate between its own agents. */
+    /** Injected bug: each replica divides the whole rate between its own agents. */
     "limit-sums": {
       plant: () => patchMember(LimitDivider.prototype, "start", () => () => undefined),
     },
@@ -78,7 +78,7 @@ function fairShare({ perSecond }: Caller, all: readonly Caller[]): number {
   return perSecond / all.reduce((sum, one) => sum + one.perSecond, 0);
 }
 
-/** A replica that lost its disk during a partition cannot know that there are replicas on the other side. */
+/** Whether a replica lost its disk and does not know all its peers, as happens during a partition. */
 function hasUnawareReplica({ fired, replicas }: World): boolean {
   const isUnaware = ({ plane }: (typeof replicas)[number]): boolean =>
     (plane?.admin.cluster()?.members.length ?? replicas.length) < replicas.length;

@@ -23,11 +23,11 @@ export const PROCESS_ORDER_FEATURE: Feature<"redeploy" | "slow_bus" | "moved_cli
   steps: { redeploy: 40, slow_bus: 4, moved_client: 30 },
   faults: ["slow_bus", "moved_client"],
   breaks: {
-    /** Replicas mistake heartbeat delay for clock offset. */
+    /** Injected bug: replicas mistake heartbeat delay for clock offset. */
     "delay-as-offset": { plant: plantDelayAsOffset },
-    /** A replica gives an unknown process a new registration time, ignoring the time in its lease token. */
+    /** Injected bug: a replica ignores the registration time in the lease token of an unknown process. */
     "token-date": { plant: () => plantDates((given) => [given, undefined]) },
-    /** A superseded process that registers again is treated as the newest process. */
+    /** Injected bug: a superseded process that registers again is treated as the newest process. */
     "return-as-newest": { plant: () => plantDates((_, claimed) => [undefined, claimed]) },
   },
   open(world) {

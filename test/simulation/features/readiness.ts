@@ -17,7 +17,7 @@ import { replicaKnowsPeer } from "./known-replicas.ts";
 /** How long a client may stay at an isolated replica: 8 s to detect, 10 s to leave, 5 s to be disconnected. */
 const FIRST_STAY_MS = 30_000;
 
-/** How long a returning client may stay at an isolated replica. Longer, because all replicas may be isolated. */
+/** How long a returning client may stay at an isolated replica. This is long, as all replicas may be isolated. */
 const LONGEST_STAY_MS = 330_000;
 
 /** A replica that has been out of contact for this long has disconnected its clients. */
@@ -44,18 +44,18 @@ export const READINESS_FEATURE: Feature<"lone_start"> = {
   steps: { lone_start: 1 },
   faults: ["lone_start"],
   breaks: {
-    /** A replica that starts without the bus settles. */
+    /** Injected bug: a replica settles although it started without the bus. */
     "lone-settles": {
       plant: () =>
         patchGetter(Cluster.prototype, "maySettle", function () {
           return this.isSynced;
         }),
     },
-    /** A replica that is cut off keeps its clients. */
+    /** Injected bug: a replica that is cut off from its peers keeps its clients. */
     "lone-keeps-clients": {
       plant: () => patchMember(StreamTurnover.prototype, "setCutOff", () => undefined),
     },
-    /** An instance is reported ready as soon as a single replica has it. */
+    /** Injected bug: an instance is reported ready as soon as a single replica has it. */
     "ready-at-once": { plant: () => patchMember(ClusterContact.prototype, "isShared", () => true) },
   },
   open(world) {
@@ -83,7 +83,7 @@ function loneStart(world: World, { who, durationMs }: Step): boolean {
 class ReadinessInvariants {
   readonly #world: World;
   readonly #runs = new Map<string, Run>();
-  /** When each link last worked, and when it was last in a long outage. Keyed by `FROM TO`. */
+  /** When each link last worked, and when the link was last in a long outage. Keyed by `FROM TO`. */
   readonly #ways = new Map<string, { passedAtMs: number; apartAtMs: number }>();
   readonly #announced = new Set<string>();
 
@@ -117,7 +117,7 @@ class ReadinessInvariants {
     }
   }
 
-  /** Checks that the other replicas have each instance reported as ready. Only the first report is checked. */
+  /** Checks that an instance reported as ready is known to the other replicas. Only its first report is checked. */
   announced(name: string, records: readonly InstanceRecord[]): void {
     const { replicas, timeline } = this.#world;
     for (const { service, id, instance } of records) {

@@ -21,8 +21,8 @@ const SILENCE_IS_FACT: PlantedFault = { plant: () => () => undefined };
 type Kind = "restart_program" | "crash_program" | "program_partition";
 
 /**
- * Simulates registration by Consul, Eureka, Nacos and unary calls. A healthy program whose reports are confirmed must
- * stay passing.
+ * Simulates programs that register through Consul, Eureka, Nacos or unary calls. A healthy program must stay listed as
+ * healthy while its reports are confirmed.
  */
 export const REGISTRIES_FEATURE: Feature<Kind> = {
   name: "registries",
@@ -133,7 +133,7 @@ function whyWrong(world: World, program: RegistryProgram): string | undefined {
   const key = serviceKey("default", protocol.service);
   // A program that sends no reports never learns that its registration was lost, or removed after failed probes.
   const mayBeLost = protocol.report === undefined && (mayHaveLostDisk(world) || !life?.isSteady);
-  // Reports carry only the instance id, and a replica may have misordered or forgotten that id's processes.
+  // Reports carry only the instance id, and a replica may have confused the processes that used this id.
   const isTwin = lives.some((one) => one.id === life?.id && one !== life);
   const hadWrongClock = world.fired.has("clock_step") || world.fired.has("wrong_clock_boot");
   if (isTwin && (hadWrongClock || mayHaveLostDisk(world))) return undefined;

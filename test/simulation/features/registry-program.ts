@@ -58,7 +58,7 @@ export class RegistryProgram {
     return this.lives.findLast(isListening);
   }
 
-  /** @param reuse what the new process shares with the previous one; `place` means both the id and the port */
+  /** @param reuse what the new process takes over from the previous one: nothing, the id, or the id and the port */
   start(reuse: "nothing" | "id" | "place"): void {
     const last = this.lives.at(-1);
     const { length } = this.lives;

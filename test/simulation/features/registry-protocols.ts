@@ -31,7 +31,7 @@ export interface ProgramInstance {
   readonly port: number;
 }
 
-/** `unknown`: the program has to register again. */
+/** The result of a registration request. After `unknown`, the program has to register again. */
 export type ProtocolOutcome = "confirmed" | "unknown" | "refused";
 
 export type ProtocolRequest = (

@@ -20,7 +20,7 @@ export const RESTORES_FEATURE: Feature<"store_backup" | "store_restore" | "store
   steps: { store_backup: 3, store_restore: 2, store_repair: 8 },
   faults: ["store_restore"],
   breaks: {
-    /** A replica accepts the contents of a replaced stream without raising an alarm. */
+    /** Injected bug: a replica accepts the contents of a replaced stream without raising an alarm. */
     "store-fork": { plant: plantTrust },
   },
   open(world) {

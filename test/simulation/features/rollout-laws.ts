@@ -20,8 +20,8 @@ const versionsIn = ({ retired = [] }: RolloutSpec): string[] =>
   retired.map((one) => `${one["version"]}`);
 
 /**
- * Checks that all routes honour the traffic split, retired versions stay retired, and the only working version is never
- * retired.
+ * Checks three rules: all routes honour the traffic split, retired versions stay retired, and the only working version
+ * is never retired.
  */
 export class RolloutInvariants {
   readonly #world: World;
@@ -89,7 +89,7 @@ export class RolloutInvariants {
       world.violate(`the retired version ${back} returns`);
   }
 
-  /** Checks that a random draw just below the rollout's share picks the new version, and just above it the old. */
+  /** Checks that a random draw below the rollout's share picks the new version, and a draw above it the old version. */
   #checkShares(agent: SimAgent): void {
     const upstream = agent.plane?.table.entry(this.#service)?.upstream;
     const rules = upstream?.rules;

@@ -33,7 +33,7 @@ const STEPS = {
 
 type Kind = keyof typeof STEPS;
 
-/** Simulates the replicas' CA and its members. Runs only in seeds that have the `restores` feature and allow disk loss. */
+/** Simulates the replicas' CA and the mesh's members. Runs only in seeds with `restores` and with disk loss. */
 export const SECURITY_FEATURE: Feature<Kind> = {
   name: "security",
   isIn: (seed) => (seed % 24 === 19 || seed % 24 === 22) && !PROCESS_ORDER_FEATURE.isIn(seed),

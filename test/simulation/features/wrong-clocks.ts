@@ -7,7 +7,7 @@ import { SECURITY_FEATURE } from "./security.ts";
 
 const DAY_MS = 86_400_000;
 
-/** Clock errors that exceed the tombstone retention. The `clock_step` fault stays below that retention. */
+/** Clock errors that exceed the tombstone retention period, unlike those of the `clock_step` fault. */
 const ERRORS_MS = [2, 75, 3_650, -2, -75].map((days) => days * DAY_MS);
 
 /** A machine boots with a clock that is wrong by days or years, until time synchronization corrects it. */

@@ -10,7 +10,7 @@ import type { SimMember } from "./sim-member.ts";
 export interface Credential {
   readonly name: string;
   isAcceptedBy(replica: CaProcess): boolean;
-  /** Whether `refusals` invalidates this credential. */
+  /** Whether the given revocation state invalidates this credential. */
   isEndedIn(refusals: RevocationState): boolean;
 }
 

@@ -16,7 +16,7 @@ const STORED = "whose end JetStream held when it started";
 interface RequiredRejections {
   /** Credentials that must always be rejected, with the reason. */
   readonly always: Map<Credential, string>;
-  /** Credentials that were invalid in JetStream at process start. Enforced after a restore, or once JetStream is read. */
+  /** Credentials that JetStream listed as invalid at startup. Enforced after a restore or once JetStream is read. */
   readonly stored: Set<Credential>;
   readonly replacedCount: number;
 }
@@ -32,7 +32,7 @@ export class RevocationInvariants {
   readonly #expiring = new Map<Credential, number>();
   readonly #duties = new Map<CaProcess, RequiredRejections>();
   readonly #members = new Map<SimMember, { heard: Set<Credential>; pins: string[] }>();
-  /** The invalidated credentials in the last stored CA state. Stale if JetStream has been replaced since. */
+  /** The invalidated credentials in the last stored CA state. Outdated if the stream has been replaced since. */
   #stored: { readonly ended: Set<Credential>; readonly replacedCount: number } | undefined;
 
   constructor(world: World) {
@@ -91,7 +91,7 @@ export class RevocationInvariants {
     look();
   }
 
-  /** Called when a member connects. After the returned callback, the replica must reject what that member rejects. */
+  /** Called when a member connects. Once the returned callback runs, the replica must reject the same credentials. */
   greets(member: SimMember, replica: CaProcess): () => void {
     const { heard = [], pins = [] } = this.#members.get(member) ?? {};
     const [shown, pin] = [[...heard], pins.at(-1)];
@@ -109,7 +109,7 @@ export class RevocationInvariants {
     const { receipt = "", pin = "" } = member.identity?.trust() ?? {};
     const { heard, pins } = this.#members.get(member) ?? { heard: new Set(), pins: [pin] };
     const ended = this.#endedFor(member, receipt);
-    // Allow a member to forget if it returns to an earlier root: a replica with that root cannot verify newer receipts.
+    // A member that returns to an earlier root may forget revocations, as that root cannot verify newer receipts.
     const isBack = pins.includes(pin) && pin !== pins.at(-1);
     const forgotten = isBack ? undefined : [...heard].find((one) => !ended.has(one));
     if (forgotten)
@@ -135,7 +135,7 @@ export class RevocationInvariants {
   }
 
   /**
-   * Checks that all nodes know every invalidation that was confirmed or that some node still knows.
+   * Checks that all replicas and members know every invalidation that was confirmed, or that any of them still knows.
    * @param members the members that are not locked out
    */
   whyNotConverged(members: readonly SimMember[]): string | undefined {
@@ -171,7 +171,7 @@ export class RevocationInvariants {
     return new Set([...this.#asked].filter((one) => one.isEndedIn(refusals)));
   }
 
-  /** Returns the credentials that a member rejects, based on its mode, revocations and receipt. */
+  /** Returns the credentials that a member rejects, according to the trust state that the member has received. */
   #endedFor(member: SimMember, receipt: string): Set<Credential> {
     const { revoked = [], mode } = member.identity?.trust() ?? {};
     const kept: RevocationState = JSON.parse(

@@ -16,7 +16,7 @@ import { simTransport } from "./sim-transport.ts";
 export interface MemberDependencies {
   readonly world: World;
   find(address: string): CaProcess | undefined;
-  /** See `SimTransportOptions.greets`. */
+  /** Called when a member connects to a replica. @returns a callback for when the replica accepts the call */
   greets(member: SimMember, replica: CaProcess): () => void;
   learned(member: SimMember): void;
 }

@@ -14,7 +14,7 @@ import type { SimMember } from "./sim-member.ts";
 /** The member limit is low, because each member slows the run. */
 const MAX_MEMBERS = 7;
 
-/** A restored backup can only catch up with as many root rotations as the CA state retains. */
+/** The limit on root rotations. A restored backup cannot catch up with more rotations than the CA state retains. */
 const MAX_ROTATIONS = 4;
 
 /** Steps choose among this many recent tokens, because older tokens are mostly used up or lost. */
@@ -50,7 +50,7 @@ export class TrustChanges {
     return this.#rotatedAtCount !== undefined && !this.#isKept(this.#rotatedAtCount);
   }
 
-  /** The tokens that no step has invalidated, and that no JetStream restore may have lost. */
+  /** The tokens that must still be valid: no step invalidated them, and no JetStream restore can have lost them. */
   get validTokens(): SimToken[] {
     return this.#made
       .filter(({ replacedCount }) => this.#isKept(replacedCount))
@@ -140,7 +140,7 @@ export class TrustChanges {
       await administration.rotate({ step, own: undefined, leafLifeMs: undefined });
       await replica.ca?.prepare();
       const after = whyOut();
-      // Expiry is no lockout. Nor is a rejection after `finish`, when the operator may have to renew its certificate.
+      // An expired certificate is not a lockout. After `finish`, the operator may have to renew its certificate too.
       const isLockedOut = typeof before === "object" && /not signed|replaced/.test(String(after));
       if (isLockedOut && step !== "finish")
         world.violate(`a rotation locks out its operator: ${after}`);
