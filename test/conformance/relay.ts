@@ -15,7 +15,7 @@ interface Suite {
 }
 
 const SUITES: readonly Suite[] = [
-  // h2spec tests RFC 7540, and RFC 9113 has dropped some of its rules.
+  // Five cases may fail, because h2spec tests RFC 7540, and RFC 9113 has dropped some of those rules.
   { name: "h2spec", parts: { h2spec: runH2spec }, maxFailed: 5 },
   {
     name: "connect",

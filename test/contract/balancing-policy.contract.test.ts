@@ -39,12 +39,12 @@ function countsOf(ids: readonly string[]): Map<string, number> {
 }
 
 describe.each(POLICY_NAMES)("the %s policy", (name) => {
-  test("a policy picks nothing before the first update or without candidates", () => {
+  test("a balancing policy picks no endpoint before its first update, or if it has no candidates", () => {
     expect(newPolicy(name).pick(0, seededRandom(1), 1)).toBeUndefined();
     expect(policyOver(name, []).pick(0, seededRandom(1), 1)).toBeUndefined();
   });
 
-  test("a policy only picks from its candidates", () => {
+  test("a balancing policy picks only endpoints from its candidate list", () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ weight: fc.nat(10_000), inFlight: fc.nat(5) }), { minLength: 1 }),
@@ -60,7 +60,7 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
     );
   });
 
-  test("a policy never picks an endpoint with weight 0 while another has a positive weight", () => {
+  test("a balancing policy never picks an endpoint with weight 0 while another has a positive weight", () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom(0, 0, 1, 100), { minLength: 2, maxLength: 12 }),
@@ -79,18 +79,18 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
     );
   });
 
-  test("a policy uses all endpoints when every weight is 0", () => {
+  test("a balancing policy uses all endpoints if every weight is 0", () => {
     const ids = pickIds(policyOver(name, loadsWithWeights(0, 0, 0)), 200, seededRandom(3));
     expect(new Set(ids)).toEqual(new Set(["e0", "e1", "e2"]));
   });
 
-  test("a policy makes the same picks for the same random seed", () => {
+  test("a balancing policy makes the same picks for the same random seed", () => {
     const run = (seed: number): string[] =>
       pickIds(policyOver(name, loadsWithWeights(10, 20, 30, 40)), 200, seededRandom(seed));
     expect(run(42)).toEqual(run(42));
   });
 
-  test("a policy picks only current candidates after updates that add, remove or replace them [full]", () => {
+  test("a balancing policy never picks an endpoint that an update has removed [full]", () => {
     fc.assert(
       fc.property(
         fc.array(fc.uniqueArray(fc.nat(19), { maxLength: 20 }), { minLength: 1, maxLength: 8 }),
@@ -113,7 +113,7 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
     );
   });
 
-  test("a policy is unaffected if the caller mutates the candidate list after an update", () => {
+  test("a balancing policy ignores later mutations of the candidate list that it was given", () => {
     const candidates = equalLoads(4);
     const policy = policyOver(name, candidates);
     candidates.length = 0;
@@ -121,13 +121,13 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
   });
 
   // Each count has a mean of 1,000 and a standard deviation of at most 30. The tolerance is five deviations.
-  test("a policy gives equal endpoints equal shares", () => {
+  test("a balancing policy gives equal traffic shares to endpoints of equal weight", () => {
     const counts = countsOf(pickIds(policyOver(name, equalLoads(10)), 10_000, seededRandom(7)));
     expect(counts.size).toBe(10);
     for (const count of counts.values()) expect(Math.abs(count - 1_000)).toBeLessThan(150);
   });
 
-  test("agents that start together do not all pick the same endpoint first", () => {
+  test("balancing policies that start together do not all pick the same endpoint first", () => {
     const first = Array.from({ length: 64 }, (_, seed) => {
       return policyOver(name, equalLoads(4)).pick(0, seededRandom(seed), mix32(seed))?.endpoint.id;
     });
@@ -138,7 +138,7 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
 
 describe.each(WEIGHTED)("the %s policy with weights", (name) => {
   // The largest standard deviation of the expected counts is 69. The tolerance is five deviations.
-  test("traffic shares follow weights while no request is in flight", () => {
+  test("a balancing policy picks idle endpoints in proportion to their weights", () => {
     const policy = policyOver(name, loadsWithWeights(10, 20, 30, 40));
     const counts = countsOf(pickIds(policy, 20_000, seededRandom(11)));
     for (const [i, expected] of [2_000, 4_000, 6_000, 8_000].entries()) {
@@ -146,7 +146,7 @@ describe.each(WEIGHTED)("the %s policy with weights", (name) => {
     }
   });
 
-  test("traffic shares follow a weight that an update changed", () => {
+  test("a balancing policy follows the new weights after an update", () => {
     const loads = loadsWithWeights(50, 50);
     const policy = policyOver(name, loads);
     for (const load of loads) {
@@ -155,7 +155,7 @@ describe.each(WEIGHTED)("the %s policy with weights", (name) => {
     }
     policy.update(loads);
     const counts = countsOf(pickIds(policy, 10_000, seededRandom(5)));
-    // The tolerance is five standard deviations of 30.
+    // The standard deviation is 30, and the tolerance is five deviations.
     expect(Math.abs((counts.get("e0") ?? 0) - 9_000)).toBeLessThan(150);
   });
 });
@@ -175,8 +175,8 @@ describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const
       );
     });
 
-    // With replacement, both samples would be the busiest endpoint once in n^2 picks, and it would be chosen.
-    test("a load-aware policy never picks the busiest endpoint, because its two samples differ", () => {
+    // The policy compares two distinct endpoints. If both could be the same, it would sometimes pick the busiest.
+    test("a load-aware balancing policy never picks the busiest endpoint", () => {
       const loads = loadsWithWeights(100, 200, 300, 300);
       for (const load of loads) load.inFlight = load.endpoint.id === "e0" ? 1_000 : 1;
       const ids = pickIds(policyOver(name, loads), 5_000, seededRandom(9));

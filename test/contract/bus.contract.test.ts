@@ -63,7 +63,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       return reason ?? "";
     }
 
-    test("a bus starts disconnected, drops messages until it connects, and then notifies listeners", async () => {
+    test("a new bus drops messages until it has connected", async () => {
       const bus = fixture.join("a");
       const changes: BusChange[] = [];
       bus.onState((change) => changes.push(change));
@@ -80,7 +80,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       });
     });
 
-    test("a bus delivers other members' messages intact and in order, and never its own", async () => {
+    test("a bus delivers messages from other buses intact and in order, but not its own messages", async () => {
       const [a, b] = await pair();
       const subject = subjects.of("delta", "a@1");
       const own = heard(a, subjects.all("delta"));
@@ -96,7 +96,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(elsewhere).toEqual([]);
     });
 
-    test("a subscription made before the bus connects receives every message from then on", async () => {
+    test("a bus subscription made before connecting receives every message after connecting", async () => {
       const [a] = await joined("a");
       const b = fixture.join("b");
       const got: string[] = [];
@@ -111,10 +111,10 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(got).toEqual(["at once"]);
     });
 
-    test("a request gets its reply from another member's subscriber", async () => {
+    test("a bus request gets its reply from a subscriber on another bus", async () => {
       const [a, b] = await pair();
       b.subscribe("x.ask", (message) => message.reply(bytes(`${text(message.payload)}!`)));
-      // A bus never sends a request to its own subscriber.
+      // The requesting bus also subscribes, to show that it does not receive its own request.
       a.subscribe("x.ask", (message) => message.reply(bytes("mine")));
       let answer: string | undefined;
       await fixture.until("a subscriber responds", () => {
@@ -129,7 +129,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(answer).toBe("who!");
     });
 
-    test("a bus request fails with no-responders if nobody subscribes, and with timeout if nobody replies", async () => {
+    test("a bus request fails with `no-responders` without a subscriber, and with `timeout` without a reply", async () => {
       const [a, b] = await pair();
       a.subscribe("x.ask", (message) => message.reply(bytes("mine")));
       expect(await failure(a.request("x.ask", bytes(""), 600_000))).toBe("no-responders");
@@ -138,7 +138,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(await failure(a.request("x.silent", bytes(""), 20))).toBe("timeout");
     });
 
-    test("a reply to a message that was not a request is dropped", async () => {
+    test("a bus drops a reply to a message that was not a request", async () => {
       const [a, b] = await pair();
       const replies: boolean[] = [];
       b.subscribe("x.y", (message) => replies.push(message.reply(bytes("what?"))));
@@ -161,7 +161,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(a.state).toMatchObject({ isConnected: true, droppedCount: 4 });
     });
 
-    test("a listener that throws does not affect other listeners", async () => {
+    test("a bus listener that throws does not affect other listeners", async () => {
       const [a, b] = await pair();
       b.subscribe("x.y", () => {
         throw new Error("planted");
@@ -178,7 +178,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(b.state.listenerErrorCount).toBeGreaterThan(before);
     });
 
-    test("a closed subscription receives no messages", async () => {
+    test("a closed bus subscription receives no messages", async () => {
       const [a, b] = await pair();
       const closed: string[] = [];
       const subscription = b.subscribe("x.y", ({ payload }) => closed.push(text(payload)));
@@ -191,7 +191,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(closed).toEqual([]);
     });
 
-    test("an outage drops messages and notifies listeners, and subscriptions resume afterwards", async () => {
+    test("a bus drops messages during an outage, and resumes its subscriptions afterwards", async () => {
       const [a, b] = await pair();
       const got = heard(b, "x.y");
       await reaches(a, "x.y", got);
@@ -214,7 +214,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       expect(a.state.reconnectCount).toBe(1);
     });
 
-    test("a closed bus does not send, receive or notify listeners", async () => {
+    test("a closed bus neither sends nor receives messages", async () => {
       const [a, b] = await pair();
       const got: string[] = [];
       const listen = ({ payload }: BusMessage): number => got.push(text(payload));

@@ -32,7 +32,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       return store.write(policyChange(key, balancing, more));
     }
 
-    test("a store separates resource kinds and preserves specs exactly, also after a restart", async () => {
+    test("a resource store returns the exact spec that was written, also after a restart", async () => {
       const key = resourceKey("Greeting", orders);
       const spec = JSON.stringify({ nested: { list: [1, null] }, text: "grüß \u0000" });
       await write("random");
@@ -47,14 +47,14 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(store.history.usage).toEqual({ count: 2, bytes: 36 });
     });
 
-    test("a store accepts 1,000 concurrent changes", async () => {
+    test("a resource store accepts 1,000 concurrent writes", async () => {
       const keys = Array.from({ length: 1_000 }, (_, i) => serviceKey("many", `s${i}`));
       const written = await Promise.all(keys.map((key) => write("random", { key })));
       expect(new Set(written.map(({ revision }) => revision)).size).toBe(1_000);
       expect(store.history.usage.count).toBe(1_000);
     });
 
-    test("a store returns the resources that were written", async () => {
+    test("a resource store returns the resources that were written", async () => {
       const written = await write("random", { key: carts });
       await write("peak_ewma");
       expect(store.history.get(policyKeyOf(carts))).toEqual(written);
@@ -66,7 +66,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(balancingPolicyIn(store, serviceKey("default", "none"))).toBeUndefined();
     });
 
-    test("a store rejects a write with an outdated etag", async () => {
+    test("a resource store rejects a write with an outdated etag", async () => {
       const { etag } = await write("random");
       const next = await write("round_robin", { expected: etag });
       expect(next.etag).not.toBe(etag);
@@ -77,7 +77,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(balancingPolicyIn(store, orders)).toBe("round_robin");
     });
 
-    test("exactly one of several concurrent writes with the same etag succeeds", async () => {
+    test("exactly one of several concurrent resource writes with the same etag succeeds", async () => {
       const { etag } = await write("random");
       const all = await Promise.allSettled(
         Array.from({ length: 8 }, () => write("peak_ewma", { expected: etag })),
@@ -86,7 +86,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(policyRevisionsIn(store, orders)).toHaveLength(2);
     });
 
-    test("a write that expects `none` succeeds only if the resource is absent or deleted", async () => {
+    test("a create-only write succeeds only if the resource is absent or deleted", async () => {
       await write("random", { expected: "none" });
       await expect(write("random", { expected: "none" })).rejects.toThrow(/exists already/);
       const { etag } = await write(undefined);
@@ -95,20 +95,20 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(balancingPolicyIn(store, orders)).toBe("peak_ewma");
     });
 
-    test("a repeated write with the same change id is applied once", async () => {
+    test("a resource store applies a write only once if it is repeated with the same change id", async () => {
       const first = await write("random", { expected: "none", changeId: "same" });
       expect(await write("random", { expected: "none", changeId: "same" })).toEqual(first);
       expect(policyRevisionsIn(store, orders)).toHaveLength(1);
     });
 
-    test("a retried write does not undo a change made after its first attempt", async () => {
+    test("a retried resource write does not undo a change made after its first attempt", async () => {
       const first = await write("random", { changeId: "same" });
       await write("peak_ewma");
       expect(await write("random", { changeId: "same" })).toEqual(first);
       expect(policyRevisionsIn(store, orders)).toHaveLength(2);
     });
 
-    test("a deletion stays in the history, and revisions keep increasing after it", async () => {
+    test("a resource store keeps a deletion in the history, and continues the revision numbers after it", async () => {
       const first = await write("random");
       const second = await write(undefined);
       const third = await write("round_robin");
@@ -123,14 +123,14 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(second.revision).toBeLessThan(third.revision);
     });
 
-    test("a store keeps only the last MAX_REVISIONS revisions of a resource", async () => {
+    test("a resource store keeps only a limited number of revisions of each resource", async () => {
       for (let i = 0; i < MAX_REVISIONS + 3; i++) await write(i % 2 === 0 ? "random" : "peak_ewma");
       const history = policyRevisionsIn(store, orders);
       expect(history).toHaveLength(MAX_REVISIONS);
       expect(history[0]?.revision).toBe(store.history.lastRevision);
     });
 
-    test("a store notifies watchers after each change is applied, until they unsubscribe", async () => {
+    test("a resource store notifies its watchers of each change until they unsubscribe", async () => {
       const seen: string[] = [];
       const stop = store.watch((key) => seen.push(`${key} ${store.history.get(key)?.spec}`));
       await write("random");
@@ -143,7 +143,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       ]);
     });
 
-    test("a store keeps its resources, etags and history across a restart", async () => {
+    test("a resource store keeps its resources, etags and history across a restart", async () => {
       if (again === undefined) return expect(store.state.note).toMatch(/--state-dir/);
       const { etag } = await write("random");
       await write(undefined, { key: carts });

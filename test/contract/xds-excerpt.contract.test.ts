@@ -18,7 +18,7 @@ const FILES = ["envoy", "xds"].flatMap((folder) =>
     .map((name) => `${folder}/${name}`),
 );
 
-/** Fields that are newer than gRPC's copy. test/e2e/xds/envoy-policies.full.test.ts tests them against Envoy. */
+/** Fields that gRPC's copy of Envoy's protos lacks. test/e2e/xds/envoy-policies.full.test.ts covers them. */
 const NEWER = [
   "envoy.extensions.upstreams.http.v3.HttpProtocolOptions: hash_policy = 10 LABEL_REPEATED TYPE_MESSAGE HashPolicy",
 ];

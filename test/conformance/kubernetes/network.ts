@@ -33,7 +33,7 @@ export function createNodeNetwork(): void {
   ip([
     "link set lo up",
     `address add ${NODE_IP}/32 dev lo`,
-    // Fix the MAC address. Otherwise the bridge adopts a port's address, which changes when the port is removed.
+    // Set a fixed MAC address. Otherwise the bridge uses a port's address, and changes it when that port is removed.
     "link add bridge0 address 02:77:65:69:72:00 type bridge",
     `address add ${NODE_IP}/16 dev bridge0`,
     "link set bridge0 up",

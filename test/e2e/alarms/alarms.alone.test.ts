@@ -13,7 +13,7 @@ test.skipIf(!isInstalled)(
   "a failing service raises one Prometheus alert and one Weir alarm, and both resolve",
   async () => {
     const { result, shortfalls } = await runAlarmsTest(SMALL_SCALE, () => undefined);
-    // Ignore late alerts, because the delay depends on the machine.
+    // Ignore alerts that fired late, because the delay depends on the machine's speed.
     expect(shortfalls.filter((line) => !line.endsWith("not told within 30 s"))).toEqual([]);
     expect(result.figures).toMatchObject({ made: 1, resolved: 1, false: 0 });
   },

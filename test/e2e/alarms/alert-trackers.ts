@@ -49,7 +49,7 @@ export async function trackWeirAlarms(
   const rules = {
     ...Object.fromEntries(waits),
     "service-slow": { for: "4s", above: "1s" },
-    // Allow time for a replica to ask its peers about an agent that it lost.
+    // Allow time for a replica to ask its peers about an agent that has disconnected.
     "agent-stale": { for: "10s" },
     // Replicas evaluate every five seconds, and need time to learn from a peer that expiry is frozen.
     "service-without-endpoints": { for: "10s" },

@@ -9,10 +9,10 @@ import { type Mesh, SERVICES, type Service, startMesh, WAIT_TIMEOUT_MS } from ".
 
 const SERVICE_NAMES = Object.keys(SERVICES) as Service[];
 
-/** The number of callers started at a time, limited so that their startup does not starve running programs. */
+/** The number of callers that start at once. More would starve the running programs of CPU time. */
 const GROUP = 3;
 
-/** A fake corporate proxy on a closed port. The agent then sets no proxy variables, so clients depend on capture. */
+/** An unreachable corporate proxy. The agent leaves these variables alone, so clients depend on traffic capture. */
 const COMPANY_PROXY = ["http_proxy=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9"];
 
 interface Instance {

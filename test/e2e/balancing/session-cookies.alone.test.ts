@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runSessionCookies } from "./session-cookies.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "cookie sessions stay on their instances during scale-up, and move without failures during a drain",
+  "clients with a session cookie change instance only when their instance is drained",
   async () => {
     const { result, shortfalls } = await runSessionCookies(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

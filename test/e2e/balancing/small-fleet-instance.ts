@@ -1,6 +1,6 @@
 /**
- * `small-fleet-instance.ts NAME...`: instances that respond as each request's plan specifies. They share one process,
- * because on a busy machine one of several processes would be slow, and the policy would avoid it.
+ * `small-fleet-instance.ts NAME...`: instances whose response is specified by each request. All run in one process.
+ * With several processes on a busy machine, one would be slow, and the balancing policy would avoid that instance.
  */
 import { once } from "node:events";
 import { createServer } from "node:http";

@@ -19,7 +19,7 @@ export interface Situation {
   /** The weights of the instances `a`, `b` and `c`. */
   readonly weights: readonly number[];
   readonly hasSessions?: boolean;
-  /** Describes the percentage that `run` returns. `right` is its acceptable range. */
+  /** A description of the percentage that `run` returns. `right` is the acceptable range of that percentage. */
   readonly percentOf: string;
   readonly right: readonly [least: number, most: number];
   run(send: Send): Promise<number>;
@@ -69,7 +69,7 @@ function oneIncident(name: string, b: ResponsePlan[string]): Situation {
     right: [40, 60],
     async run(send) {
       await inLoops(1, 40, () => send({}));
-      // After a reset, the retry's response comes from `a`. So send exactly two requests, one of which reaches `b`.
+      // A reset at `b` is hidden by a retry at `a`. So send exactly two requests, one of which must reach `b`.
       if (b.resets) await inLoops(1, 2, () => send({ b }));
       else while (!isOfB(await send({ b })));
       return percent(await inLoops(1, 200, () => send({})), isOfB);
@@ -114,7 +114,7 @@ export const SITUATIONS: readonly Situation[] = [
       const shares = [0, 500, 1_000, 1_500].map((at) =>
         percent(replies.slice(at, at + 500), isOfB),
       );
-      // Average four batches: picks are random, so one batch deviates by about 4 percentage points, sometimes by 12.
+      // Average four batches, because a single batch of random picks deviates by about 4 points, and sometimes by 12.
       return 50 + shares.reduce((sum, share) => sum + Math.abs(share - 50), 0) / shares.length;
     },
   },

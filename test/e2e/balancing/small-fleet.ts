@@ -73,7 +73,7 @@ export function runWithAgentAndLibrary(say: (line: string) => void): Promise<Run
   });
 }
 
-/** The same three servers are the instances of every situation's service. */
+/** Starts three servers, and registers them as the instances of every situation's service. */
 async function registerAll(stage: Stage, plane: ControlPlane): Promise<void> {
   const [ports] = await once(stage.script("instances", INSTANCE, NAMES).child, "message");
   const api = connectApi(plane.address);

@@ -67,7 +67,7 @@ export class Visitors {
     await Promise.all(this.#pools.map((pool) => pool.destroy()));
   }
 
-  /** Sends a POST, which an agent must not retry once it was sent. */
+  /** Sends a POST, because agents must not retry a POST that has reached an instance. */
   async #ask(visitor: Visitor): Promise<void> {
     const pool = this.#pools[Math.floor(this.#random() * this.#pools.length)];
     if (pool === undefined) return;

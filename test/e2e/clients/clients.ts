@@ -59,7 +59,7 @@ function fullPlans(registering: readonly RegistrationClient[]): Plan[] {
   ];
 }
 
-/** Uses a graceful restart, the only fault after which drains need not wait 30 s. */
+/** Returns the small run's plan. Its fault is a graceful restart, because other faults block drains for 30 s. */
 function smallPlan(registering: readonly RegistrationClient[]): Plan {
   return {
     name: "restart",
@@ -77,7 +77,7 @@ const LAGGING: Plan = {
   fault: ({ others }) => Promise.all(others.map((replica) => replica.kill())),
   scenarios({ victim, others }) {
     let returned: Promise<unknown> | undefined;
-    // All scenarios observe equally many requests, so the first scenario to finish may end the fault for all.
+    // The first scenario to finish ends the fault for all, because all scenarios wait for equally many requests.
     return laggingReplicaCases(() => {
       victim.heal();
       returned ??= Promise.all(others.map((replica) => replica.restart()));

@@ -16,7 +16,7 @@ import { pythonPackage } from "./programs.ts";
 
 const PAGE = "docs/tasks/clients.md";
 
-/** Generous because the first build for a language downloads its packages. */
+/** The build timeout. It is generous, because the first build for a language downloads its packages. */
 const BUILD_TIMEOUT_MS = 600_000;
 
 const LINTERS = [
@@ -122,7 +122,7 @@ test.each(Object.entries(EXAMPLES))(
 );
 
 test(
-  "the documented Python program has at most ten lines, registers, and deregisters on SIGTERM",
+  "the documented Python example registers, and deregisters on SIGTERM",
   async () => {
     skipWithout("pip3");
     const [cwd, program] = [scratchFolder(), fence("program", "service.py")];
@@ -180,7 +180,7 @@ test(
 );
 
 test.each(["clients/go", "examples/clients/go", "test/e2e/clients/drivers/go"])(
-  "%s passes gofmt and go vet",
+  "the Go code in %s passes gofmt and go vet",
   async (path) => {
     skipWithout("go");
     expect(await shellIn(repositoryFile(path))("gofmt -d .\ngo vet ./...")).toBe("");
@@ -202,7 +202,7 @@ test.each([
 });
 
 test(
-  "the Python package handles forks, proxies, IPv6, invalid arguments and other generated modules",
+  "the Python package works in unusual conditions, such as after a fork or with an HTTP proxy set",
   async () => {
     skipWithout("pip3");
     const [cwd, { address }] = [scratchFolder(), await openServer()];

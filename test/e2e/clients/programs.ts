@@ -29,10 +29,7 @@ export interface Registrant {
 
 export interface RegistrationClient {
   readonly name: string;
-  /**
-   * False for `weir register`, which runs beside its server: it does not drain or report health, and exits after a
-   * takeover.
-   */
+  /** False for `weir register`, a separate process that neither drains nor reports health, and exits when superseded. */
   readonly isInApplication: boolean;
   command(registrant: Registrant, replicas: string): readonly string[];
 }
@@ -82,7 +79,7 @@ export async function registrationClients(): Promise<RegistrationClient[]> {
     library: [process.execPath, join(DRIVERS, "library.ts")],
     python: [`PYTHONPATH=${python}`, "python3", join(DRIVERS, "driver.py")],
     go: [go],
-    // The optimising compiler would only take CPU time from the replicas.
+    // Disable the JVM's optimising compiler, which would only take CPU time from the replicas.
     java: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, "Driver"],
   };
   return [

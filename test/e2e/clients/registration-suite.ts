@@ -10,10 +10,10 @@ import type { RegistrationClient } from "./programs.ts";
 import type { FaultRound, PreparedScenario, Scenario } from "./round.ts";
 import { Backend, Load } from "./traffic.ts";
 
-/** Within this time, a client that stopped renewing would lose its 15 s lease. */
+/** A wait that is long enough for a client that stopped renewing to lose its 15 s lease. */
 const BEYOND_LEASE_MS = 20_000;
 
-/** Longer than the 5 s after which a client renews its lease, or tries to reclaim its id. */
+/** A wait that exceeds the 5 s after which a client renews its lease or tries to reclaim its id. */
 const BEYOND_RETRY_MS = 7_000;
 
 const POLL = { intervalMs: 250 };
@@ -104,10 +104,7 @@ class Subject {
     await waitUntil("the client exits", () => this.hasExited);
   }
 
-  /**
-   * Waits until the instance is removed or draining. It stays draining if only the faulty replica got the
-   * deregistration.
-   */
+  /** Waits until the instance is removed, or is draining because only the faulty replica got its deregistration. */
   async leavesDespiteFault(): Promise<void> {
     await this.exits();
     await this.becomes("out of service", undefined, EndpointState.ENDPOINT_STATE_DRAINING);
@@ -117,7 +114,7 @@ class Subject {
 
 type Step = (subject: Subject) => Promise<PreparedScenario>;
 
-/** The lifecycle steps at which a client's replica fails. */
+/** The steps of a registration's lifecycle at which the test makes the client's replica fail. */
 const STEPS: Record<string, Step> = {
   start: async (subject) => ({
     after: async () => {
@@ -137,7 +134,7 @@ const STEPS: Record<string, Step> = {
         )
           assert.notEqual(await subject.state(), undefined, "the instance was removed");
         await subject.becomes("healthy", EndpointState.ENDPOINT_STATE_HEALTHY);
-        // Evict the instance to prove that the client has found a working replica: only then can it log the eviction.
+        // Evict the instance. The client can log the eviction only if it has found a working replica.
         await subject.round.evict(subject.backend);
         await subject.logs(/evicted/);
         await subject.load.end();
@@ -242,7 +239,7 @@ async function leavesCleanly(subject: Subject): Promise<void> {
   await subject.load.end();
 }
 
-/** @param steps the names of the steps to test; by default all */
+/** Returns scenarios in which a replica fails at a step of a registration. @param steps default: all steps */
 export function registrationFaults(
   clients: readonly RegistrationClient[],
   steps = Object.keys(STEPS),
@@ -253,7 +250,7 @@ export function registrationFaults(
   );
 }
 
-/** @param events the names of the events to test; by default all */
+/** Returns the registration scenarios that involve no replica fault. @param events default: all events */
 export function registrationEvents(
   clients: readonly RegistrationClient[],
   events = Object.keys(EVENTS),

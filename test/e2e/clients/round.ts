@@ -13,7 +13,7 @@ import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Registrant } from "./programs.ts";
 
-/** A scenario that has reached the step at which the fault occurs. */
+/** A scenario that has run up to the step at which the fault is injected. */
 export interface PreparedScenario {
   /** Runs just before the fault, after all scenarios are prepared. Use it for a short-lived step. */
   justBefore?(): Promise<unknown>;
@@ -51,8 +51,8 @@ export class FaultRound {
   }
 
   /**
-   * Returns a relay address for each replica. Clients choose a replica at random, so the other relays close all
-   * connections until the client has tried `first`.
+   * Returns a relay address for each replica. To make a client start at `first`, the other relays close all connections
+   * until the client has tried that replica.
    */
   addressesStartingAt(first: Replica): Promise<string[]> {
     let hasTried = false;

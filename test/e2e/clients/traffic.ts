@@ -7,7 +7,7 @@ import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Registrant } from "./programs.ts";
 
-/** Longer than the request interval, so that stopping a server without a drain always breaks a request. */
+/** The response delay. It exceeds the request interval, so stopping a server without a drain always fails a request. */
 const RESPONSE_MS = 300;
 const REQUEST_INTERVAL_MS = 150;
 
@@ -96,7 +96,7 @@ export class Load {
     );
   }
 
-  /** Returns the ids of the backends that some of the next requests reach. */
+  /** Waits for `count` more requests, and returns the ids of the backends that received any of them. */
   async reached(count: number, backends: readonly Backend[]): Promise<string[]> {
     const [until, before] = [this.sentCount + count, backends.map((one) => one.requestCount)];
     await waitUntil("the requests are sent", () => this.sentCount >= until);

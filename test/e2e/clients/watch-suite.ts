@@ -49,7 +49,7 @@ class Subject {
 
 type Step = (subject: Subject) => Promise<PreparedScenario>;
 
-/** The lifecycle steps at which an agent's replica fails. */
+/** The steps of an agent's lifecycle at which the test makes the agent's replica fail. */
 const STEPS: Record<string, Step> = {
   async start(subject) {
     const first = await subject.instance("first");
@@ -101,7 +101,7 @@ const STEPS: Record<string, Step> = {
   },
 };
 
-/** @param steps the names of the steps to test; by default all */
+/** Returns scenarios in which a replica fails at a step of an agent's watch. @param steps default: all steps */
 export function watchFaults(steps = Object.keys(STEPS)): Scenario[] {
   const chosen = Object.entries(STEPS).filter(([name]) => steps.includes(name));
   return WATCH_CLIENTS.flatMap((client) =>
@@ -112,7 +112,7 @@ export function watchFaults(steps = Object.keys(STEPS)): Scenario[] {
   );
 }
 
-/** The ways in which an instance stops getting requests. */
+/** The operations that make an instance stop receiving requests. */
 const CHANGES: Record<string, (round: FaultRound, backend: Backend) => Promise<unknown>> = {
   async weight({ stage, witness }, { namespace, service, id }) {
     const args = ["weight", `${namespace}/${service}`, id, "0", "--server", witness.address];

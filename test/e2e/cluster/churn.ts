@@ -76,8 +76,8 @@ export class Churn {
   }
 
   /**
-   * Marks the start of a partition. Until `healed`, takeovers happen only at replicas that know the old process.
-   * Otherwise, if the new process left before the replicas reconnect, the id's last holder would be ambiguous.
+   * Marks the start of a partition. Until `healed`, a new process takes over an id only at a replica that knows the old
+   * process. Otherwise the id's last holder would be ambiguous if the new process left during the partition.
    */
   split(): void {
     this.#splitAtMs = performance.now();
@@ -177,7 +177,7 @@ export class Churn {
     await promisifyUnaryCall<DrainResponse>((callback) =>
       replica.registry.drain({ lease, deadline }, callback),
     ).catch((error: { code?: number }) => {
-      // ABORTED and NOT_FOUND are expected if a successor took over first.
+      // ABORTED and NOT_FOUND are expected if a new process took over the instance id first.
       if (error.code !== Status.ABORTED && error.code !== Status.NOT_FOUND) this.failedDrains++;
     });
     truth.touched(one);

@@ -106,7 +106,7 @@ class Fleet {
     });
   }
 
-  /** Removes a superseded instance that registered again under a new id, because the test treats it as stopped. */
+  /** Removes a superseded instance that registered again under a new id. The test considers that instance stopped. */
   #returned(client: number, key: string, process: string): void {
     void this.#clients[client]?.remove(key);
     this.#tell({ type: "status", registrationId: process, status: "superseded" });

@@ -54,7 +54,7 @@ export class Fleet {
       const slot = `${client} ${instanceKeyOf(registration)}`;
       const former = this.#keptBy.get(slot);
       this.#keptBy.set(slot, registrationId);
-      // The same client replaces the former process, so no notification is expected.
+      // The same client replaces the former process, so that process gets no "superseded" notification.
       if (former !== undefined) this.#end(former);
       this.#truth.starting(registration);
       this.#clientOf.set(registrationId, client);
@@ -122,7 +122,7 @@ export class Fleet {
 
   #registered(registrationId: string): void {
     for (const loser of this.#truth.live(registrationId)) {
-      // A process that has already deregistered expects no notification.
+      // Expect a notification only for a superseded process that has not deregistered yet.
       if (this.#registrations.has(loser.registrationId)) this.#untold.add(loser.registrationId);
     }
   }

@@ -12,8 +12,8 @@ const NETWORK = "10.231";
 const NETWORKS = 250;
 
 /**
- * The `tcp_retries2` value from docs/tasks/nats.md, which closes a dead connection after about 13 s. Otherwise NATS
- * servers keep a dead route and reject its replacement for up to two minutes.
+ * The `tcp_retries2` value from docs/tasks/nats.md, which closes a dead connection after about 13 s. With the default,
+ * NATS servers keep a dead route for up to two minutes, and reject a new route meanwhile.
  */
 const TCP_RETRIES = 5;
 
@@ -94,7 +94,7 @@ export class Network {
     run([...to.within, "iptables", "-A", "INPUT", "-s", from.ip, "-j", "DROP"]);
   }
 
-  /** Like `cut`, but for several senders, and at both addresses of each. @returns a function that undoes this call */
+  /** Drops packets from several machines, at both of their addresses. @returns a function that undoes this call */
   block(from: readonly Pick<Machine, "ip">[], to: Machine): () => void {
     const rule = [
       "INPUT",

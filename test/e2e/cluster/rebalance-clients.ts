@@ -25,7 +25,7 @@ export class ClientPlacements {
     return replicas.map((replica) => all.filter((one) => one === replica).length);
   }
 
-  /** Returns the smallest client count of any replica, relative to an even spread (1). */
+  /** Returns the smallest client count of any replica, divided by the average count. */
   shareMin(replicas: readonly string[]): number {
     return (Math.min(...this.counts(replicas)) * replicas.length) / this.size;
   }

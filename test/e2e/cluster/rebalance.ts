@@ -12,7 +12,7 @@ import { ClientPlacements, startLibraryClient, startXdsClient } from "./rebalanc
 const WITHIN_MS = 30_000;
 const MIN_SHARE = 0.8;
 
-/** Checked only at full scale, because with few agents the move count depends on when replicas stop. */
+/** The limit on reconnections relative to the minimum. Small runs skip it, as their count depends on timing. */
 const MAX_MOVED_RATIO = 1.5;
 
 /**

@@ -3,7 +3,7 @@ import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { runReplicaFaults } from "./replicas.ts";
 
-test("replica and NATS faults lose no instance, resurrect no instance and fail no request", async (context) => {
+test("no registration is lost and no request fails during replica and NATS faults", async (context) => {
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   const { result, shortfalls } = await runReplicaFaults(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -44,7 +44,7 @@ export class RollingDeploy {
     this.#running = this.#run();
   }
 
-  /** Resolves after the current replacement finishes, or is abandoned along with its drain. */
+  /** Resolves when the current instance replacement has finished or was abandoned. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#running;

@@ -14,8 +14,8 @@ import { startTraffic, type Traffic } from "./traffic.ts";
 const GRACE_MS = 1_000;
 
 /**
- * The wait for an instance whose deregistration was not confirmed. It disappears when its lease expires, or when its
- * replica is declared dead and the instance does not respond.
+ * How long to wait for the removal of an instance whose deregistration was not confirmed. Such an instance is removed
+ * when its lease expires, or when its replica is declared dead and the instance does not respond.
  */
 const UNCONFIRMED_TIMEOUT_MS = 120_000;
 

@@ -13,7 +13,7 @@ import { type DashboardPageDriver, openDashboard } from "./dashboard-page.ts";
 
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
-/** Long enough for 200 registrations on a busy machine. */
+/** The startup timeout, long enough for 200 registrations on a busy machine. */
 const START_MS = 90_000;
 
 /** The charts in the screenshots need two minutes of data. */

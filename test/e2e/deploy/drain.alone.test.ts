@@ -7,7 +7,7 @@ import { runDrainTest } from "./drain.ts";
 const isHere = findNginx() !== undefined && findNatsServer() !== undefined;
 
 test.skipIf(!isHere)(
-  "a drain at any replica waits for the agents of all replicas, so that no request fails",
+  "a drain at one replica also waits for the agents of the other replicas",
   async () => {
     const { result, shortfalls } = await runDrainTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -56,7 +56,7 @@ interface RelayedAgent {
 
 interface Tally {
   drains: number;
-  /** The number of DEADLINE responses that reported the expected blocker. */
+  /** The number of drains that reached their deadline and named the expected blocking agent. */
   named: number;
   held: number;
   calmMsMax: number;
@@ -169,7 +169,7 @@ async function replace(setting: Setting, old: Nginx, situation: Situation): Prom
   await registrar.deregister(old);
 }
 
-/** A suspended agent must block the drain, because it could resume and use its stale endpoints. */
+/** Drains while an agent is suspended. The drain must wait, because that agent could resume with stale endpoints. */
 async function whileFrozen(setting: Setting, old: Nginx): Promise<void> {
   const program = setting.sleeper.program();
   program.signal("SIGSTOP");
@@ -204,7 +204,7 @@ async function whileReconnecting(setting: Setting, old: Nginx): Promise<void> {
   await answered;
 }
 
-/** Agents whose relay to their configured replica has been cut. */
+/** The agents whose connection to their configured replica has been cut. */
 const broken = new WeakSet<Agent>();
 
 /** Drains after killing a replica. The drain must wait, because the dead replica's agents are unknown. */

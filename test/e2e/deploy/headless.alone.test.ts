@@ -6,7 +6,7 @@ import { runControlPlaneOutage } from "./headless.ts";
 test.skipIf(findNginx() === undefined)(
   "agents fail no request while the control plane is down, even if one agent restarts",
   async () => {
-    // Longer than the lease renewal interval: a server that settles earlier would list no instances.
+    // Settle later than the lease renewal interval. A server that settled earlier would list no instances.
     const scale = { ...SMALL_SCALE, settleAfter: "15s" };
     const { result, shortfalls } = await runControlPlaneOutage(scale, () => undefined);
     expect(shortfalls).toEqual([]);

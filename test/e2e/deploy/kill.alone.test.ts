@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runKillTest } from "./kill.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "killed instances and hosts cause no failed GET, and get no traffic after their lease ends",
+  "no GET request fails when instances and whole hosts are killed",
   async () => {
     const { result, shortfalls } = await runKillTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -22,7 +22,7 @@ import { EndpointPickTracker } from "./pick-watch.ts";
 
 const AGENTS = ["agent-a", "agent-b", "agent-c"];
 
-/** How long a dead instance may be picked after its lease ends: the expiry interval plus propagation time. */
+/** How long agents may still pick a dead instance after its lease ends: the expiry interval plus propagation. */
 const LEASE_SLACK_MS = 2_000;
 
 /** Long enough for the probes to detect one killed instance before the next is killed. */

@@ -5,7 +5,7 @@ import type { Stage } from "../harness/stage.ts";
 /** The metrics polling interval, which limits the precision of pick times. */
 const SAMPLE_MS = 100;
 
-/** The agents' counter of attempts per endpoint. Includes retries, but not probes. */
+/** The agents' metric for attempts per endpoint. It includes retries, but not health probes. */
 const COUNTER = "weir_agent_endpoint_attempts_total";
 
 /** Polls the agents' metrics to find when each endpoint was last sent a request. */

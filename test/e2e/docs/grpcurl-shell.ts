@@ -61,7 +61,7 @@ export class GrpcurlShell {
     writeFileSync(join(stage.directory, "npx"), npx, { mode: 0o755 });
   }
 
-  /** Runs a step. Watches and servers keep running. Output with `update` is matched against the latest watch. */
+  /** Runs a step, leaving watches and servers running. Documented `update` output must come from the latest watch. */
   async run({ code, outputs }: ShellStep): Promise<void> {
     this.commands += code.match(/\b(grpcurl|npx) /g)?.length ?? 0;
     const shell = new RunningProcess("bash", ["-ec", `${code}\nwait`], {

@@ -16,7 +16,7 @@ test.each([
   ['{ "upserts": [{ "weight": 100 }] }', false],
   ['{ "version": "1" }', false],
   ["ERROR:", false],
-])("comparing printed output with the documented output %s returns %s", (documented, matches) => {
+])("matchesDocumentedOutput for the documented text %s returns %s", (documented, matches) => {
   const printed = JSON.stringify({ upserts: [{ id: "a", weight: 50 }] }, undefined, 2);
   expect(matchesDocumentedOutput(printed, documented)).toBe(matches);
 });

@@ -12,7 +12,7 @@ import { aServer } from "../../support/mesh/mesh.ts";
 import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
-test("the manual's deploy procedure replaces a version without a failed request", async () => {
+test("the manual's deploy procedure replaces a service's version without a failed request", async () => {
   const recipe = markedCodeBlocksIn("docs/tasks/machine.md", "deploy");
   const [cluster, cwd, port] = [await startSecureCluster(), scratchFolder(), await freePort()];
   const [v1, v2] = [

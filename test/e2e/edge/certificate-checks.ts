@@ -156,7 +156,7 @@ class Judge {
     }
   }
 
-  /** Kills the gateway that starts the order for `LAST`, and checks that exactly one certificate is issued. */
+  /** Kills the gateway that orders the certificate for the host `LAST`. Exactly one certificate must be issued. */
   async survivesDeath(addHost: () => Promise<void>): Promise<void> {
     const all = this.#gateways;
     const [victim] = await Promise.all([

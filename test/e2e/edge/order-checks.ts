@@ -105,7 +105,7 @@ function routeFor(...hosts: readonly string[]): object {
 }
 
 function serves(gateway: Gateway, host: string, ca: string): Promise<boolean> {
-  // The pause prevents failing handshakes from saturating a CPU core.
+  // Pause between attempts, so that failing handshakes do not saturate a CPU core.
   const serial = async (): Promise<string | undefined> =>
     (await gateway.serialFor(host, ca)) ?? setTimeout(500, undefined);
   return waitUntil(host, serial, { timeoutMs: STEP_TIMEOUT_MS }).then(Boolean, () => false);

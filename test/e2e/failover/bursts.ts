@@ -52,7 +52,7 @@ async function served(send: Send, count: number): Promise<number> {
   return names.filter((name) => name !== undefined).length;
 }
 
-/** Holds all connections open until each has a reply, like a database pool. @returns how many stayed open */
+/** Keeps all connections open until each has a reply, as a database pool does. @returns how many stayed open */
 async function heldConnections({ proxy }: ServiceClient, count: number): Promise<number> {
   const sockets: Socket[] = [];
   const send = tcpClient(proxy?.port ?? 0, (socket) => sockets.push(socket));
@@ -62,7 +62,7 @@ async function heldConnections({ proxy }: ServiceClient, count: number): Promise
   return open.length;
 }
 
-/** Overloads the proxy by suspending it for 95 % of the time during a batch. Sends the burst one second later. */
+/** Overloads the proxy by suspending it for 95 % of the time under load. One second later, sends `count` requests. */
 async function afterOverload({ send, proxy }: ServiceClient, count: number): Promise<number> {
   const endMs = performance.now() + OVERLOAD.maxMs;
   let isDone = false;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { runFailoverTest } from "./failover.ts";
 
-test("every kind of caller moves to healthy instances, and returns after their recovery", async () => {
+test("every kind of caller avoids failing instances, and uses them again after they recover", async () => {
   const { result, shortfalls } = await runFailoverTest(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ scenarios: 7, bursts: 1 });

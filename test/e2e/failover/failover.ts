@@ -25,7 +25,7 @@ const MAX_AT_ONCE = 16;
 
 const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
 
-/** These timings end before an ejected instance is tried for the second time, so its traffic returns quickly. */
+/** The small run ends before an ejected instance is retried a second time, so that its traffic returns quickly. */
 const SMALL: Timing = { settleMs: 6_000, measureMs: 4_000 };
 
 type Ways = ReadonlyMap<"weir" | ComparedProxy, ReadonlyMap<string, ServiceClient>>;

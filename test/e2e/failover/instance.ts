@@ -10,7 +10,7 @@ export interface InstanceSpec {
   readonly service: string;
   readonly name: string;
   readonly protocol: CallerProtocol;
-  /** Default: `primary`. */
+  /** The instance's role. Default: `primary`. */
   readonly role?: "primary" | "backup" | "fallback";
   /** The delay before each response. Default: 0. */
   readonly delayMs?: number;
@@ -71,7 +71,7 @@ export class Instance {
     else setTimeout(respond, delayMs, false);
   }
 
-  /** Holds a socket half-open. Skipped for gRPC: node:http2 owns the socket, and clients cancel single streams. */
+  /** Keeps a socket open after the peer closes. Not for gRPC: node:http2 owns the socket, and clients cancel streams. */
   #freeze(socket: Socket | undefined): void {
     if (socket === undefined || this.spec.protocol === "grpc") return;
     socket.allowHalfOpen = true;

@@ -11,7 +11,7 @@ import { clientOf } from "./clients.ts";
 export const COMPARED_PROXIES = ["envoy", "haproxy"] as const;
 export type ComparedProxy = (typeof COMPARED_PROXIES)[number];
 
-/** Shorter than the client timeout, because Envoy and HAProxy do not count cancelled requests as failures. */
+/** The proxies' request timeout. It is below the client's, because they do not count cancellations as failures. */
 const TIMEOUT_MS = 1_500;
 
 /** Weir's default request timeout, which the other proxies use for slow services. */
@@ -157,7 +157,7 @@ function envoyCluster(one: CalledService): object {
     name: one.service,
     connect_timeout: "1s",
     lb_policy: policies[one.policy ?? ""] ?? "LEAST_REQUEST",
-    // Envoy's defaults would eject only a tenth of the instances, and would use all of them when most fail.
+    // By default, Envoy ejects at most 10 % of the instances, and ignores ejections when most instances fail.
     outlier_detection: { max_ejection_percent: 100 },
     common_lb_config: { healthy_panic_threshold: { value: 0 } },
     load_assignment: { cluster_name: one.service, endpoints },

@@ -6,7 +6,7 @@ test.each([1, 2, 3])(
   (seed) => {
     const scenarios = generateScenarios(seed);
     expect(scenarios.length).toBeGreaterThanOrEqual(60);
-    // Eight policies, five layouts, five failures and seven callers.
+    // The factors have 8 (policy), 5 (layout), 5 (failure) and 7 (caller) values.
     expect(new Set(scenarios.flatMap(factorPairsOf)).size).toBe(
       8 * (5 + 5 + 7) + 5 * (5 + 7) + 5 * 7,
     );

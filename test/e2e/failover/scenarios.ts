@@ -30,7 +30,7 @@ export const CALLERS = {
 
 const MIN_SCENARIOS = 60;
 
-/** Random candidates per scenario. With more candidates, fewer scenarios are needed to cover all factor pairs. */
+/** The number of random candidates per scenario. With more, fewer scenarios cover all factor pairs. */
 const DRAWS = 200;
 
 export type Fault = (typeof FAULTS)[number];
@@ -69,7 +69,7 @@ export function factorPairsOf({ policy, layout, failure, caller }: FactorCombina
   return values.flatMap((a, i) => values.slice(i + 1).map((b) => `${a} ${b}`));
 }
 
-/** Generates scenarios that cover all factor pairs. Early ones cover the most, so a small run uses a prefix. */
+/** Generates scenarios that cover all factor pairs. The first ones cover the most pairs, so small runs use those. */
 export function generateScenarios(seed: number): Scenario[] {
   const random = seededRandom(seed);
   const oneOf = <T>(values: readonly T[]): T => values[Math.floor(random() * values.length)] as T;

@@ -5,7 +5,7 @@ import type { Send } from "./clients.ts";
 import type { Instance } from "./instance.ts";
 import { LAYOUTS, type Scenario } from "./scenarios.ts";
 
-/** The client timeout. Far below the default request timeout, as for many real clients. It also detects hangs. */
+/** The client timeout, which also detects hangs. As in many real clients, it is far below Weir's request timeout. */
 const PATIENCE_MS = 2_000;
 
 const WARM_UP_MS = 2_000;
@@ -39,7 +39,7 @@ interface Sample {
   readonly instance: string | undefined;
 }
 
-/** @param senders the first sender must be Weir's */
+/** Runs one scenario for all senders at once. @param senders the first sender must be the one that uses Weir */
 export async function runFailoverScenario(
   scenario: Scenario,
   instances: readonly Instance[],
@@ -52,7 +52,7 @@ export async function runFailoverScenario(
     await delay(WARM_UP_MS);
     const countAt = ({ spec }: Instance, sinceMs = 0): number =>
       samples.filter(({ atMs, instance }) => atMs >= sinceMs && instance === spec.name).length;
-    // Fails the busiest primaries, because a hashing policy sends all requests to one instance.
+    // Make the busiest primary instances fail, because a hashing policy sends all requests to one instance.
     const { primaries, failing: count } = LAYOUTS[scenario.layout];
     const failing = instances
       .slice(0, primaries)

@@ -56,7 +56,7 @@ function goIfPossible(stage: Stage): Promise<GrpcPrograms | undefined> {
 }
 
 interface Outcome {
-  /** Each client's report of the even-distribution phase. */
+  /** Each client's report from the phase that checks for an even spread of calls. */
   readonly equal: readonly GrpcReport[];
   /** Each client's report of the calls made during the replacements. */
   readonly steady: readonly GrpcReport[];

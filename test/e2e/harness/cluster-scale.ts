@@ -49,7 +49,7 @@ const SMALL_POPULATION: Population = {
   clients: 6,
   watchers: 20,
   servicesAWatcher: 5,
-  // A replica that restarts settles only after the longest lease that it restored.
+  // Leases are short, because a restarted replica settles only after its longest restored lease.
   leaseMs: 3_000,
 };
 
@@ -68,14 +68,14 @@ const SMALL: TrialScale = {
   changesPerSecond: 25,
   calmMs: 500,
   agreeTimeoutMs: 60_000,
-  // A generous limit, because small runs do not assert on timing.
+  // A generous convergence limit, because small runs do not check timing.
   convergeLimitMs: 60_000,
 };
 
 export const FULL_REPLICAS: ReplicasScale = {
   ...FULL,
   agents: 3,
-  // One downtime is long enough for the peers to declare the replica dead.
+  // One of the downtimes is long enough for the peers to declare the replica dead.
   killedMs: [1_000, 20_000, 5_000],
   natsDownMs: 3_000,
   frozenMs: 30_000,

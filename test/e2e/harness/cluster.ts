@@ -15,7 +15,7 @@ import { promisifyUnaryCall, waitUntilClientsReady } from "./control-plane.ts";
 import { restartStuckServers, withNatsState } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";
 
-/** Covers the longest restored lease, after which a restarted replica settles, plus a margin for a busy machine. */
+/** A restarted replica settles only after its longest restored lease. This adds a margin for a busy machine. */
 const SETTLE_TIMEOUT_MS = 90_000;
 
 /** Shortens the grpc-js reconnect backoff (up to two minutes by default) to reach restarted servers quickly. */
@@ -25,7 +25,7 @@ const CLIENT_OPTIONS = {
   "grpc.use_local_subchannel_pool": 1,
 };
 
-/** Limits how long a call to a suspended replica can block. */
+/** The call timeout, which limits how long a call to a suspended replica can block. */
 const CALL_TIMEOUT_MS = 5_000;
 
 /** A handle to one `weir server` process of a cluster, with methods that inject faults. */
@@ -96,7 +96,7 @@ async function startNats(
       hasJetStream: true,
       hasMonitor: count > 1,
       logPath: stage.logFor(`nats-${index + 1}`),
-      // With `no_advertise`, a client knows only its configured server, so a test can cut it off.
+      // With `no_advertise`, a client knows only its configured server, so a test can disconnect the client from NATS.
       config:
         count === 1
           ? ""

@@ -9,5 +9,5 @@ enableCompileCache(
   fileURLToPath(new URL("../../../node_modules/.cache/compiled", import.meta.url)),
 );
 
-// Node writes the cache at the exit, but many of these programs are killed.
+// Node writes the cache only at exit, so flush it regularly: many of these programs are killed.
 setInterval(flushCompileCache, 1_000).unref();

@@ -71,7 +71,7 @@ export async function waitUntilClientsReady(...clients: readonly Client[]): Prom
   await Promise.all(clients.map((client) => promisify(client.waitForReady).call(client, deadline)));
 }
 
-/** A unary call as a promise: `answer((callback) => client.method(request, callback))`. */
+/** Wraps a unary gRPC call in a promise. `start` makes the call with the given callback. */
 export function promisifyUnaryCall<Response>(
   start: (callback: (error: ServiceError | null, response: Response) => void) => ClientUnaryCall,
 ): Promise<Response> {

@@ -20,7 +20,7 @@ export interface DrainStats {
 /** The drain deadline. It outlasts the drain's wait for the agents of a dead replica. */
 const DEADLINE = "60s";
 
-/** Runs `weir drain`, and kills the instance as soon as SAFE is printed, the earliest that a script could. */
+/** Runs `weir drain`, and kills the instance as soon as the command prints SAFE. */
 export async function drainAndKill(
   stage: Stage,
   plane: Pick<ControlPlane, "address">,

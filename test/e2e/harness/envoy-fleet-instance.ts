@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
-// Responds with its name: with 500 when `x-fail` names it, and after `x-delay-ms`.
+// Responds with its name after `x-delay-ms`. The status is 500 if `x-fail` holds this name.
 const [name] = process.argv.slice(2);
 const server = createServer(({ headers }, response) => {
   response.statusCode = headers["x-fail"] === name ? 500 : 200;

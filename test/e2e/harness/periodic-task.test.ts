@@ -4,7 +4,7 @@ import { startPeriodicTask } from "./periodic-task.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test("a periodic task's runs do not overlap, and stopping waits for the current run", async () => {
+test("a periodic task never runs twice at the same time", async () => {
   const events: string[] = [];
   const stop = startPeriodicTask(100, async () => {
     events.push("begin");

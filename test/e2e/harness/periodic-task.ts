@@ -1,7 +1,6 @@
 /**
  * Runs a task at an interval, and skips a turn while the previous run is in progress.
- * @returns a function that stops the task. It waits for the current run, so that the caller can then stop the servers that the task
- *   uses. It rejects if a run has failed.
+ * @returns a stop function, which waits for the current run, and rejects if any run has failed
  */
 export function startPeriodicTask(
   intervalMs: number,

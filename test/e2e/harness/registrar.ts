@@ -15,9 +15,9 @@ export interface RegistrableProcess {
   readonly name: string;
   readonly port: number;
   readonly pid: number;
-  /** Defaults to the server's default weight. */
+  /** The instance's weight. Defaults to the server's default weight. */
   readonly weight?: number;
-  /** Default: 0. */
+  /** The instance's priority. Default: 0. */
   readonly priority?: number;
   readonly metadata?: Map<string, string>;
 }

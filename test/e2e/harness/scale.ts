@@ -49,7 +49,7 @@ export interface Scale {
   readonly soakNames: number;
   /** The number of workers per agent in the `deploy` run. Default: 1. */
   readonly workers?: number;
-  /** The one suite that `conformance` runs. Default: all. */
+  /** The only suite or part to run. Default: all. */
   readonly only?: string | undefined;
   /** Options of the `upgrade` run. `checkout` is used instead of the previous release from the git history. */
   readonly upgrade?: { readonly checkout: string | undefined; readonly agentsFirst: boolean };

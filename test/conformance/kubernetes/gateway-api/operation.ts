@@ -28,7 +28,7 @@ import {
 const WITHIN_MS = 180_000;
 const VALUES = "webhook.enabled=true";
 
-/** Lets callers of a strict mesh reach the one backend without an agent. */
+/** A rule that lets callers in the strict mesh reach the only backend that has no agent. */
 const PLAINTEXT = {
   kind: "Access",
   namespace: "shop",
@@ -36,7 +36,7 @@ const PLAINTEXT = {
   spec: { mode: "permissive" },
 };
 
-/** Longer than the controller's resync interval. */
+/** A pause that exceeds the controller's resync interval. */
 const QUIET_MS = 12_000;
 
 /** The number of load clients. Each sends about 50 requests per second. */

@@ -13,11 +13,11 @@ import { log, type Node, pause } from "./shared.ts";
 
 const PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/** Shorter than the kubelet's 10 s to 5 min, so that runs are quick. */
+/** The restart backoff. It is shorter than the kubelet's (10 s to 5 min), so that tests run quickly. */
 const RESTART_DELAY_MS = 1_000;
 const MAX_RESTART_DELAY_MS = 10_000;
 
-/** The pod's dependencies that a container uses. */
+/** The state that a container shares with its pod. */
 export interface ContainerDependencies {
   readonly node: Node;
   readonly pod: PodObject;

@@ -25,7 +25,7 @@ const OUTSIDE = { orders: 18_080, web: 18_081, admin: "127.0.0.1:16000" };
 /** The outage is longer than a lease, so that registrations would expire without renewals. */
 const OUTAGE_MS = 20_000;
 
-/** The expected one-off calls: one at each pod start (three versions) and stop (two versions), and two jobs. */
+/** The expected number of one-off calls. Each `orders` pod starts three times and stops twice, and two jobs run. */
 const EDGE_CALLS = 5 * shop.ORDERS_PODS + 2;
 
 interface Fixture {

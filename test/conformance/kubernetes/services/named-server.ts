@@ -1,4 +1,4 @@
-/** Responds to every request with the name of its pod, or with its argument. */
+/** An HTTP server that responds to every request with its pod's name, or with its command line argument. */
 import { createServer } from "node:http";
 
 const name = process.argv[2] ?? process.env["HOSTNAME"];

@@ -1,4 +1,4 @@
-// `orders` (gRPC) or `catalog` (HTTP). Each response names the instance and the request's source address.
+// Runs the `orders` (gRPC) or `catalog` (HTTP) service. Responses name the instance and the caller's address.
 import { createServer } from "node:http";
 import { hostname } from "node:os";
 

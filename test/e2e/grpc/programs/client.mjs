@@ -17,7 +17,7 @@ const MS_BETWEEN_PIECES = 50;
 /** A 1 MB message, which exceeds the initial HTTP/2 flow-control window. */
 const LONG = "hello".repeat(200_000);
 
-/** Far longer than any call takes, so that hung calls fail but slow calls do not. */
+/** The call deadline. It is far longer than any call takes, so that hung calls fail but slow calls do not. */
 const DEADLINE_MS = 30_000;
 
 /** A unary call takes about 1 ms. Without a pause, unary calls would starve the other kinds. */
