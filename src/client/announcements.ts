@@ -17,7 +17,7 @@ export interface AnnouncementsOptions {
 /** Uses heartbeat responses to detect when a session's healthy instances have reached the other replicas. */
 export class AnnouncementTracker {
   readonly #options: AnnouncementsOptions;
-  /** Unannounced instances, each with the heartbeat count at its last change. Only later heartbeats count. */
+  /** Instances that have not reached all replicas, each with the number of heartbeats sent before its last change. */
   readonly #waiting = new Map<LocalRegistration, number>();
   #sent = 0;
   #answered = 0;

@@ -57,8 +57,8 @@ export interface AttachListener {
     readonly replicas: readonly ReplicaAddress[];
   }): void;
   /**
-   * @param requestId as passed to `register`; results are in the order of the registrations.
-   * @param isUnannounced other replicas have not confirmed this session's changes yet
+   * @param requestId the id passed to `register`; `results` are in the order of the registrations
+   * @param isUnannounced whether this session's changes have yet to reach the other replicas
    */
   registered(
     requestId: number,
@@ -71,7 +71,7 @@ export interface AttachListener {
   notice(notice: AttachNotice): void;
   /** Called when the server is about to end the session. @param moveTo the id of the replica to try first, if any */
   drain(retryAfterMs: number, replicas: readonly ReplicaAddress[], moveTo?: string): void;
-  /** Called exactly once, as the last call; not called after `close`. */
+  /** The last callback, called exactly once unless the client has called `close`. */
   end(end: StreamEnd): void;
 }
 

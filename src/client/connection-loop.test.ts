@@ -96,7 +96,7 @@ test.each([3, 5, 7, 16])(
   },
 );
 
-test("an open connection that ends as UNAUTHENTICATED is retried promptly once, to allow for a new token", () => {
+test("a stream whose token was revoked is reopened promptly once, in case a new token is available", () => {
   const { clock, opened, last, log } = startConnectionLoop();
   last().events.welcomed("r1", 10_000, []);
   last().events.ended(streamEnd(16));
@@ -121,7 +121,7 @@ test.each([
   { addresses: ["one:1"], latestMs: 4_000 + DRAIN_SPREAD_MS, because: "there is nowhere else" },
   { addresses: ["one:1", "two:2"], latestMs: DRAIN_SPREAD_MS, because: "another one is there" },
 ])(
-  "after a server drain with a 4 s retry delay, the client reconnects within $latestMs ms: $because",
+  "a client that is told to leave and retry in 4 s reconnects within $latestMs ms: $because",
   ({ addresses, latestMs }) => {
     const { clock, opened, last } = startConnectionLoop(addresses);
     const first = last();

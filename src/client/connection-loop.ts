@@ -90,7 +90,7 @@ export interface ConnectionChange extends ConnectionState {
   readonly reason: string;
   /** The failure as an error for CLI commands to report; `undefined` after a successful connect. */
   readonly error?: MeshError;
-  /** Every known replica has failed since the last successful connect. */
+  /** Whether every known replica has failed since the last successful connection. */
   readonly isRoundOver?: boolean;
 }
 

@@ -14,7 +14,7 @@ export interface ControlPlaneAccessSettings {
   readonly key?: string | undefined;
   /** The name in the server's certificate, where it differs from the address. */
   readonly serverName?: string | undefined;
-  /** Takes precedence over `token`. The first token in the file is used. */
+  /** The path of a token file, whose first token is used. Takes precedence over `token`. */
   readonly tokenFile?: string | undefined;
   readonly token?: string | undefined;
   /** Allows sending a token in plaintext over a trusted network. */

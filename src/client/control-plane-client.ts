@@ -6,7 +6,7 @@ import { RegistrationClient, type RegistrationClientOptions } from "./registrati
 import { ReplicaList } from "./replica-list.ts";
 import type { AgentHello } from "./watch-source.ts";
 
-/** A watcher's identity. Unless `isDataPlane` is set, the watcher is an observer, for which drains never wait. */
+/** A watcher's identity. Drains wait for a watcher only if `isDataPlane` is set. */
 type Watcher = Pick<AgentHello, "agentId"> & Partial<AgentHello>;
 
 type WatchOptions = Omit<EndpointWatchOptions, keyof LoopDependencies | "source" | "hello">;

@@ -12,7 +12,7 @@ import type { RegistrationView } from "./local-registration.ts";
 /** The deadline of one drain call. It is short, so that the client can stop early when waiting no longer helps. */
 const STEP_MS = 1_000;
 
-/** Deadline of the first call. Short, as most drains are safe immediately or cannot become safe by waiting. */
+/** The deadline of the first drain call. It is short, as most drains are safe at once or never become safe by waiting. */
 const FIRST_STEP_MS = 100;
 
 /** How long to wait for a connection to another replica after the current replica is lost. */

@@ -72,7 +72,7 @@ test("the watch reports the requests in flight to a removed endpoint until the e
   expect(source.last.reports.map(({ count }) => count)).toEqual([0, 1, 0]);
 });
 
-test("an idle draining endpoint is reported idle at once, and again to each new server", () => {
+test("the watch tells each new server that a draining endpoint is idle", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));
@@ -86,7 +86,7 @@ test("an idle draining endpoint is reported idle at once, and again to each new 
   ]);
 });
 
-test("after a reconnect, the watch reports an earlier drain with the service's first update", () => {
+test("after a reconnect, the watch reports its draining endpoints to the new server", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));

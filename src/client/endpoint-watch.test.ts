@@ -21,7 +21,7 @@ test.each([
   { subscribed: "single services", wantsAll: false, told: ["late"] },
   { subscribed: "all services", wantsAll: true, told: [] },
 ])(
-  "with a watch of $subscribed, dropping a service sends unsubscribes for $told",
+  "when a watch of $subscribed drops a service, it unsubscribes from $told",
   ({ wantsAll, told }) => {
     const { source, watch } = startOrdersWatch({ wantsAll });
     source.last.welcome();
@@ -30,7 +30,7 @@ test.each([
   },
 );
 
-test("the watch subscribes only after the server's welcome, with its resume tokens", () => {
+test("the watch subscribes only after the server has accepted the stream", () => {
   const { source } = startOrdersWatch();
   expect(source.last.written).toEqual([]);
   source.last.welcome();
@@ -51,7 +51,7 @@ test("a reconnect resumes at the last applied version", () => {
   expect(source.last.subscribed).toEqual([{ namespace: "default", service: "orders", resume }]);
 });
 
-test("2,500 services are subscribed to in three messages", () => {
+test("the watch splits 2,500 subscriptions into three messages", () => {
   const services = Array.from({ length: 2_500 }, (_, i) => `s${i}`);
   const { source } = startOrdersWatch({ services });
   source.last.welcome();
@@ -104,7 +104,7 @@ function removalOf({ id, registrationId }: typeof ENDPOINT_A) {
   return { id, registrationId, reason: "deregistered" as const };
 }
 
-test("an ACK lists rejected endpoints, and says if the client kept endpoints that an unsettled server omitted", () => {
+test("an acknowledgement tells the server about endpoints that the client rejected or kept", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([ENDPOINT_A, ENDPOINT_B]));
@@ -160,7 +160,7 @@ test("a watch whose endpoints do not match the server's digest resubscribes at m
   expect(source.last.subscribed).toHaveLength(3);
 });
 
-test("the watch sends heartbeats at the server's interval, and closes the stream gracefully", async () => {
+test("the watch sends heartbeats at the server's interval until it is stopped", async () => {
   const { source, clock, watch } = startOrdersWatch();
   source.last.welcome();
   for (let i = 0; i < 2; i++) {

@@ -77,7 +77,7 @@ export interface EndpointWatchOptions extends LoopDependencies {
   /** The version vector of the endpoints that the client already has. Default: none. */
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
-  /** The returned promise must not reject. */
+  /** Answers a tap query. The returned promise must not reject. */
   readonly onTap?: ((question: TapQuestion) => Promise<TapAnswer>) | undefined;
   /** Called after each successful connect and each failure. */
   readonly onConnection?: ((news: ConnectionChange) => void) | undefined;
@@ -182,7 +182,7 @@ export class EndpointWatch {
     this.#introduced.delete(key);
     this.#outOfSync.delete(key);
     this.#askedAgainAtMs.delete(key);
-    // On a stream of all services, unsubscribing would hide this service if it is created later.
+    // When watching all services, unsubscribing would hide this service if it is created later.
     if (!this.#options.services.wantsAll) this.#stream?.unsubscribe([{ namespace, service }]);
   }
 
@@ -250,7 +250,7 @@ export class EndpointWatch {
     for (let i = 0; i < subscriptions.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
       this.#stream?.subscribe(false, subscriptions.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
     }
-    // Subscribes to `*` last. Otherwise the server would resend the services that can be resumed.
+    // Subscribes to `*` after sending the resume tokens. Otherwise the server would resend those services in full.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
     const beat = () => this.#stream?.heartbeat(++this.#beats);
     this.#cancelBeat = repeat(this.#options.clock, heartbeatIntervalMs, beat);
@@ -320,7 +320,7 @@ export class EndpointWatch {
     else if (result.outcome === "applied") this.#outOfSync.delete(serviceKey(namespace, service));
   }
 
-  /** Records an update's replica positions, and flags the update if its replica lacks resources seen earlier. */
+  /** Records an update's version vector, and flags the update if its replica lacks resources that this client has seen. */
   #compared(update: Update): Update {
     if (update.type !== "endpoints" || update.positions === undefined) return update;
     const { positions, settled } = update;

@@ -42,7 +42,6 @@ class ManualProber implements Prober {
   }
 }
 
-/** Waits until the callbacks of settled promises have run. */
 async function flush(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
@@ -118,7 +117,7 @@ test("an instance that refuses connections for half a minute is unhealthy", asyn
   expect(changes).toEqual(["a unhealthy: refused"]);
 });
 
-test("health changes according to the rise and fall thresholds", async () => {
+test("health changes only after the configured number of consecutive probe results", async () => {
   const fixture = newFixture();
   fixture.monitor.add("a", PLAN);
   await play(fixture, ".xx.xxx.");
@@ -188,7 +187,7 @@ test("stopping the health monitor ends all probes", async () => {
   expect(prober.asked.length).toBe(2);
 });
 
-test("a prober that rejects counts as a failure and is called again", async () => {
+test("a prober that throws counts as a failed probe, and probing continues", async () => {
   const { clock, prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   await prober.reject();

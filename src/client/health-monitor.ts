@@ -68,7 +68,7 @@ export class HealthMonitor {
 
   /**
    * Starts probing immediately. An instance that is already being probed starts over.
-   * @param state `PROVEN` for an instance that already gets requests, so that refused connections count as failures
+   * @param state `HEALTHY_PROBE_STATE` if the instance already gets requests, so that refusals count as failures
    */
   add(instanceKey: string, plan: ProbePlan, state = UNPROVEN_PROBE_STATE): void {
     this.remove(instanceKey);
@@ -94,7 +94,7 @@ export class HealthMonitor {
     watched.abort.abort();
   }
 
-  /** `unhealthy` for an instance that is not probed, or has not passed a probe yet. */
+  /** Returns `unhealthy` for an instance that is unknown to the monitor or has not passed a probe yet. */
   healthOf(instanceKey: string): Health {
     return healthIn(this.#watched.get(instanceKey)?.state ?? UNPROVEN_PROBE_STATE);
   }

@@ -114,7 +114,7 @@ export class InstanceLocator {
     });
   }
 
-  /** Relocates an instance to `host`. @returns `undefined` if its address is configured or meant for other machines */
+  /** Moves an instance to `host`. @returns `undefined` if its address is set explicitly or is not a loopback address */
   #moved(local: LocalInstance, host: string): LocalInstance | undefined {
     const { programHost, addressChoice, instance, sourceAddress = host } = local;
     // Rejects a host of another IP family: health checks would pass, but `sourceAddress` could not connect to it.

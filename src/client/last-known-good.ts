@@ -16,7 +16,7 @@ export interface SavedService {
 
 export interface AgentSnapshot {
   readonly services: readonly SavedService[];
-  /** The replication positions that this state reflects. The agent's next replica must not be behind them. */
+  /** The version vector of this state. The next replica that the agent uses must not be behind it. */
   readonly positions: readonly OriginPosition[];
 }
 

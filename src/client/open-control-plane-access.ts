@@ -11,9 +11,9 @@ import type { ControlPlaneAccessSettings } from "./control-plane-access.ts";
 
 export interface ControlPlaneAccess extends ChannelAccess {
   /**
-   * Whether the client may use replicas that a server lists but that are not configured. To protect a token, this
-   * requires a certificate from the operator's own CA for the replica's address, or one for `serverName`. A public CA's
-   * certificate for the address proves only that someone owns that name.
+   * Whether the client may use replicas that a server lists but the settings do not. A client with a token does so only
+   * if it verifies replicas with the operator's own CA, or against `serverName`. A public CA's certificate for a listed
+   * address proves only that someone owns that name.
    */
   readonly usesListedReplicas: boolean;
 }

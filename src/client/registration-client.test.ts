@@ -8,7 +8,7 @@ import {
 
 const KEY = "default/orders/orders-1";
 
-test("the client registers after the server's welcome, and sends heartbeats at the server's interval", () => {
+test("the client registers once the server accepts the session, and then sends heartbeats", () => {
   const { clock, source, client } = aRegistrationClient();
   expect(source.last.batches).toEqual([]);
   source.last.welcome();
@@ -56,7 +56,7 @@ test("the client leaves a silent server before its lease can expire", () => {
   expect(source.sessions).toHaveLength(2);
 });
 
-test("the client registers a probed instance after its first result, and reports later health changes", () => {
+test("an instance with a health check is registered only after its first probe result", () => {
   const { source, client } = aRegistrationClient([aLocalInstance("orders-1", true)]);
   source.last.welcome();
   expect(source.last.batches).toEqual([]);
@@ -104,7 +104,7 @@ test.each(["superseded", "evicted"] as const)(
   },
 );
 
-test("a reattach notice makes the client re-register with the next generation", () => {
+test("the client registers an instance again when the server reports that its lease ran out", () => {
   const { source } = aRegistrationClient();
   source.last.welcome();
   source.last.accept();
@@ -174,7 +174,7 @@ test("an instance that is removed while its registration is in flight is deregis
   expect(source.last.deregistered).toMatchObject([{ registrationId: "next" }]);
 });
 
-test("the retry of a superseded instance is not postponed when another instance is superseded", () => {
+test("each superseded instance retries within 5 s, even if another instance is superseded meanwhile", () => {
   const { clock, source } = aRegistrationClient([
     aLocalInstance("orders-1"),
     aLocalInstance("orders-2"),
@@ -199,7 +199,7 @@ test("the registration client opens no session while it has no instances", () =>
   expect(aRegistrationClient([]).source.sessions).toEqual([]);
 });
 
-test("2,500 instances are registered in three batches, with one id each", () => {
+test("the client splits 2,500 registrations into three batches", () => {
   const { source } = aRegistrationClient(
     Array.from({ length: 2_500 }, (_, i) => aLocalInstance(`orders-${i}`)),
   );
@@ -222,7 +222,7 @@ test("an instance added later is registered in the open session", () => {
   expect(changes).toEqual(["late sent", "late registered", "later sent", "later registered"]);
 });
 
-test("an instance becomes announced when the server confirms it, and stays announced during an outage", () => {
+test("the client remembers that an instance has reached all replicas, even during a later outage", () => {
   const { clock, source, client } = aRegistrationClient();
   const isAnnounced = () => client.views()[0]?.isAnnounced;
   source.last.welcome();

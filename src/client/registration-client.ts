@@ -34,7 +34,7 @@ import {
 } from "./local-registration.ts";
 import { PendingDeregistrations } from "./pending-deregistrations.ts";
 
-/** A timeout of two 5 s heartbeats leaves a third of the default lease for failing over to another replica. */
+/** A session ends after two missed 5 s heartbeats, which leaves a third of the default lease for failing over. */
 const SILENCE_FACTOR = 2;
 
 /** The retry backoff for a full or busy server. It is short, because such a server recovers soon. */
@@ -282,7 +282,7 @@ export class RegistrationClient {
     this.#send(session, away);
   }
 
-  /** The server accepts a superseded instance once the process that holds its id has left. */
+  /** Retries superseded instances. The server accepts one as soon as the process that holds its id has left. */
   #registerSuperseded(): void {
     this.#cancelAsking = undefined;
     const superseded = [...this.#entries.values()].filter(({ status }) => status === "superseded");
@@ -356,7 +356,7 @@ export class RegistrationClient {
     this.#scheduleBeat();
   }
 
-  /** Every new session registers again, so only new warnings are logged. */
+  /** Logs only new warnings, because every new session registers the instance again and repeats the warnings. */
   #warn(entry: LocalRegistration, { warnings = [] }: Accepted): void {
     for (const { check, message } of warnings) {
       if (!entry.warnings.some((known) => known.check === check))

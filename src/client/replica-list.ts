@@ -40,8 +40,8 @@ export class ReplicaList {
   #failures = 0;
 
   /**
-   * @param usesListed whether to connect to replicas that only servers list. These lists come from the control plane's
-   * bus, so `false` prevents a forged message from making this agent send its token to an untrusted host.
+   * @param usesListed whether to use replicas that servers list but the settings do not. Servers learn them from the
+   * bus, so `false` prevents a forged bus message from making this agent send its token to an untrusted host.
    */
   constructor(configured: readonly string[], random: Random, usesListed = true) {
     this.#random = random;
@@ -126,7 +126,7 @@ export class ReplicaList {
     }
   }
 
-  /** Known addresses keep their failure history. */
+  /** Stores the addresses of a host name. Addresses that were already known keep their failure history. */
   resolved(name: string, hosts: readonly string[]): void {
     const entry = this.#names.get(name);
     if (entry === undefined || hosts.length === 0) return;

@@ -38,7 +38,7 @@ async function settled(): Promise<void> {
   for (let i = 0; i < 5; i++) await Promise.resolve();
 }
 
-test("changes are batched into one write after 2 s, and changes during a write trigger another write", async () => {
+test("the state saver combines all changes within 2 s into one write", async () => {
   const { clock, saver, writes } = saving();
   for (let i = 0; i < 100; i++) saver.saveLater();
   clock.advance(SAVE_RETRY_MS - 1);

@@ -11,7 +11,7 @@ import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 export interface AgentHello {
   /** The id is stable across reconnects and restarts, and should be unique among the agents. */
   readonly agentId: string;
-  /** Unique to each run. Without it, drains treat all agents with the same id as a single agent. */
+  /** An id that is unique to each agent process. Without it, drains treat all agents with the same id as one. */
   readonly runId?: string;
   /** Whether the agent sends requests to endpoints. If so, drains wait for it. */
   readonly isDataPlane: boolean;
@@ -79,7 +79,7 @@ export interface WatchStream {
   reportDemand?(demands: readonly LimitDemand[]): void;
   answerTap?(answer: TapAnswer): void;
   heartbeat(sequence: number): void;
-  /** Announces that this agent sends no more requests, so that drains stop waiting for it; `end` follows. */
+  /** Announces that this agent sends no more requests, so that drains stop waiting for it. The stream then ends. */
   goodbye(): void;
   close(): void;
 }

@@ -16,7 +16,7 @@ const RENEW =
 const COMPARE_CLOCKS =
   "date -u    # compare the clocks of this machine and the replica. Replicas renew their certificates automatically, so a clock is probably wrong";
 
-/** Names the replica in a finding. Uses its address if a rejected certificate left its id unknown. */
+/** Returns a finding's subject: the replica's id, or its address if a rejected certificate left the id unknown. */
 function subjectOf(facts: MeshFacts): string {
   return facts.server === undefined
     ? `certificate of ${facts.target.address}`
@@ -45,7 +45,7 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     severity: "warning",
     title: "The control plane's certificate expires within 14 days",
     why: "After the certificate expires, agents and clients that verify it cannot reconnect.",
-    // Two weeks: longer than most holidays, shorter than the margin of renewal tools.
+    // Two weeks is longer than most holidays, and renewal tools normally renew earlier than that.
     alarm: { forMs: 0, isOwn: true, limit: 14, limitName: "days" },
     find: (facts, days) => {
       if (facts.target.certificate === undefined) return undefined;

@@ -134,7 +134,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     title: "A replica has sent no heartbeat for more than 5 s",
     why: "Agents of the unresponsive replica may miss changes. After 15 s without a heartbeat, the other replicas take over its registrations.",
     find: ofOthers(({ state, silentMs, address }, facts) =>
-      // Without the bus every replica seems silent; the NATS rules report that.
+      // Without NATS, every replica seems silent. The NATS rules report that case.
       state !== "suspect" || facts.cluster?.bus?.isConnected !== true
         ? undefined
         : {
@@ -168,7 +168,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
       const [slow, fast] = [clocks[0], clocks.at(-1)];
       if (slow === undefined || fast === undefined) return [];
       const apartMs = fast.clockOffsetMs - slow.clockOffsetMs;
-      // Name first the replica whose clock is further from this replica's clock.
+      // The finding starts with the replica whose clock differs more from this replica's clock.
       const [odd, side, other] =
         -slow.clockOffsetMs > fast.clockOffsetMs
           ? ([slow, "behind", fast] as const)

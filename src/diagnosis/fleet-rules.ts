@@ -45,7 +45,7 @@ function stale(agents: readonly AgentFacts[], facts: MeshFacts): RuleViolation[]
   }));
 }
 
-/** Programs that do not know their version report a word instead. */
+/** A program that does not know its version reports a word instead of a number. */
 const isKnown = (version: string): boolean => /^\d/.test(version);
 
 export const FLEET_RULES: readonly Rule[] = [
@@ -152,7 +152,7 @@ export const FLEET_RULES: readonly Rule[] = [
     why: "Registered instances receive no requests through the mesh.",
     find: ofAgents((agents, facts) =>
       findingIf(
-        // `agents` omits the agents of other replicas, so this rule applies only without other replicas.
+        // `agents` lists only this replica's agents, so the rule applies only if there are no other replicas.
         agents.every(({ isDataPlane }) => !isDataPlane) && !hasOthers(facts),
         () => ({
           subject: "agents",

@@ -12,7 +12,7 @@ import {
   toSentence,
 } from "./rule.ts";
 
-/** Below this NATS payload limit, even ordinary batches must be split. Replicas fetch chunks of up to 256 KiB. */
+/** Below this NATS payload limit, even ordinary batches must be split, as replicas fetch up to 256 KiB at a time. */
 const SMALL_PAYLOAD_BYTES = 64 * 1024;
 
 /** Below this NATS payload limit, a record with maximum metadata does not fit. */
@@ -24,7 +24,7 @@ const RTT_WARNING_MS = 50;
 /** At this round-trip time, peers soon suspect the replica, because heartbeats are sent every second. */
 const RTT_ERROR_MS = 1_000;
 
-/** One NATS restart cannot explain this many reconnects. Reported only if the latest was within five minutes. */
+/** The number of reconnects that one NATS restart cannot explain. Reported for five minutes after the last one. */
 const FLAPS = 3;
 const A_MOMENT_MS = 5 * 60_000;
 

@@ -84,7 +84,7 @@ export function evaluateDiagnosisRules<Facts extends MeshFacts>(
       known.add(`${raises} ${one.subject}`);
     }
   }
-  // Add firing alarms, including those of other replicas, so that a check is never clean while an alarm fires.
+  // Adds firing alarms, including those of other replicas, so that a check never passes while an alarm fires.
   for (const { rule: id, isFiring, isPresent, ...alarm } of facts.alarms?.alarms ?? []) {
     if (isFiring && isPresent && !known.has(`${id} ${alarm.subject}`))
       findings.push({ id, ...alarm });

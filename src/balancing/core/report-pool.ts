@@ -10,7 +10,7 @@ export const MAX_REPORTS = 16;
 /** The minimum number of reports needed for a comparison. */
 const MIN_REPORTS = 2;
 
-/** Older reports are dropped: they are stale, and would keep a client on the few endpoints that it knows. */
+/** The maximum age of a report. Older reports are stale, and would tie a client to the few endpoints that it knows. */
 const MAX_AGE_MS = 1_000;
 
 /** The maximum report age if the pool can hold all endpoints. Long enough for clients with two requests a second. */
@@ -38,7 +38,7 @@ const ERROR_TOLERANCE = 0.1;
  */
 const SLOWNESS_POWER = 0.65;
 
-/** Limits the benefit of reporting above-average speed, because a wrong claim would overload the endpoint. */
+/** Limits the advantage of an endpoint that claims to be fast, because a false claim would overload the endpoint. */
 const MIN_CLAIMED_SLOWNESS = 0.85;
 
 /** The `owedTurns` that offset one request in flight. More than in `TwoChoices`, because reports cover all clients. */
@@ -59,7 +59,7 @@ const MAX_COST = 2 ** 30 - 1;
 export class ReportPool {
   /** The endpoints that have a report in the pool, oldest report first, without duplicates. */
   readonly #loads: EndpointLoad[] = [];
-  /** A plain mean. With logarithms, endpoints that claim to be very fast would make honest endpoints seem slow. */
+  /** An arithmetic mean. In a mean of logarithms, false claims of high speed would make honest endpoints seem slow. */
   readonly #usualIdleMs = new Mean();
   readonly #usualLoadPerWeight = new Mean();
   /** The typical error rate. It rises slowly, so that traffic leaves a failing endpoint before its errors seem normal. */
@@ -68,7 +68,7 @@ export class ReportPool {
   /** The time of the current pick. */
   #nowMs = 0;
 
-  /** Values are clamped, so one absurd report barely moves the averages. */
+  /** Adds a load report. Its values are clamped, so that one absurd report barely moves the averages. */
   add(load: EndpointLoad, report: LoadReport): void {
     const weight = weightOf(load);
     const mostLoad = 2 * this.#usualLoadPerWeight.value + 4 / weight;

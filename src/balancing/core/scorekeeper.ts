@@ -7,8 +7,8 @@ import { weightOf } from "./weights.ts";
 const TURNS = 32;
 
 /**
- * The minimum window of the service-wide averages, in samples. The window is otherwise the number of candidates. A
- * longer window would lag, and make every endpoint seem to deviate.
+ * The service-wide averages span one sample per endpoint, but at least this many. A longer window would lag, and make
+ * every endpoint seem to deviate.
  */
 const MIN_VISITS = 6;
 
@@ -18,15 +18,15 @@ const OUTCOMES = 20;
 /** Added to each response time, so that a few milliseconds of network jitter do not count. */
 const NETWORK_MS = 3;
 
-/** Differences in log time and in error rate are ignored up to these tolerances. */
+/** Differences in log response time and in error rate are ignored up to these tolerances. */
 const TIME_TOLERANCE = 0.1;
 const ERROR_TOLERANCE = 0.03;
 
-/** The number of standard errors for a likely difference, and for a certain difference. */
+/** How many standard errors make a difference likely, and how many make it certain. */
 const LIKELY = 0.5;
 const CERTAIN = 2.5;
 
-/** An endpoint that takes twice as long gets an eighth of its weight, since it raises tail latency before it saturates. */
+/** Twice the response time gives an eighth of the weight, as a slow endpoint raises tail latency before it saturates. */
 const SLOWNESS_POWER = 3;
 
 /** One slow response keeps at least this share of the weight, so that the endpoint still gets requests to recover. */

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FEW_SAMPLES } from "./mean.ts";
 import { ServerLoadMeter } from "./served-load.ts";
 
-test("idleMs estimates the request duration without concurrency, even on a busy instance", () => {
+test("the reported idle response time excludes the slowdown caused by concurrent requests", () => {
   const served = new ServerLoadMeter(0);
   // Four concurrent requests share one core, so each takes 40 ms instead of 10.
   for (let round = 0; round < 50; round++) {
@@ -83,7 +83,7 @@ test.each([0, 30])("one long download at position %i barely changes the reported
   expect(served.report(nowMs).idleMs).toBeLessThan(26);
 });
 
-test("client errors raise the error rate but do not affect idleMs", () => {
+test("client errors raise the reported error rate, but do not affect the idle response time", () => {
   const served = new ServerLoadMeter(0);
   for (let i = 0; i < 200; i++) served.end(served.begin(i), "client_error", i + 0.5);
   expect(served.report(200)).toMatchObject({ idleMs: 0, errorRate: expect.closeTo(1, 2) });

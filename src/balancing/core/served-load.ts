@@ -7,8 +7,8 @@ import { LogTimeMean } from "./mean.ts";
 const RESPONSES = 30;
 
 /**
- * The weight of the recent average in the reported `inFlight`, because a report is slightly stale when it is used. In
- * the simulation, this lowers the p99 of servers of unequal speed by 2 to 4 %.
+ * The share of the recent average in the reported `inFlight`. Averaging helps because a report is slightly stale when
+ * used. In simulation, it lowers the p99 latency by 2 to 4 % when servers differ in speed.
  */
 const RECENT_SHARE = 0.25;
 const RECENT_MS = 100;

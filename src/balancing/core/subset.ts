@@ -11,8 +11,8 @@ export interface Subset {
 }
 
 /**
- * Limits how many endpoints of each level one agent uses, and thus its connections. When an endpoint leaves, only that
- * endpoint is replaced. Source: gRPC A68, random subsetting.
+ * Limits the endpoints that one agent uses per priority level, to limit its connections. When an endpoint leaves, only
+ * that endpoint is replaced. Source: gRPC A68, random subsetting.
  */
 export function withSubsets(levels: readonly Level[], { size, seed }: Subset): Level[] {
   return levels.map((level) => ({ ...level, loads: subsetOf(level.loads, size, seed) }));

@@ -23,7 +23,7 @@ export class TwoChoices implements Policy {
   readonly #lottery = new WeightedLottery();
   #turn = 0;
 
-  /** @param by `time` also avoids endpoints that respond more slowly */
+  /** @param by what to compare: `requests` in flight, or `time`, which also avoids endpoints that respond slowly */
   constructor(by: "requests" | "time") {
     this.#usesSpeed = by === "time";
   }

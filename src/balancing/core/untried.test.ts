@@ -7,14 +7,14 @@ import { pickUntried } from "./untried.ts";
 
 const random = seededRandom(1);
 
-test("pickUntried returns the only untried endpoint, or undefined if all were tried", () => {
+test("a retry picks the only untried endpoint, or none if all were tried", () => {
   const loads = equalLoads(5);
   const tried = loads.filter(({ endpoint }) => endpoint.id !== "e3");
   expect(pickUntried(loads, tried, random)?.endpoint.id).toBe("e3");
   expect(pickUntried(loads, loads, random)).toBeUndefined();
 });
 
-test("pickUntried prefers the least loaded endpoint, and a busy master over an idle backup", () => {
+test("a retry prefers the least loaded untried endpoint, and uses a backup only as a last resort", () => {
   const [a, b] = equalLoads(2);
   const backup = new EndpointLoad(endpointNamed("backup", { priority: 1 }));
   if (a === undefined || b === undefined) throw new Error("two loads expected");
@@ -25,7 +25,7 @@ test("pickUntried prefers the least loaded endpoint, and a busy master over an i
   expect(pickUntried([a, b, backup], [a, b], random)).toBe(backup);
 });
 
-test("pickUntried breaks ties randomly", () => {
+test("a retry chooses randomly among equally loaded endpoints", () => {
   const loads = equalLoads(3);
   const picked = new Set(Array.from({ length: 50 }, () => pickUntried(loads, [], random)));
   expect(picked.size).toBe(3);

@@ -10,7 +10,7 @@ export class WeightedLottery {
   /** For each column, the probability of drawing its own index instead of its alias. Empty if all weights are equal. */
   #keep = new Float64Array(0);
   #alias = new Uint32Array(0);
-  /** The index with over half of the total weight, or -1. `#rest` is a lottery without it, which avoids many redraws. */
+  /** The index that has over half of the total weight, or -1. `#rest` draws among the others, to avoid many redraws. */
   #dominant = -1;
   #rest: WeightedLottery | undefined;
 
@@ -34,7 +34,7 @@ export class WeightedLottery {
     this.#build(weights);
   }
 
-  /** Requires at least one weight. */
+  /** Draws an index. Requires at least one weight. */
   draw(random: Random): number {
     const ticket = random() * this.#size;
     const column = Math.floor(ticket);

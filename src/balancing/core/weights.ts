@@ -11,7 +11,7 @@ export function weightOf(load: EndpointLoad): number {
   return Math.max(1, load.endpoint.weight);
 }
 
-/** A contiguous array, so that a scan of 10,000 endpoints touches few cache lines. */
+/** Returns the weights as a contiguous array, so that a scan of 10,000 endpoints touches few cache lines. */
 export function weightsOf(candidates: readonly EndpointLoad[]): Float64Array<ArrayBuffer> {
   // `Float64Array.from` with a function takes ten times as long.
   return new Float64Array(candidates.map(weightOf));

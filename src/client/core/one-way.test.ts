@@ -40,7 +40,7 @@ test("a mirror repairs outside changes to its target after 30 s", () => {
   expect(textOf(mirror.steps(listing("a=1 b=1"), 90_000, LIMIT))).toBe("");
 });
 
-test("an entry that is missing from the source after an interruption is removed only after 30 s", () => {
+test("after its source was interrupted, a mirror waits 30 s before removing entries that are now missing", () => {
   const mirror = new OneWayMirror();
   mirror.list(listing("a=1 b=1"), true);
   mirror.list(listing(""), false);
@@ -49,7 +49,7 @@ test("an entry that is missing from the source after an interruption is removed 
   expect(textOf(mirror.steps(listing("a=1 b=1"), 30_000, LIMIT))).toBe("-b");
 });
 
-test("a mirror limits the writes per call, and retries a write that had no effect after 2 s", () => {
+test("a mirror retries a write after 2 s if the write had no effect", () => {
   const mirror = new OneWayMirror();
   mirror.list(listing("a=1 b=1 c=1"), true);
   expect(textOf(mirror.steps(listing(""), 0, 2))).toBe("+a +b");

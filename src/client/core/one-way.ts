@@ -80,7 +80,7 @@ export class OneWayMirror {
     return this.#differences.has(name);
   }
 
-  /** Makes all repairs that had no effect due immediately. Call it when the target is reachable again. */
+  /** Retries all repairs that have had no effect, without delay. Call it when the target is reachable again. */
   retry(): void {
     for (const [name, { isTried }] of this.#differences)
       if (isTried) this.#differences.set(name, { dueMs: 0 });

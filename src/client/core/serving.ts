@@ -1,7 +1,7 @@
 import { DRAINING_CLASS, endpointClass } from "../../balancing/core/endpoint-class.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 
-/** Selects the endpoints to export to registries without health or priorities: the masters, or else the backups. */
+/** Selects the endpoints to export to registries without health or priorities: the best-ranked usable endpoints. */
 export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
   const usable = endpoints.filter(
     (endpoint) => endpointClass(endpoint) < DRAINING_CLASS && endpoint.address.kind !== "unix",

@@ -57,7 +57,7 @@ test("saved services, including large and empty ones, are loaded unchanged", asy
   expect(problems).toEqual([]);
 });
 
-test("a missing last-known-good file is not reported as a problem", () => {
+test("a missing endpoint file is not reported as a problem", () => {
   const { file, problems } = open();
   expect(file.load()).toBeUndefined();
   expect(problems).toEqual([]);
@@ -81,7 +81,7 @@ test("saved endpoints expire after one day", async () => {
   ]);
 });
 
-test("a damaged last-known-good file is set aside and reported, and later saves succeed", async () => {
+test("a damaged endpoint file is renamed and reported, and later saves succeed", async () => {
   const { file, path, problems, folder } = open();
   await file.save(known([service("orders", 1)]));
   writeFileSync(path, readFileSync(path).subarray(0, -3));

@@ -35,11 +35,11 @@ const ENDPOINTS_PER_SLICE = 500;
 const FILE_NAME = "last-known-good";
 
 /**
- * Opens the last-known-good file in a state directory. Creates the directory if it is missing.
- * @param option the name of the directory's setting, for error messages.
- * @param member the agent's identity. The file holds the access rules, so it never expires while the identity's
- * certificate is valid. The certificate's lifetime already limits an outage.
- * @throws MeshError STORAGE_FAILED when the directory cannot be created.
+ * Opens the file of saved endpoints in a state directory, and creates the directory if necessary.
+ * @param option the name of the directory's setting, for error messages
+ * @param member the agent's identity. While its certificate is valid, the file does not expire, because the file holds
+ * the access rules. The certificate's lifetime already limits the length of an outage.
+ * @throws MeshError STORAGE_FAILED if the directory cannot be created
  */
 export function openLastKnownGood(
   stateDir: string,

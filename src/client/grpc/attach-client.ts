@@ -33,7 +33,7 @@ const NOT_OPEN: AttachSession = {
   close() {},
 };
 
-/** @param access is read for each session, so certificates and tokens can change */
+/** @param access the credentials; read for each session, so that certificates and tokens can change */
 export function grpcAttachSource(access: ChannelAccess = PLAIN_ACCESS): AttachSource {
   return {
     open(destination, hello, listener) {

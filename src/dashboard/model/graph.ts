@@ -2,7 +2,7 @@ import { Graph, layout } from "@dagrejs/dagre";
 import { type ConnectionLoad, sumConnectionLoads } from "./connections.ts";
 import { type Service, type Stats, serviceKey, shortName } from "./mesh.ts";
 
-/** In pixels. */
+/** The size of a service's box, in pixels. */
 export const NODE_SIZE = { width: 176, height: 40 };
 
 /** The space for an edge's text and lock icon. Every edge reserves it, so the layout is stable when calls fail. */
@@ -10,7 +10,7 @@ export const LABEL_SIZE = { width: 80, height: 14 };
 
 const SPACE = { nodesep: 12, edgesep: 2, ranksep: 40, marginx: 8, marginy: 12 };
 
-/** The node key for callers that are not a mesh service, because their agent serves no service or several. */
+/** The node key for callers without a service name, whose agent serves no service or several services. */
 export const OTHER_CLIENTS = "";
 
 export type Edge = Pick<Stats, "perSecond" | "failedShare" | "p99Ms"> & {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sortedBy } from "./sorting.ts";
 
-test("rows without a value are sorted last, and numbers in names are compared numerically", () => {
+test("a sorted table puts rows without a value last, and compares numbers in names numerically", () => {
   const same = <T>(value: T) => value;
   expect(sortedBy([2, null, 10, 0], same, true)).toEqual([10, 2, 0, null]);
   expect(sortedBy([2, null, 10, 0], same, false)).toEqual([0, 2, 10, null]);

@@ -18,7 +18,7 @@ export interface TapState {
   readonly missedUntilMs?: number | undefined;
 }
 
-/** Enough rows to fill several screens. */
+/** The maximum number of requests that the tap view keeps: enough to fill several screens. */
 const MAX_ROWS = 200;
 
 /** Agents end a tap that is not polled for this long, for example because the tab is hidden. */

@@ -29,7 +29,7 @@ interface ChartProps {
   readonly unit: string;
 }
 
-/** Screen readers announce the chart's latest values. */
+/** Draws a chart, with its latest values as text for screen readers. */
 export function TrafficChart(props: ChartProps) {
   const { title, lines, columns, unit, format } = props;
   const place = useRef<HTMLDivElement>(null);
