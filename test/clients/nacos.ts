@@ -76,7 +76,7 @@ async function dubbo(stage: Stage): Promise<void> {
 async function weirAsNacos(stage: Stage): Promise<ClientRegistry> {
   const port = await freePort();
   const api = await aServer(stage, ["--nacos", `127.0.0.1:${port}`]);
-  // Clients add 1000 to the port that they are given.
+  // Nacos clients connect to the configured port plus 1000.
   return { api, url: `127.0.0.1:${port - 1_000}` };
 }
 

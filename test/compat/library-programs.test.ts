@@ -6,7 +6,7 @@ import { aMeshOf, echoRequest } from "../support/mesh/mesh-service.ts";
 
 const URL = "http://echo.weir/";
 
-test("mesh.fetch is compatible with undici's types and classes, as in commit b3d6cdd", async () => {
+test("mesh.fetch stays compatible with undici's types and classes (example from commit b3d6cdd)", async () => {
   const mesh = await aMeshOf({ echo: echoRequest });
   const init: undici.RequestInit = {
     method: "POST",
@@ -22,7 +22,7 @@ test("mesh.fetch is compatible with undici's types and classes, as in commit b3d
   expect(await (await send(new undici.Request(URL, init))).json()).toMatchObject({ body: "é" });
 });
 
-test("mesh.fetch is compatible with the global fetch types and classes, as in commit 97a7109", async () => {
+test("mesh.fetch stays compatible with the global fetch types and classes (example from commit 97a7109)", async () => {
   const mesh = await aMeshOf({ echo: echoRequest });
   const send: typeof fetch = mesh.fetch;
   expect((await send(new Request(URL))).status).toBe(200);
@@ -35,7 +35,7 @@ test("mesh.fetch is compatible with the global fetch types and classes, as in co
   expect(await same.text()).toBe("stub");
 });
 
-test("instanceof undici.Response is unchanged for values that do not come from mesh.fetch", () => {
+test("Weir does not change `instanceof undici.Response` for values that do not come from mesh.fetch", () => {
   expect(new Response() instanceof undici.Response).toBe(false);
   expect(new undici.Response() instanceof undici.Response).toBe(true);
   expect(("text" as unknown) instanceof undici.Response).toBe(false);

@@ -40,7 +40,7 @@ export function libraryLines(): string[] {
   const walker = new TypeWalker(checker);
   for (const { name, type, value } of exports) {
     if (value !== undefined) walker.walk(value, name, "out");
-    // Record only a type's name here. Its members are described where functions take or return it.
+    // Record only the name of an exported type. Its members are recorded with the functions that use the type.
     if (type !== undefined) walker.lines.push(`type ${name}`);
   }
   return walker.lines;

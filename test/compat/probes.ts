@@ -31,8 +31,8 @@ const ROLLOUT = "rollout start orders --to version=next";
 const CARTS = "policy apply -f carts.yaml";
 
 /**
- * In each row, the last command is probed and earlier ones are setup. Capitalized words stand for mesh addresses,
- * except `NEW`, which is a new folder.
+ * The commands whose output is recorded. In each row, commands before the last are setup. Capitalized words stand for
+ * mesh addresses, except `NEW`, which is a new folder.
  */
 const COMMANDS: readonly (readonly string[])[] = [
   ["version"],
@@ -90,7 +90,7 @@ const CHANGES: readonly (readonly [string, object])[] = [
 /** Matches the fields whose values are recorded as well as their types, because programs compare these values. */
 const ENUMERATED = /\.(apiVersion|outcome|protocol|role|type)$/;
 
-/** Each path in a document, with its type. */
+/** Lists each field path in a JSON document, with the field's type. */
 function* shapeOf(value: unknown, path = ""): Generator<string> {
   if (path !== "") yield path;
   if (Array.isArray(value)) for (const item of value) yield* shapeOf(item, `${path}[]`);

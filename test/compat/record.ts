@@ -44,7 +44,7 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
   }
 }
 
-/** @param stable the subset of `present` that may be recorded */
+/** Adds new lines to a snapshot, and reports missing ones. @param stable the lines that may be added */
 function update(name: SnapshotName, present: Iterable<string>, stable = present): void {
   for (const line of addSnapshotLines(name, stable)) say(`${name}: + ${line}`);
   for (const line of missingSnapshotLines(name, present)) {

@@ -19,7 +19,7 @@ const SMALLEST_ENTRIES = [
   { name: "a" },
 ];
 
-/** Settings with their defaults and choices, and environment variables. */
+/** Describes all settings, with their defaults and choices, and all environment variables, one fact per line. */
 export function settingLines(): string[] {
   const { server, agent } = devConfigFrom({ flags: {}, env: {} });
   const dev = {

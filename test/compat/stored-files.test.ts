@@ -91,7 +91,7 @@ describe("files written by earlier commits", () => {
     });
   });
 
-  test("an old policy file loads with its history", async () => {
+  test("an earlier release's policy file loads with its history", async () => {
     const store = openFileStore(join(stateFolder("a461264/policies"), "policies"), clock);
     expect(store.state.problem).toBe("");
     expect(store.history.list().map(asPolicy)).toMatchObject([REVISIONS[2]]);
@@ -105,31 +105,31 @@ describe("files written by earlier commits", () => {
     ]);
   });
 
-  test("an old file with resources of several kinds loads completely", () => {
+  test("an earlier release's file with resources of several kinds loads completely", () => {
     const store = openFileStore(join(stateFolder("02634e7/policies"), "policies"), clock);
     expect(store.content().revisions).toMatchObject(contents.RESOURCE_CHANGES);
   });
 
-  test("an old last-known-good file with a cluster's policies loads completely", () => {
+  test("a replica's on-disk cache of the cluster's policies, written by an earlier release, loads completely", () => {
     const path = join(stateFolder("70f3af6/policies-last-good"), "policies-last-good");
     const revisions = lastGoodFile(path, fail).load()?.revisions.map(asPolicy) ?? [];
     expect(revisions.toSorted((a, b) => a.revision - b.revision)).toMatchObject(REVISIONS);
   });
 
-  test("an old file of sent alarms loads completely", () => {
+  test("an earlier release's file of sent alarms loads completely", () => {
     const body = new StateFiles(stateFolder("1b26b0f/alarms"), quietLog)
       .document("alarms", ALARMS_FILE)
       .load();
     expect(body && decodeAlarms(body)).toMatchObject(contents.ALARMS);
   });
 
-  test("an old lease token decodes completely", () => {
+  test("a lease token written by an earlier release decodes completely", () => {
     expect(decodeLeaseToken(readFileSync(fixturePath("a4c7eae/lease-token")))).toEqual(
       contents.LEASE,
     );
   });
 
-  test("a server starts from an old state directory and serves its contents", async () => {
+  test("a server starts from an earlier release's state directory and serves its contents", async () => {
     const { admin } = await serving(...SERVER_FILES);
     const orders = "?namespace=shop&service=orders";
     expect(await get(admin, "/status")).toMatchObject({ degraded: [] });
@@ -207,8 +207,8 @@ describe("files with a newer format version", () => {
   });
 });
 
-// Release 0.1 treats other versions as corrupt. Write a new version only if its feature is used, and test it.
-test("state that uses no newer feature is written in the format versions that release 0.1 reads", async () => {
+// Release 0.1 treats newer file versions as corrupt. So write a newer version only when a feature needs it.
+test("state files stay readable by release 0.1 unless a newer feature is used", async () => {
   const folder = stateFolder(...SERVER_FILES, "83cab3b/last-known-good");
   const store = openRegistryStore(folder);
   const { header, records, journal } = store.load();
@@ -240,7 +240,7 @@ test("state that uses no newer feature is written in the format versions that re
   ]);
 });
 
-test("resources are written in format version 3 or 4 only while a Route needs that version", async () => {
+test("the resource file uses format version 3 or 4 only while a Route needs that version", async () => {
   const folder = stateFolder("a461264/policies");
   const store = openFileStore(join(folder, "policies"), clock);
   const service = serviceKey("shop", "edge");
@@ -254,7 +254,7 @@ test("resources are written in format version 3 or 4 only while a Route needs th
   expect(heads).toEqual(["2", "3", "4", "2"]);
 });
 
-test("a Route with guards written by commit 44ace9bc loads completely", () => {
+test("a Route with access restrictions, written by commit 44ace9bc, loads completely", () => {
   const store = openFileStore(join(stateFolder("44ace9bc/policies"), "policies"), clock);
   const { spec = "" } = store.history.get(resourceKey("Route", serviceKey("shop", "edge"))) ?? {};
   expect(routeSchema.parse(JSON.parse(spec))).toEqual(contents.GUARDED_ROUTE);

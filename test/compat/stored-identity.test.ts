@@ -11,7 +11,7 @@ import { identityIn } from "../../src/identity/tls/peer-identity.ts";
 /** The output of `weir init` and `weir ca rotate --state-dir`. Its keys are for tests only. */
 const FOLDER = fileURLToPath(new URL("fixtures/e864216", import.meta.url));
 
-test("a version 1 authority file loads with its roots and their sealed key", () => {
+test("a version 1 CA file loads with its root certificates and encrypted key", () => {
   const { authority, secrets } = new LocalAuthority(FOLDER).read() ?? expect.unreachable();
   expect(authority).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
   expect(authority.roots.map(({ state }) => state)).toEqual(["trusted", "active"]);
@@ -20,7 +20,7 @@ test("a version 1 authority file loads with its roots and their sealed key", () 
   expect(Object.keys(secrets.busKeys)).toEqual(authority.roots.map(({ pin }) => pin));
 });
 
-test("a version 1 identity file loads with its key, certificate and trust", () => {
+test("a version 1 identity file loads with its key, certificate and trusted roots", () => {
   const { key, certificates, trust } = readIdentity(FOLDER) ?? expect.unreachable();
   const leaf = new X509Certificate(certificates[0] ?? "");
   expect(identityIn(leaf)?.id).toBe("spiffe://example.test/operator/admin");
@@ -28,7 +28,7 @@ test("a version 1 identity file loads with its key, certificate and trust", () =
   expect(trust).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
 });
 
-test("authority and identity files load with their holders, revocations, deleted tokens and join address", () => {
+test("stored CA and identity files keep their members, revocations and deleted tokens when loaded", () => {
   const folder = fileURLToPath(new URL("fixtures/1176d9c0", import.meta.url));
   const { authority } = new LocalAuthority(folder).read() ?? expect.unreachable();
   const { trust, joinedAt } = readIdentity(folder) ?? expect.unreachable();
@@ -39,7 +39,7 @@ test("authority and identity files load with their holders, revocations, deleted
   expect(refusals).toMatchObject({ revoked, deleted, strictSinceMs });
 });
 
-test("a replica's stored NATS membership loads, and its key still matches the recorded pin", () => {
+test("a replica's stored NATS membership loads, and still matches the fingerprint of the replica's key", () => {
   const folder = fileURLToPath(new URL("fixtures/2179472a", import.meta.url));
   const { authority } = new LocalAuthority(folder).read() ?? expect.unreachable();
   const pin = natsPinOf(readFileSync(`${folder}/replica-key.pem`, "utf8"));

@@ -57,7 +57,7 @@ async function leader() {
 }
 
 describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () => {
-  test("policies written by commit 70f3af6 load, and the new format only adds a version field", async () => {
+  test("policies that commit 70f3af6 stored in JetStream still load and can be updated", async () => {
     const { store, write, kv } = await policies();
     const [first, second, third, fourth] = POLICY_CHANGES;
     expect(policyRevisionsIn(store, orders)).toMatchObject([third, first]);
@@ -74,7 +74,7 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
     });
   });
 
-  test("a policy with a newer format version is reported, and cannot be overwritten until it is purged", async () => {
+  test("a stored policy with a newer format version cannot be overwritten until it is purged", async () => {
     const { store, write, kv, connection } = await policies();
     const later = { ...(await kv.get("shop.orders"))?.json<object>(), version: 99, policy: null };
     await kv.put("shop.orders", JSON.stringify(later));
@@ -90,7 +90,7 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
     await waitUntil("the problem ends", () => store.state.problem === "");
   });
 
-  test("a leader lease from commit f609d6c loads, and new writes stay readable by release 0.1", async () => {
+  test("a leader lease from commit f609d6c loads, and is rewritten in a format that release 0.1 can read", async () => {
     const { cell, kv, connection } = await leader();
     expect(await cell.read()).toEqual({ revision: 1, value: LEADER_ID });
     expect(await cell.write("two", 1)).toBe(2);

@@ -31,13 +31,13 @@ describe("the recorded public API", () => {
   test.each([
     ["commands", commandLines],
     ["settings", settingLines],
-  ] as const)("no recorded %s are removed from the public API or changed", expectKept);
+  ] as const)("all %s from earlier releases still exist unchanged", expectKept);
 
-  test("no recorded library export is removed or changed [full]", () =>
+  test("all library exports from earlier releases still exist unchanged [full]", () =>
     expectKept("library", libraryLines));
 
   test.skipIf(findNatsServer() === undefined)(
-    "no recorded JSON field or metric is removed or changed [full]",
+    "all JSON fields and metrics from earlier releases still exist unchanged [full]",
     { timeout: 300_000 },
     async () => {
       const mesh = await startSampleMesh();

@@ -135,7 +135,7 @@ async function natsRecovers(project, report, what) {
 export async function waitForConvergence(project) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {
-    // A comparison can be very slow on a busy machine, so give up only after one that started past the deadline.
+    // A busy machine makes this check slow, so give up only after a check that started past the deadline.
     const isLast = performance.now() > endAtMs;
     const difference = await differenceNow(project).catch((error) => error.message);
     if (difference === "" || isLast) return difference;
@@ -243,7 +243,7 @@ export async function runPolicies(project, report) {
   report(total.failed === 0, "with all NATS servers down no GET fails", counts);
   report(after === "", "all agree after it", after || "yes");
   await natsRecovers(project, report, "all NATS servers are killed");
-  // If nats-3 still led the stream, its log holds the unconfirmed change, which the new quorum may commit.
+  // Either policy is valid: if nats-3 was the leader, the new quorum may commit its unconfirmed write.
   report(
     await isInEffect(project, "peak_ewma", "random"),
     "policies survive the restart of all NATS servers",

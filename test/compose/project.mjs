@@ -165,7 +165,7 @@ export class ComposeProject {
     return JSON.parse(await this.weir(replica, ["members", "-o", "json"]));
   }
 
-  /** @returns `picked`, a line for each endpoint, and `policies` by service. */
+  /** Returns an agent's state: `picked` has a line per endpoint in use, and `policies` has each service's policy. */
   async viewOf(agent) {
     return JSON.parse(await this.#node(agent, ENDPOINTS_SCRIPT));
   }

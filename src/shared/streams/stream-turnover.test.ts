@@ -43,7 +43,7 @@ function advance(clock: FakeClock, ms: number): void {
   for (let passedMs = 0; passedMs < ms; passedMs += 1_000) clock.advance(1_000);
 }
 
-test("old streams are drained, each at a different time", () => {
+test("StreamTurnover asks old streams to move to another replica, at different times", () => {
   const { clock, streams } = turning(200);
   advance(clock, STREAM_AGE_MS / 2 - 1_000);
   expect(asked(streams)).toEqual([]);
@@ -55,7 +55,7 @@ test("old streams are drained, each at a different time", () => {
   expect(asked(streams)).toHaveLength(200);
 });
 
-test("a stream that stays open after a drain request is ended, and a closed stream is not", () => {
+test("a stream that ignores the request to move is ended by the replica", () => {
   const { clock, turnover, streams } = turning(2, () => 0);
   advance(clock, STREAM_AGE_MS / 2);
   const [stays, leaves] = streams;
@@ -67,7 +67,7 @@ test("a stream that stays open after a drain request is ended, and a closed stre
   expect(leaves.endedAtMs).toBeUndefined();
 });
 
-test("streams are drained only when there is another replica", () => {
+test("streams are asked to move only if another replica exists", () => {
   let hasElsewhere = false;
   const { clock, turnover, streams } = turning(
     1,
@@ -83,7 +83,7 @@ test("streams are drained only when there is another replica", () => {
   expect(asked(streams)).toHaveLength(1);
 });
 
-test("a rebalance drains a share of the streams within 10 s, and leaves the others open", () => {
+test("a rebalance asks only the requested fraction of streams to move, within 10 s", () => {
   const { clock, turnover, streams } = turning(1_000);
   const chosen = turnover.rebalance(1 / 3);
   expect(chosen).toBeGreaterThan(270);
@@ -96,21 +96,21 @@ test("a rebalance drains a share of the streams within 10 s, and leaves the othe
   expect(asked(streams)).toHaveLength(chosen);
 });
 
-test("no stream is drained twice", () => {
+test("a stream is asked to move only once", () => {
   const { clock, turnover } = turning(10);
   expect(turnover.rebalance(1)).toBe(10);
   advance(clock, REBALANCE_WINDOW_MS);
   expect(turnover.rebalance(1)).toBe(0);
 });
 
-test("no stream is drained after the turnover has stopped", () => {
+test("a stopped StreamTurnover asks no stream to move", () => {
   const { clock, turnover, streams } = turning(10);
   turnover.stop();
   advance(clock, 2 * STREAM_AGE_MS);
   expect(asked(streams)).toEqual([]);
 });
 
-test("a partitioned replica drains a client with no other replica, and waits longer when that client keeps returning", () => {
+test("a partitioned replica waits longer each time before it sends a returning client away", () => {
   const { clock, turnover } = turning(0, seededRandom(1), () => false);
   turnover.setCutOff(true);
   const staysMs = Array.from({ length: 10 }, () => {
@@ -125,7 +125,7 @@ test("a partitioned replica drains a client with no other replica, and waits lon
   expect(staysMs.at(-1)).toBeLessThanOrEqual(300_000);
 });
 
-test("clients are not drained if the replica's partition ends in time", () => {
+test("a replica keeps its clients if its partition ends before they are asked to move", () => {
   const { clock, turnover, streams } = turning(20);
   turnover.setCutOff(true);
   turnover.setCutOff(false);
@@ -133,7 +133,7 @@ test("clients are not drained if the replica's partition ends in time", () => {
   expect(asked(streams)).toEqual([]);
 });
 
-test("a pinned stream leaves only a partitioned replica", () => {
+test("a stream that is exempt from rebalancing is asked to move only during a partition", () => {
   const { clock, turnover } = turning(0);
   const stream = Object.assign(new TestStream(clock), { isPinned: true });
   turnover.opened(stream, "watch");

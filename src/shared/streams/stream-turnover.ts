@@ -8,31 +8,31 @@ import type { StreamCounts, StreamKind } from "./core/stream-shares.ts";
  */
 export const STREAM_AGE_MS = 45 * 60_000;
 
-/** Streams that move to a new replica are spread over this time. */
+/** The time over which a replica spreads the moves of its streams to a new replica. */
 export const REBALANCE_WINDOW_MS = 10_000;
 
-/** A stream that is still open this long after its agent was asked to leave is ended. */
+/** How long a stream may stay open after its agent was asked to move. The replica then ends the stream. */
 export const LEAVE_WITHIN_MS = 5_000;
 
-/** A small number of streams moves at this rate, and so finishes before `REBALANCE_WINDOW_MS`. */
+/** The slowest rate at which streams move, so that a few streams do not take all of `REBALANCE_WINDOW_MS`. */
 const MOVES_PER_SECOND = 100;
 
-/** A younger stream may not have had its first response, and gRPC's xDS clients would treat its end as a failure. */
+/** Younger streams are not moved, because gRPC's xDS clients fail if a stream ends before its first response. */
 const MIN_MOVED_AGE_MS = 2_000;
 
 const SWEEP_MS = 1_000;
 
-/** A partitioned replica drains a client quickly this many times, because a load balancer may send it back. */
+/** How many times a partitioned replica sends the same client away quickly. A load balancer may send it back. */
 const QUICK_VISITS = 3;
 
-/** The longest a partitioned replica keeps a stream. If all are partitioned, 10,000 agents cause 40 reconnects a second. */
+/** The longest that a partitioned replica keeps a stream open. 10,000 agents then cause 40 reconnects a second. */
 const MAX_CUT_OFF_STAY_MS = 300_000;
 
-/** How many clients' reconnects are counted during a partition: three times a replica's stream limit. */
+/** The maximum number of clients whose reconnects are counted during a partition: three times the stream limit. */
 const MAX_VISITORS = 120_000;
 
 export interface MovableStream {
-  /** A pinned stream is never moved for its age or for balance, but still leaves a partitioned replica. */
+  /** Whether the stream is exempt from moves for age or balance. It still leaves a partitioned replica. */
   readonly isPinned?: boolean;
   /** @param moveTo the id of the replica that its client should try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
@@ -61,8 +61,8 @@ export interface TurnoverOptions {
 }
 
 /**
- * Asks streams to move to another replica when they are old, when a replica joins, and during a partition. Age does not
- * move xDS streams, because their clients choose the replica, and drains wait for every client that has left.
+ * Asks streams to move to another replica when they are old, when a replica joins, and during a partition. Old xDS
+ * streams are not moved: their clients pick the replica themselves, and each disconnect would delay drains.
  */
 export class StreamTurnover {
   readonly #options: TurnoverOptions;
@@ -170,9 +170,9 @@ export class StreamTurnover {
   }
 
   /**
-   * Starts or ends partition mode, which drains every client. That includes clients with a single address, which may be
-   * a load balancer. All replicas may be partitioned, so this one keeps serving, and drains a client later each time it
-   * returns.
+   * Starts or ends partition mode, in which every client is asked to move. A client with a single address is asked too,
+   * as that address may be a load balancer. All replicas may be partitioned, so a returning client is served, and may
+   * stay longer each time.
    */
   setCutOff(isCutOff: boolean): void {
     if (isCutOff === (this.#visits !== undefined)) return;

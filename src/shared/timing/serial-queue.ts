@@ -5,7 +5,7 @@ export class SerialQueue {
   run<Result>(task: () => Result | Promise<Result>): Promise<Result> {
     const result = this.#last.then(task);
     this.#last = result.then(ignore, ignore);
-    // A derived promise, so that a rejection which the caller ignores is still reported as unhandled.
+    // Return a derived promise, so that a rejection that the caller ignores is still reported as unhandled.
     return result.then((value) => value);
   }
 

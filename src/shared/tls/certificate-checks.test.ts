@@ -39,7 +39,7 @@ test.each<[string, (leaf: string, issuer: string) => string]>([
     (leaf, issuer) => `\ufeff${leaf}${issuer}`.replaceAll("\n", "\r\n"),
   ],
   ["comments", (leaf, issuer) => `subject=test\n${leaf}\n# issuer\n${issuer}`],
-])("a chain with %s is normalised", (_, bundle) => {
+])("a certificate chain file with %s is read as a clean PEM chain", (_, bundle) => {
   const leaf = readFileSync(good.cert, "utf8");
   expect(read({ ...good, cert: file("chain.crt", bundle(leaf, ca.pem)) })).toMatchObject({
     cert: leaf + ca.pem,

@@ -6,7 +6,7 @@ import type { Clock } from "../timing/clock.ts";
 /** The interval for polling files for changes. A poll takes microseconds, and file events miss swapped symlinks. */
 export const FILE_POLL_MS = 1_000;
 
-/** Reporting waits this many checks, because two files that are replaced one after the other mismatch for a moment. */
+/** Warn only after this many failed checks, because files that are replaced one by one mismatch for a moment. */
 const CHECKS_BEFORE_WARNING = 2;
 
 export interface ReloadingFilesOptions<T> {
@@ -26,7 +26,7 @@ export class ReloadingFiles<T> {
   readonly #listeners = new Set<() => void>();
   #value: T;
   #seen: string;
-  /** Fingerprint of the files that could not be used; `""` while the latest ones are good. */
+  /** The fingerprint of the files if they are unusable; `""` if they are valid. */
   #broken = "";
   #brokenChecks = 0;
   #cancel: () => void = () => undefined;

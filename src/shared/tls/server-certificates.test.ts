@@ -21,7 +21,7 @@ beforeEach(() => {
   folder = scratchFolder();
   ca = new TestCa(folder);
   clock = new FakeClock();
-  // A minute ahead, so that certificates issued during a test are valid.
+  // Set the clock a minute ahead, so that certificates issued during a test are already valid.
   clock.wallStepMs = Date.now() + 60_000 - clock.wallMs();
   lines = [];
   live = { cert: join(folder, "live.crt"), key: join(folder, "live.key") };
@@ -76,7 +76,7 @@ describe("replacing certificate files", () => {
     expect(errors()).toEqual([]);
   });
 
-  test("an invalid replacement is logged once, and the last valid certificate stays in use", () => {
+  test("an invalid new certificate file is logged once, and the last valid certificate stays in use", () => {
     put(ca.issue());
     const files = open();
     const before = files.current();
@@ -137,7 +137,7 @@ test("a mismatched certificate and key cause an error at startup", () => {
   expect(open).toThrow("does not belong to the certificate");
 });
 
-test("a certificate in its last week causes one warning a day", () => {
+test("a certificate that expires within a week causes one warning a day", () => {
   put(ca.issue({ days: 6 }));
   open();
   const warnings = () => lines.filter(({ message }) => message.includes("within a week"));

@@ -4,7 +4,7 @@ import { readSecretFile } from "./file-error.ts";
 /** The default signing key. Session tokens then hide instance ids, but a client that knows the ids can forge them. */
 const DEFAULT_SIGNING_KEY = "weir";
 
-/** The token length: 96 bits cannot be guessed, and are short enough to send with each request. */
+/** The length of a session token. 96 bits cannot be guessed, and are short enough to send with each request. */
 const CHARACTERS = 16;
 
 /**

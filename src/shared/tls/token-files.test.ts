@@ -26,7 +26,7 @@ test("during a token rotation both tokens are accepted, and afterwards only the 
   expect(accepted()).toEqual([NEW]);
 });
 
-test("an emptied token file keeps the last tokens valid, but a file with only a comment revokes them", () => {
+test("a token file with only a comment revokes all tokens, whereas an empty file is ignored", () => {
   const tokenFile = join(scratchFolder(), "tokens");
   const clock = new FakeClock();
   writeFileSync(tokenFile, OLD);

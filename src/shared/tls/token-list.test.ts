@@ -21,7 +21,7 @@ describe("a list of tokens", () => {
     [`${A}\nwith spaces in it, far too many`, "line 2: a token has letters"],
     [`bad name:${A}`, "line 1: the name before the colon"],
     [`\u{1f512}${A}`, "line 1: a token has letters"],
-  ])("the token file %j is rejected with the reason", (text, why) => {
+  ])("the invalid token file %j is rejected with an explanation", (text, why) => {
     expect(() => parseTokens(text, "/etc/tokens")).toThrow(`cannot use /etc/tokens: ${why}`);
   });
 

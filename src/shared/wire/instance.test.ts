@@ -98,7 +98,7 @@ test("a very long instance id is truncated in the error message", () => {
   expect(error.message).not.toContain("\u001b");
 });
 
-test("a request without an instance is refused", () => {
+test("a registration request without an instance is rejected", () => {
   expect(errorOf(() => instanceFromWire(undefined, "instance")).message).toMatch(/^instance: /);
 });
 

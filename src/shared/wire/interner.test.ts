@@ -9,13 +9,13 @@ test("the interning cache is bounded, and evicts old values", () => {
   expect(shared({ n: 0 })).not.toBe(first);
 });
 
-test("a long value is not interned", () => {
+test("the interner does not cache a long value", () => {
   const shared = createInterner<readonly string[]>((parts) => parts);
   const first = shared(["x".repeat(600)]);
   expect(shared(["x".repeat(600)])).not.toBe(first);
 });
 
-test("different values with the same hash are not confused", () => {
+test("the interner distinguishes different values with the same hash", () => {
   const shared = createInterner<readonly number[]>((parts) => parts);
   for (const parts of [[1, 0], [0, 31], [31]]) expect(shared(parts)).toBe(parts);
 });

@@ -18,7 +18,7 @@ interface FieldShape<Wire> {
   readonly write: (value: never) => Wire;
 }
 
-/** Fields of these types need no shape. An enum is a union of numbers, and needs one. */
+/** Whether a field of type `T` is copied without conversion. Enums are unions of numbers, and need conversion. */
 type IsPlain<T> = [T] extends [string | boolean | string[]]
   ? true
   : number extends T
@@ -60,7 +60,7 @@ export function message<M extends object>() {
       name: "*",
       read: (wire) => Object.fromEntries(Object.entries(wire).map(read)) as Values<M, F>,
       write(value) {
-        // The copy also has renamed fields under their converted names, which the encoders ignore.
+        // The copy keeps renamed fields under their new names too. The protobuf encoder ignores those extra fields.
         const wire: Record<string, unknown> = { ...value };
         for (const [key, { name, write }] of table) wire[key] = write(Reflect.get(value, name));
         return wire as M;

@@ -21,7 +21,7 @@ const caller = (more: object) => ({
   ...more,
 });
 
-test("a caller's counts add up, and a rejected request does not update the time of the last allowed call", () => {
+test("a rejected request is counted for its caller, but does not update the time of the last allowed call", () => {
   const statsStore = new CallerStatsStore();
   statsStore.record(report({ callers: [caller({ id: "web", allowed: 2, audited: 1 })] }), 1);
   statsStore.record(report({ callers: [caller({ id: "web", refused: 3 })] }), 2);
@@ -38,7 +38,7 @@ test("a flood of anonymous callers evicts no identified caller", () => {
   expect([callers.length, callers[0]?.id, callers[1]?.address]).toEqual([1_001, "web", "a500"]);
 });
 
-test("CallerStatsStore remembers a caller for over a week, and forgets closed ports and deleted services", () => {
+test("CallerStatsStore remembers an idle caller after 7 days, but not after 9", () => {
   const statsStore = new CallerStatsStore();
   statsStore.record(report({ callers: [caller({ id: "job" })], openPorts: ["10.0.0.1:80"] }), 0);
   expect(statsStore.openPortsOf(KEY, 19_000)).toEqual(["10.0.0.1:80"]);

@@ -93,7 +93,7 @@ export class WebSocketMeter extends ConnectionMeter {
     else super.closing(this.#hasInstanceClosed ? "instance" : event);
   }
 
-  /** Whether the instance's Close frame rejects the connection, rather than answering a client's Close frame. */
+  /** Whether an instance's WebSocket Close frame signals a rejection or a server error instead of a normal close. */
   #isRejection(frame: Uint8Array): boolean {
     const code = ((frame[2] ?? 0) << 8) | (frame[3] ?? 0);
     return this.sentBytes === 0 || (code >= SERVER_ERRORS.first && code <= SERVER_ERRORS.last);

@@ -1,7 +1,7 @@
 /** The histogram's smallest bound, about the latency of a loopback hop. */
 const SMALLEST_BOUND_MS = 0.25;
 
-/** The bucket resolution in metrics and on the wire. Quantiles are computed from half buckets. */
+/** The number of histogram buckets per doubling of latency. For quantiles, each bucket is split into two halves. */
 const BOUNDS_PER_DOUBLING = 2;
 
 /** This many bounds reach 46 s, beyond every sensible request timeout. */
@@ -15,10 +15,10 @@ export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
 
 export const LATENCY_BUCKETS = BOUND_COUNT + 1;
 
-/** The ratio between the middle of a half bucket and its ends: 9.1 %, the largest error of a quantile. */
+/** The ratio from the centre of a half bucket to its bounds. It limits a quantile's error to 9.1 %. */
 const QUARTER_BUCKET = 2 ** (1 / (4 * BOUNDS_PER_DOUBLING));
 
-/** A latency histogram in half buckets. `toWholeBuckets` converts the counts for published formats. */
+/** A latency histogram at double resolution: each published bucket has two halves. See `toWholeBuckets`. */
 export interface Latencies {
   /** Counts by half bucket. Empty buckets at the end may be missing. */
   readonly latency: readonly number[];

@@ -5,7 +5,7 @@ import { SUCCESS } from "../../shared/core/request-outcome.ts";
 import { MAX_OPERATIONS, OperationNames } from "./operation-names.ts";
 
 test.each([200, 404])(
-  "after a flood of unique paths with status %i, a repeated path is still admitted",
+  "a frequent path gets its own statistics even after a flood of unique paths with status %i",
   (status) => {
     const names = new OperationNames();
     const flood = Array.from({ length: 5_000 }, (_, i) =>

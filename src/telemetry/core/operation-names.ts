@@ -5,18 +5,18 @@ import type { RequestResult } from "../../shared/core/request-outcome.ts";
 /** The maximum number of operation names per service. */
 export const MAX_OPERATIONS = 100;
 
-/** After this many names, a new name must occur twice, so that one-off paths fill at most half of the rows. */
+/** Above this many names, a new name must occur twice to be tracked. One-off paths so fill at most half the table. */
 const ADMITTED_AT_ONCE = MAX_OPERATIONS / 2;
 
 const MAX_SEEN_ONCE = 1_000;
 
-/** The statuses that a scanner's requests typically receive. */
+/** The statuses that mean a service does not know the path or method, as is typical of a vulnerability scan. */
 const UNKNOWN_TO_SERVICE: ReadonlySet<string> = new Set(["404", "405", "UNIMPLEMENTED"]);
 
 export class OperationNames {
   /** The admitted names, and whether each was used since the last `forgetIdle`. */
   readonly #admitted = new Map<string, { isUsed: boolean }>();
-  /** The names seen once, as hashes, because a name may be a string slice that keeps all request headers in memory. */
+  /** The names seen only once. Stored as hashes, because a sliced string would keep all request headers in memory. */
   readonly #seenOnce = new Set<number>();
 
   /**

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { NO_CONNECTIONS } from "./connection-counts.ts";
 import { RecentConnections } from "./recent-connections.ts";
 
-test("a late report does not change the number of open connections, and a silent agent's connections disappear", () => {
+test("a late traffic report does not distort the number of open connections", () => {
   const recent = new RecentConnections(1_000, false);
   for (const second of [1, 2, 3, 5, 5])
     recent.add({ ...NO_CONNECTIONS, open: 3, sentBytes: 100 }, second * 1_000);
@@ -11,7 +11,7 @@ test("a late report does not change the number of open connections, and a silent
   expect(recent.stats(20_000)).toBeUndefined();
 });
 
-test("only dropped and reset connections count as broken, and only for 30 s after the last one", () => {
+test("connections that an instance dropped or reset are reported as broken for 30 s", () => {
   const recent = new RecentConnections(0, true);
   const closed = { ...NO_CONNECTIONS.closed, dropped: 4, reset: 2, unanswered: 3, mesh: 1 };
   recent.add({ ...NO_CONNECTIONS, closed }, 0);

@@ -25,7 +25,7 @@ export interface ConnectionStats {
 /** The connections that instances dropped or reset during the last two minutes. */
 export interface BrokenConnections {
   readonly count: number;
-  /** The number of all connections that were open during those two minutes. */
+  /** The total number of connections that were open during the last two minutes. */
   readonly total: number;
 }
 

@@ -19,7 +19,7 @@ function aBatcher(seconds: number): ReportBatcher {
   return batcher;
 }
 
-test("only a replica with many agents asks for fewer reports", () => {
+test("a replica asks for less frequent traffic reports only if it has many agents", () => {
   expect([0, 400, 401, 1_000, 20_000].map(reportSecondsFor)).toEqual([1, 1, 2, 3, 3]);
 });
 
@@ -43,7 +43,7 @@ test("splitting a report into seconds loses no counts to rounding", () => {
   expect(tally.take()).toEqual([REPORT]);
 });
 
-test("ReportBatcher merges several reports per second, and loses none when its interval is shortened", () => {
+test("ReportBatcher loses no counts when its batch interval is shortened", () => {
   const batcher = aBatcher(3);
   const sent: string[] = [];
   for (let nowMs = 0; nowMs <= 5_500; nowMs += 500) {
@@ -54,13 +54,13 @@ test("ReportBatcher merges several reports per second, and loses none when its i
   expect(sent).toEqual(["2000: 5", "5000: 6", "5500: 1"]);
 });
 
-test("a report with routed traffic, which rollouts evaluate, is not batched", () => {
+test("a report of traffic that used route rules is sent without batching", () => {
   const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
   const routed = aTrafficReport({ routes });
   expect(aBatcher(3).pass([REPORT, routed], 0)).toEqual([routed]);
 });
 
-test("a request counts once although its caller's report arrives late", () => {
+test("a request that both the instance and the caller report counts once, even if the caller's report is late", () => {
   const unreported = new UnreportedTraffic();
   unreported.add(aTrafficReport({ endpoints, isServed: true, seconds: 3 }), 0);
   expect(unreported.take(4_000)).toEqual([]);
@@ -68,7 +68,7 @@ test("a request counts once although its caller's report arrives late", () => {
   expect(unreported.take(5_000)).toEqual([]);
 });
 
-test("open connections are counted correctly if only some seconds have routed requests", () => {
+test("the count of open connections stays correct when only some of a service's reports use route rules", () => {
   const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
   const pool = [{ inFlight: 30, connections: { ...NO_CONNECTIONS, open: 30 } }];
   const [batcher, store] = [aBatcher(3), new TrafficStore()];

@@ -2,7 +2,7 @@ import { BoundedTable } from "./bounded-table.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { TrafficTally } from "./traffic-tally.ts";
 
-/** Longer intervals would delay alarms and rollouts noticeably. */
+/** The longest interval between traffic reports. A longer one would delay alarms and rollouts noticeably. */
 const MAX_REPORT_SECONDS = 3;
 
 /** The report rate that a replica aims for, so that statistics take less than a tenth of a core. */
@@ -11,7 +11,7 @@ const REPORTS_PER_SECOND = 400;
 /** The timer that produces the reports may fire slightly early. */
 const TIMER_SLACK_MS = 100;
 
-/** A service's reports stay undelayed for this long after its last routed request. */
+/** A service's reports are not batched for this long after its last request that used a route rule. */
 const ROUTED_FOR_MS = 60_000;
 
 /** The limit on tracked services with routing rules, far more than one agent calls. */
@@ -65,8 +65,8 @@ export class ReportBatcher {
   }
 
   /**
-   * Whether a report skips batching. All reports of a service with routed traffic skip it, because a batch of only some
-   * reports would understate the service's gauges.
+   * Whether a report is sent without batching. If a service's traffic uses route rules, none of its reports is batched,
+   * because batching only some would understate gauges such as open connections.
    */
   #isUrgent(report: ServiceTraffic, nowMs: number): boolean {
     if (report.isServed) return false;

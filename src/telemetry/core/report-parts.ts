@@ -9,7 +9,7 @@ export function partsBySecond(report: OutboundTraffic): OutboundTraffic[] {
 
 function partOf(report: OutboundTraffic, index: number): OutboundTraffic {
   const { seconds } = report;
-  // `part` is monotonic, so a second that gets no requests also gets no latencies.
+  // A smaller count never gets a larger part, so a second without requests gets no latencies either.
   const part = (count: number): number => Math.floor((count + seconds - 1 - index) / seconds);
   const share = (count: number): number => part(count) / Math.max(1, count);
   const times = ({ latency, latencySumMs }: Latencies, count: number): Latencies => ({

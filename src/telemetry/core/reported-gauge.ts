@@ -5,14 +5,14 @@ const SECONDS = 5;
 const WINDOW = { sliceMs: 1_000, pastSlices: SECONDS - 1, newSlice: () => ({ sum: 0 }) };
 
 /**
- * The sum of a value that every agent reports once per second. A late report leaves one second short and doubles the next, so
- * the gauge is the median of the last five seconds.
+ * The sum of a value that every agent reports once per second. A late report is missing from one second and counted
+ * twice in the next, so the gauge returns the median of the last five seconds.
  */
 export class ReportedGauge {
   readonly #seconds: SlidingWindow<{ sum: number }>;
 
   constructor(nowMs: number) {
-    // Offset the window by half a slice, so that reports, which arrive a second apart, fall mid-slice.
+    // Shift the window by half a second, so that each report arrives in the middle of a one-second slice.
     this.#seconds = new SlidingWindow(WINDOW, nowMs - WINDOW.sliceMs / 2);
   }
 

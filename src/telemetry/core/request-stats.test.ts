@@ -20,7 +20,7 @@ function report(...rows: [operation: string, RequestResult, count: number][]): S
   return aTrafficReport({ requests: counter.take() });
 }
 
-test("failing operations are listed first, and fast failures do not lower the latency percentiles", () => {
+test("fast failures do not lower a service's latency percentiles", () => {
   const statsStore = new TrafficStore();
   statsStore.record(
     report(["Get", SUCCESS, 6], ["Put", SUCCESS, 1], ["Put", INTERNAL, 13]),
@@ -56,14 +56,14 @@ test("a failing service counts as recovered after a success, but not after a pau
   expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 10_000)).toBeUndefined();
 });
 
-test("metrics count only what this replica's agents report", () => {
+test("a replica's request metrics count only what its own agents report", () => {
   const statsStore = new TrafficStore();
   statsStore.record(report(["Get", REFUSED, 2]), "all", 0);
   statsStore.record(report(["Get", REFUSED, 5]), "none", 0);
   expect(statsStore.of(KEY, 0)?.totals.refusals).toEqual([{ ...REFUSED, count: 2 }]);
 });
 
-test("requests beyond the row limit are counted without their operation and endpoint", () => {
+test("requests beyond a report's row limit are still counted, but without operation and endpoint", () => {
   const rows = new RequestRows();
   const row = { ...INTERNAL, count: 1, latency: [], latencySumMs: 0 };
   for (let i = 0; i < 5_000; i++) rows.add({ ...row, operation: `o${i}`, endpoint: `e${i}` });
@@ -71,7 +71,7 @@ test("requests beyond the row limit are counted without their operation and endp
   expect(rows.all.reduce((sum, { count }) => sum + count, 0)).toBe(5_000);
 });
 
-test("unreported traffic contains only the served requests that no caller reported", () => {
+test("the traffic of callers without an agent is what instances served minus what agents reported", () => {
   const unreported = new UnreportedTraffic();
   // One request that succeeded on a retry, and two rejected requests.
   const sent = report(["Get", SUCCESS, 1], ["Get", REFUSED, 2]);

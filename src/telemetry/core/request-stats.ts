@@ -10,7 +10,7 @@ import {
   percentilesOf,
 } from "./latency-histogram.ts";
 
-/** Limits the distinct results, because agents control the causes. Further results are counted without their cause. */
+/** The limit on distinct results, as agents send the cause texts. Further results are counted without a cause. */
 const MAX_RESULTS = 30;
 
 const MAX_CAUSES_SHOWN = 5;

@@ -3,7 +3,7 @@ import { RouteStatsStore } from "./route-stats-store.ts";
 
 const ROUTE = { rule: "api", backend: "v2", succeeded: 45, failed: 5, latencySumMs: 200 };
 
-test("route statistics cover all replicas, while totals cover only this replica's agents", () => {
+test("recent route statistics include the traffic that other replicas received", () => {
   const statsStore = new RouteStatsStore();
   for (let second = 0; second < 30; second++)
     for (const isOwn of [true, false]) statsStore.record([ROUTE], isOwn, second * 1_000);

@@ -3,7 +3,7 @@ import { SlidingWindow } from "./sliding-window.ts";
 import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RouteTraffic } from "./traffic-report.ts";
 
-/** The maximum rule-backend pairs per service, since agents control the names. Fits 1,000 rules with four backends. */
+/** The limit on pairs of rule and backend per service, as agents send the names. Fits 1,000 rules × 4 backends. */
 export const MAX_ROUTES = 4_000;
 
 /** A rule without requests for this long is forgotten, with its metric series. */
@@ -32,7 +32,7 @@ export function addRouteCounts(sum: RouteSum, more: RouteTraffic): void {
 }
 
 interface Entry {
-  /** Only this replica's agents add to the total. */
+  /** The cumulative counts, from this replica's own agents only. */
   readonly total: RouteSum;
   readonly recent: SlidingWindow<RouteSum>;
   readonly sinceMs: number;

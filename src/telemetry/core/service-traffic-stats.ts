@@ -28,10 +28,10 @@ const IDLE_OPERATION_MS = 600_000;
 /** A caller or an instance is dropped from the current statistics after this long without traffic. */
 const SILENT_MS = 60_000;
 
-/** A service counts as recovered if it has had other traffic, and no failure for this long. */
+/** A service counts as recovered if it has had successful traffic, and no failure for this long. */
 const STILL_FAILS_MS = 5_000;
 
-/** The first report is assumed to cover this long before its arrival. */
+/** The time span that a service's first report is assumed to cover. */
 const REPORT_MS = 1_000;
 
 /** Which metrics a report adds to. Each replica exports only the traffic that its own agents reported. */
@@ -45,7 +45,7 @@ export interface OperationStats {
 /** A summary of the requests in the last two minutes that ended with one of the queried outcomes. */
 export interface BadRequests {
   readonly count: number;
-  /** The number of all requests that ended in those two minutes. */
+  /** The total number of requests that ended in the last two minutes. */
   readonly ended: number;
   /** The operation with the most matching requests (`""` if unknown), and its most frequent result. */
   readonly worst: RequestResult & { readonly operation: string };

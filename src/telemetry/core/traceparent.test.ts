@@ -15,7 +15,7 @@ test("a traceparent header yields the caller's ids and the sampled flag", () => 
   expect(traceparentOf(TRACE, SPAN, "01")).toBe(`00-${TRACE}-${SPAN}-01`);
 });
 
-test("undefined trace flags are not propagated", () => {
+test("unknown traceparent flag bits are cleared", () => {
   expect(readTraceparent(`00-${TRACE}-${SPAN}-ff`)?.flags).toBe("03");
 });
 

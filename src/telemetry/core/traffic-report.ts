@@ -65,7 +65,7 @@ export interface OutboundTraffic extends CommonTraffic {
   readonly retries: number;
   /** The number of requests for which no endpoint was available. */
   readonly unavailable: number;
-  /** The caller has reached instances of the service before, so the name is not a typo. */
+  /** Whether the caller has reached instances of the service before, which shows that the name is not a typo. */
   readonly hadInstances: boolean;
   readonly routes: readonly RouteTraffic[];
   /** Whether the caller reaches all endpoints by TLS. */
@@ -77,7 +77,7 @@ export interface OutboundTraffic extends CommonTraffic {
 /** The traffic that instances received from all callers. Callers with an agent also report it as outbound traffic. */
 export interface InboundTraffic extends CommonTraffic {
   readonly isServed: true;
-  /** Reported only by processes with an identity. A caller with zero counts has open connections. */
+  /** Reported only by agents with an identity. A caller with zero counts is listed for its open connections. */
   readonly callers: readonly CallerTraffic[];
   /** The instances that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
   readonly openPorts: readonly string[];

@@ -14,7 +14,7 @@ function counts(succeeded: number, failed: number, latencyMs: number): AttemptCo
   };
 }
 
-test("a time series publishes a step only after the next step begins", () => {
+test("a traffic series omits the current time step until that step is complete", () => {
   const series = new TrafficSeries(1_000, 10);
   series.add(counts(3, 1, 8), 5_200);
   series.add(counts(4, 0, 8), 5_900);
@@ -28,7 +28,7 @@ test("a time series publishes a step only after the next step begins", () => {
   });
 });
 
-test("each count appears in exactly one step of the series until it expires", () => {
+test("a traffic series reports each request in the second in which it was recorded", () => {
   const gaps = fc.array(fc.integer({ min: 0, max: 4_000 }), { maxLength: 40 });
   fc.assert(
     fc.property(gaps, (times) => {

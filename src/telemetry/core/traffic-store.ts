@@ -12,7 +12,7 @@ const HISTORY_MS = 3_610_000;
 const MAX_RETENTION_MS = 600_000;
 
 export class TrafficStore {
-  /** The identities that inbound listeners observed. They are kept much longer than the statistics. */
+  /** The callers that inbound listeners have seen. Callers are kept much longer than the traffic statistics. */
   readonly callers = new CallerStatsStore();
   readonly unknown = new UnknownServices();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();

@@ -33,7 +33,7 @@ export class UnknownServices {
   readonly #named = new BoundedTable<Row>(MAX_NAMES);
   readonly #other = new Row();
 
-  /** Strips a report down to its count of calls, and blanks the service name if too many names are tracked. */
+  /** Reduces a report to its call count. Clears the service name if too many unknown names are tracked already. */
   bounded(traffic: OutboundTraffic, nowMs: number): OutboundTraffic {
     const { source, unavailable } = traffic;
     const isOther = this.#rowOf(traffic, nowMs) === this.#other;
@@ -45,7 +45,7 @@ export class UnknownServices {
     const row = this.#rowOf(traffic, nowMs);
     row.recent.current(nowMs).count += traffic.unavailable;
     if (isOwn) row.total += traffic.unavailable;
-    // Validate the source, because it appears in notifications.
+    // Validate the calling service's name, because it appears in notifications.
     const parts = traffic.source.split("/");
     if (parts.length === 2 && parts.every(isName)) row.source = traffic.source;
   }

@@ -44,7 +44,7 @@ test.each([
   ["a caller could not connect", [sent(1, { failed: 5 }), served(1, ok(5))], 5, 0],
   ["a caller's report is old", [sent(1, ok(10)), served(9, ok(10))], 10, 0],
   ["it is about another instance", [sent(1, { id: "b", ...ok(10) }), served(1, ok(10))], 10, 0],
-])("each request counts once when %s", (_name, reports, succeeded, failed) => {
+])("traffic statistics count each request once when %s", (_name, reports, succeeded, failed) => {
   const sum = unreportedOf(reports);
   expect(sum).toMatchObject({ succeeded, failed, cancelled: 0, latencySumMs: succeeded + failed });
   expect(sum.latency[1] ?? 0).toBe(succeeded + failed);

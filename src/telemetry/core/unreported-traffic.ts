@@ -11,7 +11,7 @@ import {
   type ServiceTraffic,
 } from "./traffic-report.ts";
 
-/** The maximum skew between a request's two reports. Each waits up to a second in an agent and another in a replica. */
+/** The maximum gap between a caller's and an instance's report. Each waits up to 1 s in an agent and 1 s in a replica. */
 const MAX_SKEW_MS = 3_000;
 
 interface ReceivedTrafficReport {
@@ -63,7 +63,7 @@ export class UnreportedTraffic {
       this.#sent.set(keyOf(traffic), [heard]);
   }
 
-  /** Call this every second. @returns the traffic that instances served a few seconds ago and no caller reported */
+  /** Returns the requests that instances served a few seconds ago but no caller reported. Call it every second. */
   take(nowMs: number): Unreported[] {
     const longest = Math.max(1, ...this.#intervals.slices(nowMs).map(({ seconds }) => seconds));
     const skewMs = MAX_SKEW_MS + (longest - 1) * 1_000;
@@ -113,7 +113,7 @@ export class UnreportedTraffic {
       }
     }
     const { succeeded, others, inFlight } = left;
-    // The two sides sample at different times, so an in-flight difference alone does not prove another caller.
+    // Callers and instances sample at different times, so differing in-flight counts do not prove a hidden caller.
     if (succeeded + others === 0 && (sent.length > 0 || inFlight === 0)) return undefined;
     const failed = Math.round((served.failed * others) / Math.max(1, all.others));
     const share = (succeeded + failed) / Math.max(1, served.succeeded + served.failed);
@@ -127,7 +127,7 @@ export class UnreportedTraffic {
       latency: scaleCounts(served.latency, share),
       clientErrors: Math.round((served.clientErrors * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,
-      // Omit connections if a caller reported any: the two sides' byte counts differ, which would imply another caller.
+      // Omit connections if a caller reported any, because byte counts differ by side and cannot be subtracted.
       connections: sent.some((one) => one.connections) ? undefined : served.connections,
     };
   }
@@ -147,7 +147,7 @@ function withRefusals(served: EndpointTraffic, rows: readonly RequestCount[]): E
   return { ...served, failed: served.failed + refused };
 }
 
-/** Distributes the unreported requests proportionally over the rows, because their operations are unknown. */
+/** Splits the unreported requests over the instance's rows in proportion, as their operations are unknown. */
 function restOf(rows: readonly RequestCount[], all: Unmatched, left: Unmatched): RequestCount[] {
   return (["succeeded", "others"] as const).flatMap((kind) => {
     const own = rows.filter(({ outcome }) => isAnswered(outcome) === (kind === "succeeded"));

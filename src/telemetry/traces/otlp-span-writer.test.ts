@@ -68,7 +68,7 @@ test("an invalid collector URL logs a warning instead of throwing", async () => 
   expect(warnings).toHaveLength(1);
 });
 
-test("credentials in the collector URL are sent, and spans rejected in a 200 response are logged", async () => {
+test("the span exporter sends the collector URL's credentials, and logs spans that the collector rejects", async () => {
   const logins: unknown[] = [];
   const { port } = await aServer((request, response) => {
     logins.push(request.headers.authorization);

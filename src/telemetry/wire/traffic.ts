@@ -23,14 +23,14 @@ import {
 } from "../core/traffic-report.ts";
 import type { TrafficCodec } from "./traffic-codec.ts";
 
-/** Keeps a message within the bus's 1 MB limit. An endpoint takes up to 200 bytes, and a request row counts double. */
+/** Keeps a message within the bus's 1 MB limit. An endpoint takes up to 200 bytes; a request row counts as two. */
 const MAX_ENDPOINTS_A_MESSAGE = 5_000;
 
 const MAX_CAUSE_LENGTH = 80;
 const MAX_ENDPOINT_LENGTH = 256;
 const PRINTABLE = /^[ -~]*$/;
 
-/** Inbound traffic and unknown names have their own fields, because older replicas would count them as calls to a service. */
+/** Encodes inbound traffic and unknown services in separate fields, or older replicas would count them as calls. */
 export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
   return {
     services: all.filter((one) => !one.isServed && !one.isUnknown).map(serviceToWire),

@@ -16,7 +16,7 @@ export async function sequenceProbes({ read, prepare }: Prober): Promise<void> {
       await read(`sequence/${seed}/${step} ${path}`, async (side) => ({
         // Deregistering an unknown ID is a documented difference, so ignore that response.
         response: path.includes("deregister") || responses.get(side),
-        // `ServiceTags` in checks is also a documented difference.
+        // Also ignore `ServiceTags` in checks, where Weir has a documented difference from Consul.
         checks: await side.get("agent/checks", "ServiceTags"),
         names: await side.get("catalog/services"),
         health: await Promise.all(

@@ -216,8 +216,8 @@ async function send(url: string, [line, fields]: Request): Promise<unknown> {
 }
 
 /**
- * The fields to ignore: server timestamps and counters, and the instance ID, which the request paths test and which
- * clients derive if it is absent.
+ * The fields to ignore: server timestamps, counters and the instance ID. The request paths already test the ID, and
+ * clients derive an ID if it is absent.
  */
 const IGNORED = /^(versions__delta|actionType|instanceId|(?!lastDirty).*Timestamp)$/;
 

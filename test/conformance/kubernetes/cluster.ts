@@ -22,7 +22,7 @@ const API_PORT = 6443;
 const START_TIMEOUT_MS = 180_000;
 
 export interface ClusterOptions {
-  /** Keyed by the image name's last segment, without the tag. Containers of other images run nothing but are ready. */
+  /** What the fake kubelet runs, by image name without path or tag. Other images run nothing but report ready. */
   readonly images?: Readonly<Record<string, Image>>;
   /** Starts only etcd and the API server. The scenario must write pod statuses and EndpointSlices itself. */
   readonly isBare?: boolean;

@@ -3,7 +3,7 @@ export const STREAM_KINDS = ["watch", "attach", "xds"] as const;
 
 export type StreamKind = (typeof STREAM_KINDS)[number];
 
-/** The clients of one replica that could move to another one. */
+/** For each stream kind, the number of a replica's clients that could move to another replica. */
 export type StreamCounts = Readonly<Record<StreamKind, number>>;
 
 export interface PeerClientCount {
@@ -11,7 +11,7 @@ export interface PeerClientCount {
   readonly count: number;
 }
 
-/** No client is moved while every replica has this fraction of the mean. Random choice achieves about as much. */
+/** No rebalancing while each replica has at least this fraction of the mean client count, as random choice gives. */
 const ENOUGH_SHARE = 0.9;
 
 /** Whether some replica has so few clients that rebalancing is worth the reconnects. */
@@ -50,7 +50,7 @@ export function planShutdownMoves(own: number, others: readonly PeerClientCount[
   );
 }
 
-/** The even share of each replica. */
+/** Returns the number of clients that each replica would have if clients were spread evenly. */
 export function meanClientCount(own: number, others: readonly PeerClientCount[]): number {
   return others.reduce((sum, { count }) => sum + count, own) / (others.length + 1);
 }

@@ -58,7 +58,7 @@ export function addToKnownCounters(
   return sumServiceCounters([...base, ...more]);
 }
 
-/** Combines consecutive results of `countersBetween`, oldest first, into the mean rate and the final state. */
+/** Merges consecutive results of `countersBetween`, oldest first. Rates are averaged; state is from the last. */
 export function averageOverSeconds(
   seconds: readonly (readonly ServiceCounters[])[],
 ): ServiceCounters[] {
@@ -83,7 +83,7 @@ export function busiestRows(
   services: readonly ServiceCounters[],
   limit: number,
 ): { readonly services: ServiceCounters[]; readonly busyLeftOut: number } {
-  // The sort is stable, so a service precedes an endpoint that has all its requests.
+  // The sort is stable, so a service stays ahead of its own endpoint if both have the same counts.
   const rows = [...services, ...services.flatMap(({ endpoints }) => endpoints)].sort(
     (a, b) => activityOf(b) - activityOf(a),
   );

@@ -8,7 +8,7 @@ function batchOf(agentId: string, seen: Partial<TapBatch>): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [agentId], gaps: [], ...seen };
 }
 
-test("merged requests are ordered by time, and an agent that answered through another replica is not a gap", () => {
+test("merging tap results from several agents orders the requests by time", () => {
   const batch = mergeBatches([
     batchOf("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
     batchOf("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
@@ -24,14 +24,14 @@ test.each([
   ["FFFFFFFFF.", "FFF.", 6],
   ["FFFFF.....", "FF..", 6],
   ["F.F", "F.F", 0],
-])("truncating the tapped requests %s (F = failed) to four keeps %s", (all, kept, leftOut) => {
+])("truncating the tapped requests %s to four keeps %s (F is a failed request)", (all, kept, leftOut) => {
   const requests = [...all].map((kind) => aTappedRequest({ isFailed: kind === "F" }));
   const result = truncateTappedTraffic({ ...NOTHING_TAPPED, requests }, 4);
   expect(result.requests.map(({ isFailed }) => (isFailed ? "F" : ".")).join("")).toBe(kept);
   expect(result.leftOut).toBe(leftOut);
 });
 
-test("mergeBatches sums the agents' counts by service and by instance process", () => {
+test("merging tap results sums the agents' counts by service and by instance process", () => {
   const { services } = mergeBatches([
     batchOf("a", { services: [aTappedService({ "o-1": 10, "o-2": 5 })] }),
     batchOf("b", { services: [aTappedService({ "o-2": 2 })] }),
@@ -41,7 +41,7 @@ test("mergeBatches sums the agents' counts by service and by instance process", 
   ]);
 });
 
-test("the busiest rows are kept, and idle rows do not count as left out", () => {
+test("truncating tapped traffic keeps the busiest endpoints", () => {
   const services = [aTappedService({ idle: 0, slow: 1, busy: 9 })];
   const result = truncateTappedTraffic({ ...NOTHING_TAPPED, services }, 2);
   expect(result).toMatchObject({
@@ -50,7 +50,7 @@ test("the busiest rows are kept, and idle rows do not count as left out", () => 
   });
 });
 
-test("averageOverSeconds returns the mean rate and the endpoints of the last second", () => {
+test("averaging tapped counters over several seconds keeps only the endpoints of the last second", () => {
   const seconds = [[aTappedService({ gone: 2, "o-1": 10 })], [aTappedService({ "o-1": 20 })]];
   expect(averageOverSeconds(seconds)).toMatchObject([
     { begun: 16, succeeded: 32, inFlight: 1, endpoints: [{ id: "o-1", begun: 15 }] },

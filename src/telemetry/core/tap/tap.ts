@@ -41,7 +41,7 @@ export interface TapQuestion {
 }
 
 export interface TapAnswer extends TappedTraffic {
-  /** The number of the `TapQuestion` that this answers. */
+  /** The number of the tap request that this response answers. */
   readonly number: number;
   /** The reason why the agent rejected the request; `""` on success. */
   readonly problem: string;

@@ -17,7 +17,7 @@ export interface AttemptCounters {
   readonly failed: number;
   /** Completed attempts per latency bucket, excluding cancelled attempts. Trailing empty buckets may be omitted. */
   readonly latencyCounts: readonly number[];
-  /** The part of `latencyCounts` in the lower half of each bucket. Older releases omit this field. */
+  /** For each latency bucket, the attempts that fell in the bucket's lower half. Older releases omit this field. */
   readonly latencyLowerCounts?: readonly number[] | undefined;
   /** Absent until the first TCP connection or upgraded connection. */
   readonly connections?: ConnectionCounts | undefined;
