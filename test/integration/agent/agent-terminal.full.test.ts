@@ -71,7 +71,7 @@ test.skipIf(!canRun)(
 );
 
 test.skipIf(!canRun).each([false, true])(
-  "a program that shares the terminal can open /dev/tty and survives Ctrl-C; registered as a service: %s",
+  "a program that shares the agent's terminal can read /dev/tty and receives Ctrl-C once (is a service: %s)",
   async (isService) => {
     const joins = ["--service", "orders", "--port", `${await freePort()}`, "--share-terminal"];
     const said = await runInTerminal(

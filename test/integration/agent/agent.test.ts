@@ -230,7 +230,7 @@ test("an agent that subscribes to all services learns of services that register 
   });
 });
 
-test("the agent's admin port serves metrics and settings only to requests with a local Host header [full]", async () => {
+test("the agent's admin port serves metrics and settings, but not to a foreign Host header [full]", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const agent = await anAgent(server.grpcAddress, instances(application.port));

@@ -169,7 +169,7 @@ test("a gateway takes the client address from a PROXY header only if a listed lo
   session.close();
 });
 
-test("a gateway answers another gateway's ACME challenge, and passes unknown tokens to the Route [full]", async () => {
+test("a gateway answers an ACME challenge that another gateway started [full]", async () => {
   const { mesh, http } = await aGateway({ acme: `http://127.0.0.1:${await freePort()}/directory` });
   const challenges = [{ token: "known", answer: "known.thumbprint" }];
   const note = { directory: "", publicKey: "", hosts: [], challenges, serves: [], parcels: [] };

@@ -111,7 +111,7 @@ test("a gateway forwards requests over mutual TLS, with forwarding headers that 
   expect(await text(socket)).toContain(`location: https://${HOST}/api`);
 });
 
-test("a gateway exposes only the rules of its Route, and its errors reveal no internal names", async () => {
+test("a gateway serves only what its Route exposes, and reveals no internal names in errors", async () => {
   const { plain, http, http2, plane, identity } = await aGateway({ redirect: false });
   const statusOf = async (path: string, host = HOST) =>
     (await plain({ path, headers: { host } })).status;

@@ -247,7 +247,7 @@ test("an open TCP connection of a removed program does not delay later reloads [
   expect(await call(web, "web.weir")).toBe("web for web");
 });
 
-test("a new join token gives a running program new certificates, and keeps its registration [full]", async () => {
+test("a new join token gives a running program new certificates without re-registering it [full]", async () => {
   const [web, { listen: _, ...orders }] = [await anEntry("web"), await anEntry("orders")];
   const machine = await aMachine([web, orders]);
   await waitUntil(async () => expect(await call(web, "orders.weir")).toBe("orders for web"));

@@ -14,7 +14,7 @@ import { sendRequestTo } from "../../support/proxy/http-client.ts";
 const LIMIT = 160;
 
 test.runIf(process.platform === "linux")(
-  "an agent that runs out of file descriptors reports the cause, and marks no instance unhealthy",
+  "an agent that runs out of file descriptors does not mark its instances unhealthy",
   async () => {
     const { address } = await aControlPlaneServer();
     let probeCount = 0;

@@ -43,7 +43,7 @@ async function aReloadedAgent(settings: object) {
   };
 }
 
-test("an inbound port serves the old program until the new program listens, and cannot move to another service", async () => {
+test("after a reload changes the program's port, the agent uses the old port until the new one listens", async () => {
   const [inbound, next] = [await anAddress(), await freePort()];
   const first = { service: "app", id: "app", port: await aProgram("first"), inbound };
   const { reload, call } = await aReloadedAgent({ instances: [first] });

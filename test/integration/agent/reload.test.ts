@@ -39,7 +39,7 @@ async function aControlPlane() {
   return { listen, settings, page, reload: await aProgram("server", settings) };
 }
 
-test("an agent reloads routes, instances and timeouts while serving, and keeps them if a later file is invalid", async () => {
+test("an agent reloads its routes, instances and timeouts while it serves requests", async () => {
   const { listen: controlPlane, page } = await aControlPlane();
   const serving = async (name: string) =>
     (await aServer((request, response) => request.url === "/app/hang" || response.end(name))).port;
@@ -139,7 +139,7 @@ test("an agent still reloads after the reader of its log has closed the pipe [fu
   expect(await weir.end("SIGTERM")).toBe(0);
 });
 
-test("a SIGHUP while the settings are being read is applied after the start [full]", async () => {
+test("an agent that receives SIGHUP during startup reloads its settings once it has started [full]", async () => {
   const cwd = scratchFolder();
   const file = join(cwd, "weir.yaml");
   execFileSync("mkfifo", [file]);

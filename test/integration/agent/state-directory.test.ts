@@ -17,7 +17,7 @@ async function call(
   return (await sendRequestTo({ port }, { headers: { host: `${service}.weir` } })).body;
 }
 
-test("two agents in one state directory each keep their endpoints, in whichever order they restart", async () => {
+test("two agents that share a state directory each restore their own endpoints after a restart", async () => {
   const { address } = await aControlPlaneServer();
   const stateDir = scratchFolder();
   const instance = async (service: string) => ({

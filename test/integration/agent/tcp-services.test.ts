@@ -61,7 +61,7 @@ test("an agent's `upstream` setting selects a service's port by number or by nam
   );
 });
 
-test("an upstream pinned to one instance reaches only that instance, and refuses connections once it leaves", async () => {
+test("an upstream that names one instance reaches only that instance", async () => {
   const mesh = await aJoinedMesh();
   const [first, second, local] = [
     await greeter("first"),
@@ -107,7 +107,7 @@ test.runIf(IS_LINUX).each([
   },
 );
 
-test("an agent is not ready while another program holds a port that it must reopen [full]", async () => {
+test("an agent is not ready while another program occupies the port of one of its upstreams [full]", async () => {
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
   await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));
@@ -165,7 +165,7 @@ test("an agent labels an instance with weir-not-http if its HTTP port speaks ano
   expect(await page(agent, "/endpoints")).toContain("weir-tls");
 });
 
-test("the agent relays all bytes of a transfer that ends on a TLS record boundary before it half-closes [full]", async () => {
+test("the agent loses no bytes when a transfer ends exactly on a TLS record boundary [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.beside(orders, (await startTcpService(echoSocket)).port, TCP_DEFAULTS_YAML);
   const caller = await mesh.agent(
@@ -213,7 +213,7 @@ test("a TCP caller that the access rules deny counts as refused [full]", async (
   expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="refused".* 1$/m);
 });
 
-test("under mutual TLS, a connection to the standby stays open until the primary's application is up [full]", async () => {
+test("a connection to the standby stays open while only the primary's agent, not its application, is up [full]", async () => {
   const mesh = await aJoinedMesh();
   const [primaryPort, local] = [await freePort(), await freePort()];
   const standby = await startTcpService(echoSocket);
@@ -235,7 +235,7 @@ test("under mutual TLS, a connection to the standby stays open until the primary
 });
 
 test.runIf(IS_LINUX)(
-  "an upstream's port stays reserved while it refuses connections [full]",
+  "an agent keeps an upstream's port reserved while the service has no instance [full]",
   async () => {
     const [mesh, port] = [await aJoinedMesh(), await freePort()];
     await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));

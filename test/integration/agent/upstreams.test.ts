@@ -62,7 +62,7 @@ const raw = (host, port, text = "") => new Promise((resolve) => {
   socket.on("data", (part) => (heard += part)).on("end", () => resolve(heard)).on("error", ({ code }) => resolve(code));
 });`;
 
-test("a local upstream port balances the requests of one connection, and rejects a foreign Host header", async () => {
+test("an agent's local upstream port balances the requests of one connection across instances", async () => {
   const port = await freePort();
   await anAgent(await meshWithOrders(), `upstream: [orders=127.0.0.1:${port}]`);
   const agent = new HttpAgent({ keepAlive: true, maxSockets: 1 });

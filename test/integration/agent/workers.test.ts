@@ -117,7 +117,7 @@ test("a drain is SAFE only after the worker has also acknowledged it and complet
   expect((await mesh.api.registry.drain({ lease, deadlineMs: PATIENCE_MS })).outcome).toBe("safe");
 }, 180_000);
 
-test("a dead worker is replaced even without a control plane, and no counter decreases [full]", async () => {
+test("an agent replaces a dead worker process, even without a control plane [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { agent, metric, worker, answers } = await twoWorkers(mesh.address);

@@ -139,7 +139,7 @@ describe("flags", () => {
     },
   );
 
-  test("a command's own flags precede the connection flags", async () => {
+  test("a command's help lists its own flags before the connection flags", async () => {
     const help = await helpOf("weir rollout start");
     expect(headingsOf(help)).toEqual([
       "Examples",
@@ -152,7 +152,7 @@ describe("flags", () => {
   });
 
   test.each(["agent", "capture", "config agent"])(
-    "weir %s accepts internal flags without listing them",
+    "weir %s accepts internal flags that its help does not list",
     async (name) => {
       expect(await helpOf(`weir ${name}`)).not.toMatch(/--sidecar|Internal/);
       const cli = new FakeCli();

@@ -55,7 +55,7 @@ test("weir tap prints outbound and inbound requests, and weir stat shows their s
   expect(seen.successRate).toBeLessThan(1);
 });
 
-test("tap and top cover all agents through the control plane, from an agent's first request on [full]", async () => {
+test("weir tap and weir top show the requests of all agents through the control plane [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("o-1");
   const web = await anAgent(mesh.address, "subscribe: [orders]", { id: "web" });

@@ -158,7 +158,7 @@ test("the library fails over to a replica whose address it learned only from the
   await second.stop();
 });
 
-test("a rebalance moves streams to a new replica that is not in the client's configuration [full]", async () => {
+test("rebalancing can move a client to a new replica that is not in the client's settings [full]", async () => {
   const clock = new FakeClock();
   const peers: ReplicaAddress[] = [];
   const plane = aControlPlane(clock, { peers: () => peers });

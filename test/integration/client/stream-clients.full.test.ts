@@ -232,7 +232,7 @@ test("a watcher fails over from a frozen server after 5 s, and closes the frozen
   await watch.stop();
 });
 
-test("an agent that aborts its stream is listed as disconnected, and an agent that says goodbye is removed", async () => {
+test("an agent stays listed as disconnected after its stream breaks, but not after it leaves cleanly", async () => {
   const { grpcAddress } = await aServer();
   const api = connectApi(grpcAddress);
   onTestFinished(() => api.close());

@@ -138,7 +138,7 @@ test.each([
   },
 );
 
-test("a token is checked before the body arrives, and removing the token aborts its blocking requests", async () => {
+test("removing a token aborts the blocking HTTP queries that use the token", async () => {
   const names = new Map([["secret", "shop"]]);
   const listeners: (() => void)[] = [];
   const nameOf = (token: string) => names.get(token);

@@ -20,7 +20,7 @@ test.each([
     security: { tokens: new TokenList([{ name: "a", token: TOKEN }]) },
   },
 ])(
-  "a stream on $port can be reset with ENHANCE_YOUR_CALM, and its client gets RESOURCE_EXHAUSTED",
+  "a gRPC client gets RESOURCE_EXHAUSTED when its stream on $port is reset with ENHANCE_YOUR_CALM",
   async (on) => {
     const serverReflectionInfo = (call: object) =>
       http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);

@@ -138,7 +138,7 @@ test("a caller that loses its permission loses its WatchEndpoints stream, and ca
   );
 });
 
-test("a slow client receives one merged delta instead of a queue", () => {
+test("a slow WatchEndpoints client receives one merged update instead of every change", () => {
   const { plane, register } = aReplica();
   const { call, stream } = directCall(plane);
   register("a");

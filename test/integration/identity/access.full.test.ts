@@ -202,7 +202,7 @@ test.each(NACOS_REQUEST_RIGHTS)("a Nacos %s requires the %s right", async (type,
     resultCode: 500,
     message: expect.stringContaining("not you"),
   });
-  // The right may be checked twice, because a Nacos name can refer to either of two services.
+  // The right may be checked twice, because one Nacos service name can map to two Weir services.
   expect([...new Set(asked)]).toEqual([verb]);
 });
 

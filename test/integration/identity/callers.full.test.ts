@@ -120,8 +120,8 @@ test("every gRPC method allows exactly the expected callers in a strict cluster"
           using(caller, async (client) => {
             const error = await call(client, path, request);
             if (verb !== "open") return passesGrpc(error);
-            // Open methods check only the credential inside the request, so every caller gets the same result as the
-            // operator.
+            // A method without a required right checks only the credential in the request. Every caller must therefore
+            // get the same result as the operator.
             const operators = await call(clients.get("operator") as Client, path, request);
             return error?.details === operators?.details;
           }),

@@ -6,7 +6,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-test("a mesh created with init, token and join can be restored from a backup, and no output contains a secret", async () => {
+test("a secure mesh set up with the CLI can be restored from a backup", async () => {
   const cwd = scratchFolder();
   const env = { WEIR_SERVER: `127.0.0.1:${await freePort()}` };
   const start = (line: string) => {

@@ -76,7 +76,7 @@ async function aConnection(kind: string) {
 }
 
 test.each(["TCP", "WebSocket"])(
-  "a %s connection outlives its original certificates only while both sides renew them",
+  "a %s connection stays open past its certificates' expiry only if both agents renew their certificates",
   async (kind) => {
     const { socket, renew, judgeAfter } = await aConnection(kind);
     await renew();

@@ -63,7 +63,7 @@ test("a join can be retried with the same token after its response was lost [ful
   for (const name of readdirSync(folder)) expect(statSync(join(folder, name)).mode & 0o77).toBe(0);
 });
 
-test("wrong, deleted and foreign tokens are rejected with the reason, and consume no uses [full]", async () => {
+test("a wrong, deleted or foreign join token is rejected with the reason [full]", async () => {
   const [cluster, other] = await Promise.all([startSecureCluster(), startSecureCluster()]);
   const token = await cluster.token("service", ORDERS);
   const { id, secret } = readJoinToken(token);
@@ -130,7 +130,7 @@ test.each([
   ["a condition", "any words", conditionDetail("EXPIRED_BEYOND_RENEWAL")],
   ["an older replica's message", "it expired more than 30 days ago", {}],
 ])(
-  "a member joins again when %s in the renewal error shows that its certificate expired long ago [full]",
+  "a member joins again if its certificate is too old to renew, as reported by %s [full]",
   async (_, message, detail) => {
     const cluster = await startSecureCluster();
     const renewCertificates = () =>

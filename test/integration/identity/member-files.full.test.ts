@@ -96,7 +96,7 @@ test("a member keeps its certificate if a renewal returns an expired certificate
   expect(member.svids()).toBe(former);
 });
 
-test("a member renews immediately when its clock is set back, and the root certificate is backdated", async () => {
+test("a member's certificate becomes due for renewal when its clock is set back", async () => {
   const cluster = await startSecureCluster();
   const folder = join(cluster.folder, "agent");
   await cluster.joinWith(await cluster.token("service", WEB), folder);

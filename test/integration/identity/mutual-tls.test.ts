@@ -97,7 +97,7 @@ test("WebSockets work over mutual TLS [full]", async () => {
   expect(await echoOverWebSocket(web as never, "hello")).toContain("hello");
 });
 
-test("TCP supports half-close and server-first protocols, over mutual TLS and in plaintext [full]", async () => {
+test("TCP connections through agents support half-close and protocols in which the server speaks first [full]", async () => {
   const { port } = await startTcpService((socket) => {
     socket.write("hello ");
     echoBytes(socket);

@@ -52,7 +52,7 @@ test("the access rules suggested from observed traffic allow every caller that h
   );
 }, 60_000);
 
-test("traffic between two services is reported as encrypted only while the caller reaches all endpoints over TLS", async () => {
+test("traffic between two services is reported as encrypted only if all endpoints use TLS", async () => {
   const mesh = await aJoinedMesh();
   const { port } = await aServer(echoRequestAsJson);
   await mesh.beside(await ca.identity("orders"), port);

@@ -126,7 +126,7 @@ test("strict mode is refused while a replica without a cluster identity is runni
   await waitUntil("a new replica has the policy", () => copy().includes("round_robin"));
 }, 180_000);
 
-test("a revoked replica cannot decrypt the next root, and a second weir init is reported", async () => {
+test("a revoked replica loses access to the CA and stops", async () => {
   const { nats, cluster, second } = await twoReplicas("strict");
   const { replicas } = await cluster.api().identity.getAuthority({});
   const name = replicas.find(({ replicaId }) => replicaId === "two")?.holder ?? "";

@@ -93,7 +93,7 @@ test("a replica without JetStream keeps revocations learned from a member across
   ).rejects.toThrow("was revoked");
 });
 
-test("a rotation after a compromise gives the only replica a new key, even if it was interrupted", async () => {
+test("a root rotation after a compromise replaces the replica's own key, even if the rotation is interrupted", async () => {
   const cluster = await startSecureCluster();
   const [path, nextPath] = ["replica-key.pem", "replica-key.next.pem"].map((name) =>
     join(cluster.stateDir, name),

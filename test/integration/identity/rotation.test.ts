@@ -172,7 +172,7 @@ test("a user-supplied CA that is unusable is rejected with the reason [full]", a
     await expect(rotate(cluster, "root", own)).rejects.toThrow(reason);
 }, 120_000);
 
-test("an expired root can be replaced on the replica's machine, and members recover automatically [full]", async () => {
+test("members recover automatically after an expired root is replaced on the replica's machine [full]", async () => {
   const key = generateKey();
   const notAfterMs = Date.now() + 8_000;
   const cert = await signCertificate({

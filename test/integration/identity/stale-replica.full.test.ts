@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { trustFromWire } from "../../../src/identity/member/identity-client.ts";
 import { startReplicaIn, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
-/** Creates a member that knows of a rotation, and whose first address is a stale replica that does not. */
+/** Creates a member that knows of a root rotation. The first replica in its address list has missed the rotation. */
 async function afterRotation() {
   const cluster = await startSecureCluster();
   const [copy, folder] = [join(cluster.folder, "copy"), join(cluster.folder, "member")];
@@ -25,7 +25,7 @@ test("a member renews its certificate at a replica that knows of the latest root
   expect(member.isDue).toBe(false);
 });
 
-test("a member accepts a certificate from a stale replica only after its own certificate was rejected", async () => {
+test("a member renews at a replica that missed a root rotation only if its current certificate was rejected", async () => {
   const { cluster, member } = await afterRotation();
   const [former] = member.svids();
   await cluster.stop();

@@ -206,7 +206,7 @@ describe("the gRPC port", () => {
       expect(await ended).toMatchObject(revoked);
     });
 
-    test("removing a token rejects its calls whose request is still being sent", async () => {
+    test("removing a token rejects calls that are still sending their request with that token", async () => {
       const { path, requestSerialize, responseDeserialize } = RegistryServiceService.listServices;
       const client = connectTestClient(RegistryServiceClient, server.address);
       let call: ClientWritableStream<ListServicesRequest> | undefined;

@@ -181,7 +181,7 @@ describe("a pod", () => {
     await expect(joinAs(pod("shop/orders", "pod-1", "api"))).rejects.toThrow("Kubernetes refused");
   });
 
-  it("a pod gets a clear error if the replicas accept no service accounts, or if its settings are incomplete", async () => {
+  it("a pod gets a clear error when joining by service account is disabled or misconfigured", async () => {
     const { pod, joinAs, cluster } = await aMesh({
       kubernetesAccounts: false,
       kubeconfig: undefined,

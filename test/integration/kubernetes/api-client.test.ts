@@ -123,7 +123,7 @@ describe("following a Kubernetes resource kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/new"]);
   });
 
-  test("a Kubernetes watch detects a restored API server, even if its resource versions exceed the client's", async () => {
+  test("the Kubernetes client detects an API server restored from a backup, even if its resource versions are higher", async () => {
     const { server, followed, until } = await startFollowingPods(["a"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
@@ -169,7 +169,7 @@ describe("a Kubernetes API request", () => {
     expect((times[1] ?? 0) - (times[0] ?? 0)).toBeGreaterThanOrEqual(2_000);
   });
 
-  test("replace and remove fail if the object has changed since the caller read it", async () => {
+  test("the Kubernetes client refuses to replace or remove an object that changed after it was read", async () => {
     const api = (await aFakeApiServer()).client();
     const first = await api.create<KubernetesObject>(PODS, pod("a"), "shop");
     await api.patch(PODS, first.metadata, { status: { phase: "Running" } }, "status");

@@ -9,7 +9,7 @@ import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const MAPS = { plural: "configmaps" };
 
-test("replicas that start together create one CA, which the first replica recovers after losing its volume", async () => {
+test("replicas that start at the same time in Kubernetes create a single CA", async () => {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   onTestFinished(() => nats.stop());
   const { server, pod, flags } = await aClusterWithAccounts();

@@ -90,7 +90,7 @@ async function aCluster() {
   };
 }
 
-test("CRDs that are installed later are served, and two controllers stop writing once the state has converged", async () => {
+test("the Gateway controller starts working when the Gateway API CRDs are installed later", async () => {
   const { server, routes, controller, writes } = await aCluster();
   server.put(WATCHED_KINDS.HTTPRoute, aRoute("web", [aRuleForServices("a")]));
   server.intercept = ({ plural }) =>
@@ -134,7 +134,7 @@ test("CRDs that are installed later are served, and two controllers stop writing
   );
 });
 
-test("the controller does not overwrite user-created Routes and Services, and reports the conflict in the status", async () => {
+test("the Gateway controller reports a conflict instead of overwriting a user's Route or Service", async () => {
   const { server, routes, controller, applyRoute } = await aCluster();
   await applyRoute("a", { sticky: "ip" });
   await applyRoute("elsewhere", { managedBy: "weir.mesh/gateway in another-cluster" });

@@ -7,7 +7,7 @@ import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 
-test("a pod with weir.mesh/while-selected is out of rotation while its Service does not select it", async () => {
+test("a pod annotated with weir.mesh/while-selected gets no traffic while its Service does not select it", async () => {
   const server = await aFakeApiServer();
   const putPod = (name: string, color: string, annotations: Record<string, string>) =>
     server.put(POD_KIND, {

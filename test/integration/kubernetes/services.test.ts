@@ -126,7 +126,7 @@ async function aFixture() {
   return { ...parts, aController, inWeir, inKubernetes, register, lease };
 }
 
-test("two controllers sync a service's pods and machines in both directions, without copying any back", async () => {
+test("the Kubernetes controller imports pods and exports other instances, without copying either back", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
   kubernetes.put(SERVICE_KIND, aService("shop", { "weir.mesh/import": "true", ...EXPORTED }));
@@ -238,7 +238,7 @@ test("EndpointSlices are not emptied while the controller cannot get complete en
   await inKubernetes("192.0.2.50");
 });
 
-test("exportServices creates Services and later deletes them, but never modifies a Service that others created", async () => {
+test("the controller exports Weir services as Kubernetes Services, without modifying Services that others created", async () => {
   const { kubernetes, clock, warnings, aController, inKubernetes, register } = await aFixture();
   const theirs = kubernetes.put(SERVICE_KIND, aService("cart", {}));
   await register("vm", "192.0.2.50");
@@ -275,7 +275,7 @@ test("an EndpointSlice is kept until its replacement has been written [full]", a
   await inKubernetes("2001:db8::50");
 });
 
-test("a required Service stays imported until a restarted controller knows which Services are required [full]", async () => {
+test("a restarted controller keeps a Service imported until it knows whether the Service is still needed [full]", async () => {
   const { kubernetes, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE_KIND, aService("shop", {}));
   kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1"));

@@ -63,7 +63,7 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])(
   },
 );
 
-test("calls that are open when their client closes still complete, and leave the in-flight count", async () => {
+test("open gRPC calls still complete after their client is closed", async () => {
   const { a, mesh, client } = await oneServer();
   const answer = client.say("hold");
   await waitUntil("it arrived", () => a.heldCount === 1);

@@ -134,7 +134,7 @@ test("draining endpoints receive calls if no other endpoints remain", async () =
   expect(await new EchoClient("weir:orders").tally(3)).toEqual({ a: 3 });
 });
 
-test("an endpoint that restarts at the same address starts with no calls in flight", async () => {
+test("a new process at an endpoint's address starts with no calls in flight", async () => {
   const [a] = await startGrpcEchoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -171,7 +171,7 @@ test("the user's methodConfig applies, including its timeouts", async () => {
   expect(await client.say("hold")).toMatch(/^4: Deadline exceeded/);
 });
 
-test("an idle channel uses the current endpoints when it wakes up", async () => {
+test("an idle gRPC channel uses the current endpoints when it is used again", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();

@@ -90,7 +90,7 @@ test("a removed endpoint completes its calls and streams, and no call fails", as
   expect(mesh.idle).toEqual(["b"]);
 });
 
-test("a draining endpoint receives no new calls, completes its open calls, and can be killed without failures", async () => {
+test("a draining endpoint completes its open gRPC calls and receives no new ones", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();

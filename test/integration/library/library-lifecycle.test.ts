@@ -246,7 +246,7 @@ async function aPendingRequest() {
   return { mesh, answer, finish: await arrived.promise };
 }
 
-test("close lets a request in flight complete [full]", async () => {
+test("closing a mesh lets a request in flight complete [full]", async () => {
   const { mesh, answer, finish } = await aPendingRequest();
   const closed = mesh.close();
   finish();

@@ -29,7 +29,7 @@ async function twoServers(policy = "round_robin") {
   return { address, seen };
 }
 
-test("fetch and request alternate between endpoints, and send the service name as the Host header", async () => {
+test("the library's fetch and undici's request both balance across endpoints", async () => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const answers: string[] = [];

@@ -44,7 +44,7 @@ test.each([
   },
   { what: "no token", change: {}, code: "UNAUTHENTICATED", says: "token" },
 ])(
-  "with $what, connect is rejected immediately with an actionable message",
+  "with $what, Mesh.connect fails immediately with advice",
   async ({ change, code, says }) => {
     const { address, tls } = await aSecuredControlPlane();
     const options: object = { controlPlane: [address], tls, log: quietLog, ...change };
@@ -55,7 +55,7 @@ test.each([
   },
 );
 
-test("connect explains its failure for a wrong CA, a wrong server name and plaintext [full]", async () => {
+test("Mesh.connect explains a failure caused by a wrong CA, a wrong server name or plaintext [full]", async () => {
   const { address, tls, token } = await aSecuredControlPlane({ names: "DNS:elsewhere" });
   const stranger = new TestCa(scratchFolder(), "stranger");
   const cases = [
@@ -82,7 +82,7 @@ test("connect explains its failure for a wrong CA, a wrong server name and plain
   expect(mesh.isConnected).toBe(true);
 });
 
-test("connect reports unusable TLS files before it tries to connect", async () => {
+test("Mesh.connect reports unusable TLS files before it opens a connection", async () => {
   const { address, ca, tls, folder } = await aSecuredControlPlane();
   const other = ca.issue();
   const missing = join(folder, "missing.pem");

@@ -24,7 +24,7 @@ test("a retry of a program's request belongs to the same trace as its first atte
     const { port } = await aServer(({ headers, socket }, response) => {
       seen.push(headers["traceparent"]);
       counts[i] = (counts[i] ?? 0) + 1;
-      // Resets a connection that an earlier request opened.
+      // The first instance resets the connection on its second request, which forces a retry.
       if (i === 0 && counts[i] === 2) socket.destroy();
       else response.end("ok");
     });

@@ -73,7 +73,7 @@ test("every documentation page named in a message, comment or packaged file exis
   expect(broken).toEqual([]);
 });
 
-test("the index lists every page of the manual", () => {
+test("the documentation index lists every page of the manual", () => {
   const listed = linksOf("docs/README.md");
   expect(globSync("docs/*/*.md").filter((page) => !listed.includes(page))).toEqual([]);
 });

@@ -107,7 +107,7 @@ test("the package contains the runtime files, declarations and source maps, and 
   expect(paths.filter((path) => /[.]test[.]|^(src|test|bench)\//.test(path))).toEqual([]);
 });
 
-test("npx weir runs", async () => {
+test("npx weir runs from the installed package", async () => {
   expect(await runProgramIn(folder, "npx", ["--no-install", "weir", "version"])).toMatch(
     /^weir \d+\.\d+\.\d+ \(Node v[\d.]+\) commit \S+\n$/,
   );

@@ -33,7 +33,7 @@ async function aMirror() {
   return { files, options: { cache: scratchFolder(), env } };
 }
 
-test("without Go, the release archive is downloaded once", async () => {
+test("without Go, the test program installer downloads the release archive only once", async () => {
   const { files, options } = await aMirror();
   const path = await installProgram(NATS_SERVER, options);
   expect(String(execFileSync(path))).toBe("released\n");

@@ -29,7 +29,7 @@ async function proxyTo(port: number, connectTimeoutMs = 20_000) {
   return { proxy, client: new Http2Client(proxy) };
 }
 
-test("requests are shed without parsing their headers, and later requests keep all their headers", async () => {
+test("an overloaded agent sheds HTTP/2 requests without parsing their headers", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const handle = vi.spyOn(RequestPath.prototype, "handle");
   const { proxy, client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
@@ -52,7 +52,7 @@ test("requests are shed without parsing their headers, and later requests keep a
   expect(JSON.parse((await ask(99)).body).headers["x-id"]).toBe("99");
 });
 
-test("a shed request is checked against its own host and token, not those of an earlier request", async () => {
+test("an overloaded agent still checks each request's own host and token before shedding the request", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const tokens = {
     nameOf: (token: string) => (token === "right" ? "me" : undefined),
@@ -155,7 +155,7 @@ function http1PoolTo(port: number) {
   return { pool, take };
 }
 
-test("an HTTP/1.1 pool connects again when a busy instance has not accepted a connection", async () => {
+test("an HTTP/1.1 pool retries a connection attempt that timed out because the instance was busy", async () => {
   const { pool, take } = http1PoolTo((await startTcpService(() => undefined)).port);
   const taken = take();
   for (const connection of pool.connections) {
@@ -178,7 +178,7 @@ test("an HTTP/1.1 connection writes buffered headers, body and close in order", 
   expect(await received.promise).toBe("head body last");
 });
 
-test("a multiplexed stream is confirmed at once, but served only when the admission queue allows it", async () => {
+test("an overloaded agent acknowledges a new multiplexed stream at once, but queues the stream's work", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(AdmissionQueue.prototype, "tryStart").mockReturnValue(false);
   const enqueue = vi.spyOn(AdmissionQueue.prototype, "enqueue").mockReturnValue();

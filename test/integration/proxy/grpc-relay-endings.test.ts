@@ -45,7 +45,7 @@ test("an expired deadline ends the call at the client and at the service", async
   expect(proxy.service.stats).toMatchObject({ failed: 1, cancelled: 0 });
 });
 
-test("a 404 response without a gRPC status is UNIMPLEMENTED for the client and counts as a failure", async () => {
+test("a gRPC client receives UNIMPLEMENTED when the service responds with a plain 404", async () => {
   const { port } = await startHttp2Server((_request, response) => {
     response.writeHead(404).end();
   });
@@ -182,7 +182,7 @@ test("when an endpoint dies, its in-flight calls fail and later calls go to anot
   const held = sayOften(client, 2, "hold");
   await waitUntil("both are asked", () => a.heldCount === 1 && b.heldCount === 1);
   a.kill();
-  // The in-flight call may have been executed, so only the client may retry it.
+  // The agent must not retry the call to the killed instance, which may have executed that call.
   const { length } = await sayOften(client, 20).then((all) => all.filter((one) => one === "b"));
   expect(length).toBe(20);
   b.release();

@@ -82,11 +82,11 @@ async function untilStalled(proxy: TestProxy, link: { receivedBytes: number }, s
 
 const nothingIsHeld = () => waitUntil("nothing is held", () => agentBudget.usedBytes === 0);
 
-test("the agent buffers no more than the client budget for an HTTP/2 client that stops reading", async () => {
+test("the agent limits the memory that it buffers for an HTTP/2 client that stops reading", async () => {
   const { link, proxy } = await warmProxy();
   const start = link.receivedBytes;
   const client = new Http2Client(proxy, { initialWindowSize: 0 });
-  // Some responses fit into their windows, so the agent holds them after their instance has finished.
+  // Half of the responses fit into their flow control window, so the agent buffers them completely.
   const streams = Array.from({ length: 60 }, (_, at) =>
     client.start({ path: `/${at % 2 === 0 ? MB : 100 * MB}` }).end(),
   );
@@ -108,7 +108,7 @@ test("the agent buffers no more than the client budget for an HTTP/2 client that
   await nothingIsHeld();
 });
 
-test("the agent buffers one window for an HTTP/1.1 client that stops reading, and later delivers the whole body", async () => {
+test("the agent buffers at most one HTTP/2 window for an HTTP/1.1 client that stops reading", async () => {
   const { link, proxy } = await warmProxy();
   const start = link.receivedBytes;
   const request = get(`${proxy.url}/${50 * MB}`, { headers: { host: "orders.weir" } });
@@ -121,7 +121,7 @@ test("the agent buffers one window for an HTTP/1.1 client that stops reading, an
   await nothingIsHeld();
 });
 
-test("an upload from a high-latency client gets a larger window, which is released on cancellation", async () => {
+test("the agent enlarges the HTTP/2 window for a high-latency upload, and frees the memory on cancellation", async () => {
   const { port, stop } = await startServer(() => {});
   onTestFinished(stop);
   const link = await distant((await proxyTo(port, "http1")).port);

@@ -154,7 +154,7 @@ test("a gRPC call without a deadline may outlast the request timeout", async () 
   expect(await proxyEchoClient(proxy).clientStream(["hello"])).toBe("done");
 });
 
-test.runIf(IS_LINUX)("an agent that hands its port over fails no call", async () => {
+test.runIf(IS_LINUX)("no gRPC call fails while an agent hands its port over to a new agent", async () => {
   const [a] = await startGrpcEchoServers("a");
   const listen = { takeOver: true };
   const old = await startGrpcProxy([a], listen);

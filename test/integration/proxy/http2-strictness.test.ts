@@ -123,7 +123,7 @@ test.each([
     is: "stream error 1",
   },
 ])(
-  "a request with $what is rejected without breaking the shared upstream connection",
+  "a request with $what is rejected, and the shared upstream connection stays usable",
   async ({ fields, body, is }) => {
     for (const protocol of ["http2", "http1"] as const) {
       const { proxy, seen } = await sharedProxy(protocol);

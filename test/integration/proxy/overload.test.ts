@@ -32,7 +32,7 @@ test.each([
   [{}, 6],
   [{ "x-weir-refused-by": "overload" }, 0],
 ])(
-  "six 503 responses with the headers %o count as %d failures towards an ejection",
+  "only 503s that do not signal overload count towards ejection (headers %o, failures counted: %d)",
   async (headers, count) => {
     const server = await startServer((_, response) => void response.writeHead(503, headers).end());
     const proxy = await startProxy([endpointAt("a", server.port)]);

@@ -36,7 +36,7 @@ async function aFullPool(settings: Partial<ServiceSettings>) {
   return { proxy, finish };
 }
 
-test("a request waits for a free connection beyond the connect timeout", async () => {
+test("the connect timeout does not limit the wait for a free pooled connection", async () => {
   const { proxy, finish } = await aFullPool({});
   const waiting = sendRequestTo(proxy);
   const sinceMs = performance.now();

@@ -127,7 +127,7 @@ test("an upstream connection that was paused for a slow client can serve the nex
   expect(answer).toMatch(/^HTTP\/1\.1 200 OK/);
 });
 
-test("a tunnel resumes when its client reads again, and is reset when its endpoint resets", async () => {
+test("a tunnel resumes after its client pauses, and passes on a reset by the endpoint", async () => {
   const bytes = 20_000_000;
   const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("\r\n\r\n")) {

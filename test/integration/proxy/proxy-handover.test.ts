@@ -72,7 +72,7 @@ test.runIf(IS_LINUX)(
     const served = former.accessLines.length;
     await reach(count.total + 200);
     isRunning = false;
-    // A failed request would reject its client's promise.
+    // This rejects if any client's request has failed.
     await Promise.all(clients);
     expect(former.accessLines.length).toBe(served);
     expect(successor.accessLines.length).toBeGreaterThan(100);
@@ -101,7 +101,7 @@ test("a stopping listener finishes in-flight requests and responds with Connecti
   agent.destroy();
 });
 
-test("an idle connection stays open during the shutdown grace period and serves one more request", async () => {
+test("an idle connection can send one more request during the agent's shutdown", async () => {
   const proxy = await proxyTo(await server());
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   expect(await ask(proxy.port, agent)).toBe("keep-alive");
