@@ -25,7 +25,7 @@ const SWEEP_MS = 1_000;
 /** How many times a partitioned replica sends the same client away quickly. A load balancer may send it back. */
 const QUICK_VISITS = 3;
 
-/** The longest that a partitioned replica keeps a stream open. 10,000 agents then cause 40 reconnects a second. */
+/** The longest a partitioned replica keeps a stream. With all replicas cut off, 10,000 agents reconnect at 40/s. */
 const MAX_CUT_OFF_STAY_MS = 300_000;
 
 /** The maximum number of clients whose reconnects are counted during a partition: three times the stream limit. */

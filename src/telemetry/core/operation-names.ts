@@ -5,7 +5,7 @@ import type { RequestResult } from "../../shared/core/request-outcome.ts";
 /** The maximum number of operation names per service. */
 export const MAX_OPERATIONS = 100;
 
-/** Above this many names, a new name must occur twice to be tracked. One-off paths so fill at most half the table. */
+/** Above this many names, a new name must occur twice, so that one-off paths fill at most half of the table. */
 const ADMITTED_AT_ONCE = MAX_OPERATIONS / 2;
 
 const MAX_SEEN_ONCE = 1_000;

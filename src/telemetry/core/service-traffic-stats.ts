@@ -28,7 +28,7 @@ const IDLE_OPERATION_MS = 600_000;
 /** A caller or an instance is dropped from the current statistics after this long without traffic. */
 const SILENT_MS = 60_000;
 
-/** A service counts as recovered if it has had successful traffic, and no failure for this long. */
+/** A service counts as recovered after this long without a failure, if other requests have ended since then. */
 const STILL_FAILS_MS = 5_000;
 
 /** The time span that a service's first report is assumed to cover. */

@@ -11,7 +11,7 @@ export interface PeerClientCount {
   readonly count: number;
 }
 
-/** No rebalancing while each replica has at least this fraction of the mean client count, as random choice gives. */
+/** Clients move only if a replica has less than this fraction of the mean. Random choice reaches about this level. */
 const ENOUGH_SHARE = 0.9;
 
 /** Whether some replica has so few clients that rebalancing is worth the reconnects. */
