@@ -31,7 +31,7 @@ const GRPC_CODES = {
   DRAINING: Code.UNAVAILABLE,
   NOT_SYNCED: Code.UNAVAILABLE,
   OVERLOADED: Code.UNAVAILABLE,
-  // Another replica can serve the call now, or this one once its disk has space again.
+  // Retryable: another replica can serve the call now, and this replica can once its disk has space.
   STORAGE_FAILED: Code.UNAVAILABLE,
   PROTOCOL_VIOLATION: Code.FAILED_PRECONDITION,
   UNREACHABLE: Code.UNAVAILABLE,
@@ -47,7 +47,7 @@ const GRPC_CODES = {
 
 /** Error code by gRPC status, for peers that send no details: proxies, older programs and grpc-js itself. */
 const WITHOUT_DETAILS: Readonly<Partial<Record<Code, MeshErrorCode>>> = {
-  // A server that is forced to stop cancels its calls. Cancellations by this client never reach this table.
+  // CANCELLED comes from a server that was forced to stop. This client's own cancellations are handled earlier.
   [Code.CANCELLED]: "UNREACHABLE",
   [Code.UNAVAILABLE]: "UNREACHABLE",
   [Code.INVALID_ARGUMENT]: "INVALID_ARGUMENT",

@@ -4,7 +4,7 @@ import { invalidArgument } from "../core/violations.ts";
 import type { AdminChange } from "./admin-http.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
-/** A change request only names an instance or a policy, so its body has a few hundred bytes. */
+/** The size limit of a POST body. Such a request only names an instance or a policy, in a few hundred bytes. */
 const MAX_BODY_BYTES = 16 * 1_024;
 
 /**

@@ -36,7 +36,7 @@ export type AdminRoutes = Readonly<
   Record<string, (request: AdminRequest) => HttpAnswer | Promise<HttpAnswer>>
 >;
 
-/** Synchronous request handlers whose response does not depend on the caller. */
+/** Synchronous request handlers by path, whose responses do not depend on the caller. */
 export type PlainRoutes = Readonly<
   Record<string, (request: Pick<AdminRequest, "path" | "query">) => HttpAnswer>
 >;

@@ -19,7 +19,7 @@ import {
   runHttpHandler,
 } from "./http-caller.ts";
 
-/** Twice the limit on blocking queries, so that connections remain free for other requests. */
+/** The admin port's connection limit: twice the limit on blocking queries, so that other requests still get through. */
 const MAX_CONNECTIONS = 2_048;
 
 const PORT = {

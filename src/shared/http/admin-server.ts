@@ -31,7 +31,7 @@ type AnswerTo = (
   response: ServerResponse,
 ) => HttpAnswer | Promise<HttpAnswer>;
 
-/** Serves connections that a listener has accepted. @param unreadMs the timeout for a client that stops reading */
+/** Creates an HTTP server for already accepted connections. @param unreadMs the timeout if a client stops reading */
 export function adminServer(
   answerTo: AnswerTo,
   unreadMs = UNREAD_RESPONSE_TIMEOUT_MS,
@@ -68,7 +68,7 @@ export function adminServer(
   return { accept: (socket) => server.emit("connection", socket), close: () => server.close() };
 }
 
-/** Writes a response body in parts, so that each part that the client reads restarts the timeout. */
+/** Writes a response body in parts, so that the timeout restarts whenever the client has read a part. */
 function endInParts(response: ServerResponse, content: Buffer): void {
   if (content.length <= RESPONSE_PART_BYTES) {
     response.end(content.length === 0 ? undefined : content);

@@ -21,7 +21,7 @@ export interface HttpCaller {
   readonly signal: AbortSignal;
 }
 
-/** The abort reason for a disconnected caller. Without a reason, each abort would build an error with a stack. */
+/** The abort reason when a caller disconnects. Without a reason, each abort would build an error with a stack trace. */
 export const CALLER_DISCONNECTED = "the caller waits no longer";
 
 /**

@@ -22,7 +22,7 @@ export interface HttpRequest {
   /** The limit for the whole exchange. */
   readonly timeoutMs: number;
   readonly maxBodyBytes: number;
-  /** Whether a longer body is cut off. By default, a longer body fails the request. */
+  /** Whether a body over `maxBodyBytes` is truncated. By default, such a body fails the request. */
   readonly truncatesBody?: boolean;
   /** Applies to `https:` URLs. The default context is `trustContext()`. */
   readonly tls?: {
@@ -69,7 +69,7 @@ export async function sendRequest(url: string, options: HttpRequest): Promise<Ht
   try {
     const response = await startRequest(new URL(url), options, ending.signal);
     const body = await readBody(response, options);
-    // An abort looks like the regular end of a body that has no declared length.
+    // Checks for an abort, because it looks like the normal end of a body that has no declared length.
     ending.signal.throwIfAborted();
     return { status: response.statusCode ?? 0, headers: response.headers, body };
   } catch (error) {
@@ -129,7 +129,7 @@ async function startRequest(
 function decompressed(response: IncomingMessage): Readable {
   const coding = response.headers["content-encoding"]?.toLowerCase() ?? "";
   if (!["gzip", "x-gzip", "deflate", "br"].includes(coding)) return response;
-  // These flush modes accept an empty body.
+  // With these flush modes, the decoders accept an empty body.
   const decoder =
     coding === "br"
       ? createBrotliDecompress({ finishFlush: constants.BROTLI_OPERATION_FLUSH })

@@ -9,10 +9,10 @@ import { errorText } from "../network/error-text.ts";
 /** The timeout of a plugin with a terminal. A sign-in code is valid for up to this long. */
 const PLUGIN_TIMEOUT_MS = 900_000;
 
-/** The shorter timeout without a terminal, where a prompt may go unseen while all requests wait for the plugin. */
+/** The plugin timeout without a terminal. It is shorter, because a prompt may go unseen while all requests wait. */
 const UNATTENDED_TIMEOUT_MS = 120_000;
 
-/** How much of the end of a plugin's stderr is kept for the error message. */
+/** How many trailing characters of a credential plugin's stderr are kept for the error message. */
 const MAX_SAID_CHARACTERS = 1_000;
 
 export interface Credential {
@@ -62,7 +62,7 @@ export function pluginCredentials(plugin: CredentialPlugin, env: Environment): C
     const asked = last;
     const known = await asked?.catch(() => undefined);
     if (known !== undefined && known !== refused && Date.now() < known.expiresAtMs) return known;
-    // Concurrent requests share one run of the plugin.
+    // Concurrent requests share one run of the credential plugin.
     if (last === asked || last === undefined) last = runPlugin(plugin, env);
     return last;
   };

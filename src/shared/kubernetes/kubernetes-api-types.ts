@@ -20,7 +20,7 @@ export interface FollowOptions<Given, Kept> extends ObjectFilter {
 
 /** A local cache of Kubernetes objects. An API server outage never removes objects from it. */
 export interface FollowedObjects<Kept> {
-  /** By `objectKey`. */
+  /** The cached objects, by `objectKey`. */
   readonly objects: ReadonlyMap<string, Kept>;
   /** Whether the initial list has completed. Until then, an object missing from the cache may still exist. */
   readonly isListed: boolean;

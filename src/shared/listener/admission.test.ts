@@ -22,7 +22,7 @@ async function aServer() {
   return server;
 }
 
-test("the listening socket's backlog shrinks during a connection flood, and is restored afterwards", async () => {
+test("a listener shrinks its accept backlog during a connection flood, and restores it afterwards", async () => {
   const server = await aServer();
   const listen = vi.spyOn(Reflect.get(server, "_handle"), "listen");
   const admission = new ProgramAdmission();

@@ -8,7 +8,7 @@ import {
 import { BacklogLimit } from "../core/backlog-limit.ts";
 import { Saturation } from "../core/saturation.ts";
 
-/** An overload is reported for longer than the usual interval between two scrapes of the metrics. */
+/** How long an overload is reported: longer than the usual interval between two scrapes of the metrics. */
 const REPORTED_MS = 20_000;
 
 /** Limits the wait for an empty accept queue, which never empties during a sustained flood. */
@@ -165,7 +165,7 @@ export function admitConnection(queue: AdmissionQueue, socket: Socket, open: () 
   });
 }
 
-/** Reads Node's internal state to see a client's close, because `end` waits until buffered bytes are consumed. */
+/** Closes a socket whose client has left. Reads Node's internal state, as `end` waits until buffered bytes are read. */
 function closeIfAbandoned(socket: Socket): boolean {
   if (Reflect.get(socket, "_readableState")?.ended === true) socket.destroy();
   return socket.destroyed;

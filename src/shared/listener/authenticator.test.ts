@@ -45,7 +45,7 @@ test("a grant is ended exactly once when its token is removed or reassigned", ()
   expect(grants.map(({ isRevoked }) => isRevoked)).toEqual([false, true, true, false]);
 });
 
-test("a token with many streams is revoked at once, and its streams end over some seconds", () => {
+test("revoking a token with many streams ends the streams gradually, over a few seconds", () => {
   const tokens = tokensOf({ a: "all" });
   const authenticator = new Authenticator(tokens);
   let ended = 0;

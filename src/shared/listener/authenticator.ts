@@ -13,7 +13,7 @@ type Caller = Omit<Peer, "address">;
 /** The number of revoked grants to end per event loop turn. A shared token may have ten thousand streams. */
 const ENDED_A_TURN = 100;
 
-/** The pause between batches of revoked grants, which spreads the clients' reconnects over seconds. */
+/** The pause between batches when ending revoked streams, which spreads the clients' reconnects over seconds. */
 const PAUSE_MS = 20;
 
 export interface Identity {
@@ -132,7 +132,7 @@ export class Authenticator {
       grant.isRevoked = member.whyRefused() !== undefined;
       if (grant.isRevoked) revoked.push(grant);
     }
-    // Delayed, so that a call that revoked its own credential still gets its response.
+    // Ends the streams after a delay, so that a call that revoked its own credential still gets its response.
     if (revoked.length > 0) setTimeout(() => this.#end(revoked), PAUSE_MS);
   }
 

@@ -9,7 +9,7 @@ export interface Principal {
   readonly holder?: string;
   /** For a caller with a mesh certificate: all services for which its holder joined. */
   readonly services?: readonly ServiceKey[];
-  /** Set on ports whose clients cannot authenticate. A client without an identity acts as the port's identity. */
+  /** Set on ports whose clients cannot authenticate. Anonymous clients get the permissions of this name. */
   readonly port?: "dns" | "nacos";
 }
 
@@ -26,7 +26,7 @@ export type Verb =
   | "tap"
   | "identity";
 
-/** Decides what callers may do. `service` is `"*"` for a whole namespace, `namespace` is `"*"` for all. */
+/** Decides what callers may do. `"*"` as `service` means a whole namespace, and as `namespace` all namespaces. */
 export interface Authorizer {
   /** @returns `undefined` if the action is allowed, otherwise the error message for the caller. */
   refusal(principal: Principal, verb: Verb, namespace: string, service: string): string | undefined;

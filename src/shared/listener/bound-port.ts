@@ -51,7 +51,7 @@ export interface HeldPort extends HostPort {
   release(): void;
   /** Whether `release` would close the sockets, which resets the connections in their accept queues. */
   isLastHolder(): boolean;
-  /** See `Listener.setAccepting`. @throws Node's error */
+  /** Opens or suspends the port: see `Listener.setAccepting`. @throws Node's listen error */
   setAccepting(isAccepting: boolean): Promise<void>;
 }
 
@@ -93,7 +93,7 @@ export async function holdPort(
     });
     await port.reopening;
   };
-  // Reopen the port, because the listener that it is inherited from may have suspended it.
+  // Reopens the port, because the previous listener on this port may have suspended it.
   await setAccepting(true).catch((error: unknown) => {
     release();
     throw error;
@@ -179,7 +179,7 @@ async function bind(
   { takeOver, inherits, mayMove }: BindOptions,
 ): Promise<Server> {
   try {
-    // Bind without port sharing first, because sharing would hide that another program uses the port.
+    // First binds without port sharing, because sharing would hide that another program uses the port.
     if (!takeOver && !inherits && CAN_SHARE_PORTS && address.port !== 0) {
       const probe = createServer((socket) => socket.destroy());
       const bound = addressOf(await open(probe, address, false));

@@ -15,7 +15,7 @@ export const BEARER_CHALLENGE = 'Bearer realm="weir"';
 export const PROXY_CHALLENGE = 'Bearer realm="weir", Basic realm="weir"';
 
 export interface Peer {
-  /** `address:port`. */
+  /** The peer's `address:port`. */
   readonly address: string;
   /** The name in the peer's verified certificate; `undefined` without such a certificate. */
   readonly certificateName: string | undefined;

@@ -15,7 +15,7 @@ const OWN_PORTS = new Map<string, number>();
 export function dialOptions({ kind, value }: Address, port: number): DialOptions {
   if (kind === "unix") return { path: value, noDelay: true };
   if (OWN_PORTS.size === 0) return { host: value, port, lookup: lookupHost, noDelay: true };
-  // Node skips the lookup for an IP address, so use a dummy name to let the lookup reject the agent's own port.
+  // Node skips `lookup` for IP addresses. A dummy host name forces the lookup, which rejects the agent's own port.
   const host = OWN_PORTS.has(joinHostPort(value, port)) ? "loop.invalid" : value;
   return { host, port, lookup: lookupOther(value, port), noDelay: true };
 }
@@ -31,7 +31,7 @@ export function unblockDialing(address: string): void {
   else OWN_PORTS.delete(address);
 }
 
-/** Returns a DNS lookup that rejects the agent's own ports. The application's hosts file may point to them. */
+/** Returns a DNS lookup that rejects the agent's own ports, to which the application's hosts file may point. */
 function lookupOther(host: string, port: number): LookupFunction {
   return (_name, options, callback) =>
     lookupHost(host, options, (error, found, family) => {

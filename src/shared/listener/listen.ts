@@ -195,7 +195,7 @@ function mixedServer(
       if (isTls) handshake(socket);
       else {
         accept(socket);
-        // Resume only if a listener reads the data, as a new socket would.
+        // Resumes the socket only if it has a `data` listener, so that it behaves like a new socket.
         if (socket.listenerCount("data") > 0) socket.resume();
       }
     });

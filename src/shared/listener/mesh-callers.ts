@@ -22,7 +22,7 @@ export interface MeshCallers {
   readonly allowsStrangers: boolean;
   /**
    * @param leaf the client's certificate, as DER
-   * @param isVerified whether the handshake verified it against the roots of `certificates`
+   * @param isVerified whether the handshake verified `leaf` against the roots of `certificates`
    * @returns the member, or the rejection reason if the certificate is unverified or has no identity in this cluster
    */
   ofCertificate(leaf: Uint8Array, isVerified: boolean): MeshMember | string;

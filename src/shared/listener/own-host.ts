@@ -2,8 +2,8 @@ import { isIP } from "node:net";
 import { hostOf } from "../core/host-port.ts";
 
 /**
- * Against DNS rebinding: whether a `Host` header is an IP address, `localhost` or the name that the port listens on.
- * A web page that points its own name at this machine sends that name.
+ * Whether a `Host` header is an IP address, `localhost` or the name that the port listens on. This prevents DNS
+ * rebinding, in which a web page points its own name at this machine.
  */
 export function isOwnHost(header: string, listen: string): boolean {
   const host = hostOf(header).toLowerCase();

@@ -31,7 +31,7 @@ export function reservePort(bound: HostPort): () => void {
   };
 }
 
-/** Keeps outgoing connections from taking the port. The kernel still refuses incoming ones while nothing listens. */
+/** Binds the port so that outgoing connections cannot take it. The kernel still refuses incoming connections. */
 function bindWithoutListening(bound: HostPort): net.BoundSocket | undefined {
   try {
     return new net.BoundSocket({ ...bound, reusePort: true });

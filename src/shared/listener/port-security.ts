@@ -8,8 +8,9 @@ import { MESH_SERVER_TLS, serverTlsOptions } from "./tls-options.ts";
 type PortSecurity = Pick<ListenOptions, "certificates" | "tls" | "alsoPlaintext">;
 
 /**
- * Returns the TLS options of a control plane port. A port with only the mesh certificate also accepts plaintext, for
- * probes and readable errors. An operator's certificate is the default, and members select the mesh certificate by SNI.
+ * Returns the TLS options of a control plane port. If the port has only the mesh certificate, it also accepts
+ * plaintext, for probes and readable errors. If it also has an operator's certificate, that is the default, and mesh
+ * members request the mesh certificate by SNI.
  */
 export function portSecurity({ certificates, mesh }: ListenerSecurity): PortSecurity {
   if (mesh === undefined) return { certificates };

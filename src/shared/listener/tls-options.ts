@@ -16,7 +16,7 @@ export const SERVER_TLS_GROUPS: string =
     ? "?X25519MLKEM768/?X25519:P-256:P-384/DEFAULT"
     : "auto";
 
-/** For both ends of a connection within the mesh. AES-128 and X25519 cost less than Node's defaults. */
+/** TLS options for both ends of a mesh connection. AES-128 and X25519 cost less CPU than Node's defaults. */
 export const MESH_TLS = {
   ciphers:
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE+AESGCM",
@@ -24,8 +24,8 @@ export const MESH_TLS = {
 } as const;
 
 /**
- * TLS options for a port that checks client certificates itself, because a failed handshake gives the client no reason.
- * Session resumption is disabled, because it skips the certificate check.
+ * TLS options for a port that verifies client certificates after the handshake, so that it can tell clients why they
+ * are rejected. Session resumption is disabled, because it skips the certificate check.
  */
 export const MESH_SERVER_TLS = {
   ...MESH_TLS,

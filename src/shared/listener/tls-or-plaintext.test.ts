@@ -45,7 +45,7 @@ test("a probe that connects and closes without data is not passed to the handler
   expect(await text(connect(await open({ silenceMs: () => 60_000 })).end())).toBe("");
 });
 
-test("a TLS handshake without the required ALPN protocol is passed to the handler undecrypted", async () => {
+test("a TLS connection that lacks the required ALPN protocol is passed on without being decrypted", async () => {
   const seen: boolean[] = [];
   const at = await open({ requiredProtocol: "weir-tcp" }, (socket) => {
     seen.push("encrypted" in socket);

@@ -15,7 +15,7 @@ export interface TlsDetectionOptions {
 /** Equals the HTTP idle timeout, because pools and browsers connect before they have a request. */
 const MAX_SILENCE_MS = 75_000;
 
-/** A record starts with its type, the major version, the minor version and its length. Source: RFC 8446, 5.1. */
+/** A TLS record starts with its type, major version, minor version and length. Source: RFC 8446, 5.1. */
 const HANDSHAKE = 22;
 const MAJOR_VERSION = 3;
 const RECORD_HEAD_BYTES = 5;

@@ -40,7 +40,7 @@ function lineOf(use: (log: Log) => void): Line {
   return line;
 }
 
-/** The fields of the index template with their types. */
+/** Lists the fields of the Elasticsearch index template, with their types. */
 function mapped(properties: object, prefix = ""): [name: string, type: string][] {
   return Object.entries(properties).flatMap(([key, { type, properties: inner }]) =>
     inner === undefined ? [[`${prefix}${key}`, type]] : mapped(inner, `${prefix}${key}.`),

@@ -7,7 +7,7 @@ import { isSecret, loggedJson } from "./logged-json.ts";
 
 const NS_PER_MS = 1_000_000;
 
-/** The leading flags of requests that got a complete response. RX means that the request was retried. */
+/** The first access log flag of a request that got a complete response: none, or RX for a retried request. */
 const WAS_ANSWERED: ReadonlySet<string> = new Set(["", "RX"]);
 
 /** Writes Elastic Common Schema fields, and Weir's own fields under `weir`. @param name the program's name */

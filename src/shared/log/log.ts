@@ -5,7 +5,7 @@ export interface Log {
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
 
-  /** Logs a finished request, for formats that have their own field names. If absent, `info` is used. */
+  /** Logs a finished request, in formats that have special field names for requests. Default: `info`. */
   request?(fields: RequestFields, message: string): void;
 }
 
@@ -18,7 +18,7 @@ export interface RequestFields {
   /** `NAMESPACE/SERVICE`. */
   readonly service: string | undefined;
   readonly endpoint: string | undefined;
-  /** 0 if there was no response. */
+  /** The HTTP status; 0 if there was no response. */
   readonly status: number;
   readonly bytes: number;
   readonly ms: number;

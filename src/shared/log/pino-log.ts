@@ -1,7 +1,7 @@
 import { type DestinationStream, pino } from "pino";
 import type { Log } from "./log.ts";
 
-/** Writes JSON lines to stderr, so that stdout is free for data. @param name of the program. */
+/** Writes JSON lines to stderr, so that stdout is free for data. @param name the program's name */
 export function pinoLog(
   level: string,
   name: string,

@@ -10,7 +10,7 @@ const COLOURS = { warn: "yellow", error: "red" } as const;
 const CONTROL = /\p{Cc}+/gu;
 
 export interface TextLogOptions {
-  /** The lowest level that is written. A value other than the four levels writes nothing, as pino's `silent`. */
+  /** The lowest level that is written. Any value other than the four levels disables the log, like pino's `silent`. */
   readonly level: string;
   readonly name: string;
   readonly hasColours: boolean;
@@ -19,7 +19,7 @@ export interface TextLogOptions {
   readonly write: (line: string) => void;
 }
 
-/** Short lines such as `17:49:02 agent  WARN the instance is unhealthy  instance=default/orders/orders-1`. */
+/** Creates a log with short lines, such as `17:49:02 agent  WARN the instance is unhealthy  instance=default/a/1`. */
 export function textLog({ level, name, hasColours, now, write }: TextLogOptions): Log {
   const least = LEVELS.indexOf(level);
   const at = (own: keyof Log) => (fields: object, message: string) => {

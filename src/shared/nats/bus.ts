@@ -19,12 +19,10 @@ export interface Bus {
   publish(subject: string, payload: Uint8Array): boolean;
 
   /**
-   * Subscribes until closed, across reconnects. `listener` is called synchronously while the connection
-   * is read, without a queue in between, so it must be quick: put the message into a bounded queue and
-   * copy what is kept of the payload. The server disconnects slow readers. Errors that `listener` throws
-   * are caught, counted and logged.
-   *
-   * @param pattern a subject in which `*` stands for any one token and a last `>` for one or more
+   * Subscribes until closed, across reconnects. `listener` runs synchronously while the connection is read, and the
+   * server disconnects slow readers. So `listener` should only queue the message in a bounded queue, with a copy of the
+   * payload. Errors that `listener` throws are caught, counted and logged.
+   * @param pattern a subject in which `*` matches one token, and a final `>` matches one or more tokens
    */
   subscribe(pattern: string, listener: (message: BusMessage) => void): BusSubscription;
 
@@ -66,9 +64,9 @@ export type BusChange =
   | { readonly kind: "problem"; readonly problem: BusProblem };
 
 /**
- * `unreachable`: the server does not answer, or the connection broke. `tls`: an invalid certificate, or
- * TLS on one side only. `auth`: the server rejects our credentials. `permission`: it forbids a subject.
- * `overload`: one side cannot keep up. `protocol`: the server is no NATS server, or too old.
+ * `unreachable`: the server does not answer, or the connection broke. `tls`: a certificate is invalid, or only one side
+ * uses TLS. `auth`: the server rejects the credentials. `permission`: the server forbids a subject. `overload`: one
+ * side cannot keep up. `protocol`: the server is not NATS, or is too old.
  */
 export type BusProblemKind =
   | "unreachable"

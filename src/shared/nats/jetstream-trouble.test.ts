@@ -59,7 +59,7 @@ test.each([
 });
 
 test.each([10002, 10005, 10008, 10009, 10023, 10039, 10047, 10074, 10076, 10077, 10118])(
-  "the explanation of error %d includes the reason that NATS gave",
+  "the explanation of JetStream error %d includes the reason that NATS gave",
   (code) => {
     expect(policyTrouble(apiError(code, 500, "the reason")).message).toContain("the reason");
   },

@@ -19,9 +19,9 @@ const NO_SUITABLE_PEERS = 10005;
 /** The error numbers for: system unavailable, not the leader, stream offline. */
 const WITHOUT_QUORUM: ReadonlySet<number> = new Set([10008, 10009, 10118]);
 const INSUFFICIENT_RESOURCES = 10023;
-/** The error numbers for exhausted account limits, server resources and file storage. */
+/** JetStream's error codes for exhausted account limits, server resources and file storage. */
 const WITHOUT_STORAGE: ReadonlySet<number> = new Set([10002, INSUFFICIENT_RESOURCES, 10047]);
-/** Matches other storage errors by their text: no peer has room, or the stream's own limit is reached. */
+/** Matches other storage errors by their text: no NATS server has room, or the stream's own limit is reached. */
 const SAYS_FULL = /insufficient storage|maximum (bytes|messages) exceeded/;
 
 const NO_JETSTREAM: PolicyTrouble = {

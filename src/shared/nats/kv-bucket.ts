@@ -53,7 +53,7 @@ export async function ensureBucket(
     discard: DiscardPolicy.New,
     allow_rollup_hdrs: true,
     deny_delete: true,
-    // Reads go to the leader, so they see what another replica has just written.
+    // Reads go to the stream's leader, so that they see what another replica has just written.
     allow_direct: false,
     ...more,
   };

@@ -1,8 +1,8 @@
 /** Leader election, for jobs that only one replica may do. */
 export interface Leadership {
   /**
-   * Returns this replica's term number while it leads, else `undefined`. Each write carries the term and receivers
-   * reject older terms, which fences a former leader that was paused between the check and the write.
+   * Returns this replica's term number while it leads, else `undefined`. Each write carries the term, and receivers
+   * reject older terms. This stops a former leader that was paused between checking its term and writing.
    */
   term(): number | undefined;
   /** The id of the leader known to this replica; `""` if there is none. */
@@ -15,7 +15,7 @@ export interface Leadership {
 
 /** One value in a quorum store, with a revision that grows with each write. */
 export interface LeaseCell {
-  /** Returns `undefined` if never written. @throws LaterFormatError, or Error if the store does not respond */
+  /** Reads the lease; `undefined` if never written. @throws LaterFormatError, or Error if the store does not respond */
   read(): Promise<{ readonly revision: number; readonly value: string } | undefined>;
   /**
    * Compare-and-set.

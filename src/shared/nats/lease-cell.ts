@@ -16,7 +16,7 @@ const ANSWER_WITHIN_MS = 1_500;
 /** The bucket's size limit, for accounts that require a limit. The bucket holds one short value. */
 const MAX_BYTES = 1024 * 1024;
 
-/** Carries the format version (default 1). A header, because Weir 0.1 reads the whole value as the leader's id. */
+/** The header with the format version (default 1). Weir 0.1 would read a version in the value as the leader's id. */
 const VERSION_HEADER = "Weir-Format";
 const VERSION = 1;
 
@@ -33,7 +33,7 @@ export interface LeaseCellOptions extends NatsDialOptions {
   readonly bucket: string;
   /** The key of the lease. Each job has its own lease. */
   readonly job: string;
-  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
+  /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: 1 | 3;
 }
 
@@ -43,8 +43,9 @@ export interface NatsLeaseCell extends LeaseCell {
 }
 
 /**
- * Creates a lease cell in a JetStream key-value bucket. Reads and writes go to the stream's leader, so a partitioned
- * server cannot serve them. @throws MeshError INVALID_ARGUMENT for a bad URL
+ * Creates the storage for a leader's lease in a JetStream key-value bucket. Reads and writes go to the stream's leader,
+ * so a partitioned server cannot serve them.
+ * @throws MeshError INVALID_ARGUMENT for a bad URL
  */
 export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   const { clock, random } = options;
@@ -71,7 +72,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
         problem = message;
       },
       replaced: () => undefined,
-      // Not logged: the next read or write fails with this message.
+      // The problem is not logged here, because the next read or write fails with its message.
       problem({ message }) {
         problem = message;
       },

@@ -9,10 +9,10 @@ import type { Clock } from "../timing/clock.ts";
 import { shuffled } from "./shuffled.ts";
 import { TimedOutError, withinTime } from "./within-time.ts";
 
-/** An INFO line has some 500 bytes, and a few thousand with the URLs of a large cluster. */
+/** The size limit of a NATS greeting. It usually has 500 bytes, or a few thousand with the URLs of a large cluster. */
 const MAX_GREETING_BYTES = 64 * 1024;
 
-/** The wait for a plaintext greeting before also trying TLS first. A slow server only costs an extra connection. */
+/** The wait for a plaintext greeting before a TLS-first connection is also tried. A slow server costs one connection. */
 const TLS_FIRST_AFTER_MS = 250;
 
 export class NotNatsError extends Error {
@@ -24,7 +24,7 @@ export interface Greeting {
   readonly address: string;
   /** The server offers or requires TLS. */
   readonly hasTls: boolean;
-  /** The server greets only after the TLS handshake: `handshake_first` in its configuration. */
+  /** Whether the server greets only after the TLS handshake, as set by `handshake_first` in its configuration. */
   readonly isTlsFirst: boolean;
 }
 

@@ -14,7 +14,7 @@ import { TimedOutError, withinTime } from "./within-time.ts";
  */
 const BACKOFF = { baseMs: 200, capMs: 2_000 };
 
-/** After a connection that lasted this long, the backoff starts from its shortest wait again. */
+/** After a connection has lasted this long, the reconnect backoff is reset. */
 const HEALTHY_AFTER_MS = 10_000;
 
 /** Limits the wait for the NATS client's `drain`, which never finishes while the link is down. */

@@ -1,7 +1,7 @@
 import { withoutBrackets } from "../core/host-port.ts";
 import { MeshError } from "../core/mesh-error.ts";
 
-/** NATS' default. Source: docs.nats.io. */
+/** The default port of NATS. Source: docs.nats.io. */
 const DEFAULT_PORT = 4222;
 
 /** The servers and the credentials for them. Secrets are in files, read anew at each connect, or in a URL. */
@@ -31,7 +31,7 @@ export interface NatsServer {
   readonly url: string;
   readonly host: string;
   readonly port: number;
-  /** TLS is required. */
+  /** Whether TLS is required. */
   readonly isTls: boolean;
   /** The user name from the URL. A user name without a password is stored as `token` instead. */
   readonly user: string | undefined;
@@ -39,7 +39,10 @@ export interface NatsServer {
   readonly token: string | undefined;
 }
 
-/** Allows at most one kind of credentials. @throws MeshError INVALID_ARGUMENT, which never quotes a URL's secret */
+/**
+ * Parses the server URLs. @throws MeshError INVALID_ARGUMENT, for example for two kinds of credentials; never quotes a
+ * secret
+ */
 export function parseServers(settings: NatsSettings): readonly NatsServer[] {
   const { servers, credsFile, nkeyFile, user, passwordFile, tokenFile } = settings;
   if (servers.length === 0) throw invalid("no NATS server is named: give at least one URL");

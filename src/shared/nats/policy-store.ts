@@ -15,7 +15,7 @@ export type PolicyProblemKind =
 /** The replication state of a cluster's policy store, as of the last check. */
 export interface PolicyCopies {
   readonly wanted: number;
-  /** Copies that are up to date, the leader's included. */
+  /** The number of copies that are up to date, including the leader's copy. */
   readonly current: number;
   /** The number of known servers, which is the maximum number of copies. */
   readonly serverCount: number;

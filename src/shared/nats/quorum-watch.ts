@@ -1,6 +1,6 @@
 import { policyTrouble } from "./jetstream-trouble.ts";
 
-/** Infers from JetStream requests whether the NATS servers have a quorum. An error response still shows a quorum. */
+/** Infers from JetStream requests whether the NATS servers have a quorum. Even an error response proves a quorum. */
 export class QuorumWatch {
   #isMissing = true;
   #isDenied = false;

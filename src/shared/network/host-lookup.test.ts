@@ -28,10 +28,9 @@ beforeEach(() => {
   });
 });
 
-/** Waits until the callbacks of all settled promises have run. */
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** The last lookup of `host`. */
+/** Returns the last DNS lookup of `host`. */
 function about(host: string): Question {
   const question = asked.findLast((one) => one.host === host);
   if (question === undefined) throw new Error(`${host} was not looked up`);

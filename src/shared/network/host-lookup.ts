@@ -51,7 +51,7 @@ export class HostLookup {
     this.#options = options;
   }
 
-  /** For the option `lookup` of `net.connect`. */
+  /** A lookup function for the `lookup` option of `net.connect`. */
   readonly lookup: LookupFunction = (host, { all }, callback) => {
     this.addresses(host).then(
       (addresses) => {
@@ -110,7 +110,7 @@ export class HostLookup {
     return name.pending;
   }
 
-  /** Starts the next queued lookup. Names whose last lookup failed go last, because they are slow to resolve. */
+  /** Starts the next queued lookup. Names whose previous lookup failed are started last, because they resolve slowly. */
   #startNext(): void {
     if (this.#running >= MAX_AT_ONCE) return;
     const healthy = this.#waiting.findIndex(({ name }) => name.failure === undefined);
@@ -126,7 +126,7 @@ export class HostLookup {
     name.failure = undefined;
   }
 
-  /** Drops the cached addresses if the name does not exist. After other failures they last up to MAX_STALE_MS. */
+  /** Drops the cached addresses if the name does not exist. After other errors, they are kept up to MAX_STALE_MS. */
   #failed(name: Name, error: NodeJS.ErrnoException): void {
     name.failure = error;
     const isTooOld = this.#options.nowMs() - name.answeredAtMs > MAX_STALE_MS;

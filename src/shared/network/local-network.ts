@@ -38,7 +38,7 @@ function hasAddress(ip: string): boolean {
   return interfaceAddresses().some(({ address }) => address === ip);
 }
 
-/** Identifies the loopback interface by boot id and network namespace. Host names are neither unique nor constant. */
+/** Returns an id for this machine's loopback: boot id and network namespace. Host names can repeat and change. */
 function machineId(): string {
   try {
     const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8");

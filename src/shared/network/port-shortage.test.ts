@@ -14,7 +14,7 @@ test.each([
   [failed("bind", "EADDRINUSE", { port: 15_001 }), "connect-failed"],
   [failed("bind", "EADDRNOTAVAIL"), "connect-failed"],
   [failed("connect", "ECONNREFUSED"), "connect-failed"],
-])("the connect error %s ends an attempt as %s", (error, end) => {
+])("the connect error %s is classified as %s", (error, end) => {
   expect(classifyConnectError(error)).toBe(end);
   expect(errorText(error).includes("no free local port")).toBe(end === "no-socket");
 });

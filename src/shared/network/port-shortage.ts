@@ -14,7 +14,7 @@ function lacksPort(error: unknown): boolean {
   // With a source address, `bind` chooses the local port, so the shortage shows there.
   if (code === "EADDRINUSE") return syscall === "connect" || (syscall === "bind" && !port);
   if (code !== "EADDRNOTAVAIL" || syscall !== "connect") return lacksPort(cause);
-  // A machine without a suitable IPv6 source address also reports EADDRNOTAVAIL.
+  // EADDRNOTAVAIL can also mean that the machine has no suitable IPv6 source address.
   return !isIPv6(address) || hasIpv6For(address);
 }
 

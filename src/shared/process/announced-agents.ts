@@ -10,12 +10,12 @@ import { isLoopback } from "../core/loopback.ts";
  */
 const ANNOUNCEMENT = / @weir-agent\/(\S+)\/[0-9a-f]{8}@*$/gm;
 
-/** Bounds the list of agents, because commands contact all agents concurrently. */
+/** The maximum number of agents listed, because commands contact all of them concurrently. */
 const MAX_AGENTS = 100;
 
 const LOOPBACK_OF_ALL: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
-/** Advertises an agent's admin port locally (Linux only). @param admin the bound `host:port`. @returns an undo function */
+/** Publishes an agent's admin address (`host:port`) on this machine; Linux only. @returns a function that withdraws it */
 export function announceAgent(admin: string): () => void {
   if (process.platform !== "linux") return () => undefined;
   const { host, port } = splitHostPort(admin);

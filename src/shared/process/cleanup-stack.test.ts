@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { CleanupStack, startWithCleanup } from "./cleanup-stack.ts";
 
-test("cleanups run once and in reverse order, also after one of them fails", async () => {
+test("cleanup steps run once and in reverse order, even if one of them fails", async () => {
   const [stack, closed] = [new CleanupStack(), [] as string[]];
   await stack.open(
     () => "first",

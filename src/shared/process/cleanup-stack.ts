@@ -1,6 +1,6 @@
 /**
- * Collects the cleanup of everything that a program opens. A failed start and a normal stop close the same stack, so the two
- * cannot differ.
+ * Collects the cleanup steps of everything that a program opens. A failed start and a normal stop run the same steps,
+ * so their cleanup cannot differ.
  */
 export class CleanupStack {
   /** Aborting this signal interrupts startup. */

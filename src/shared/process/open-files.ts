@@ -6,7 +6,7 @@ import type { Log } from "../log/log.ts";
 /** The share of the descriptor limit kept free. Accepting stops first, so that outgoing connections still work. */
 const RESERVE = { accepted: 1 / 8, dialled: 1 / 16 } as const;
 
-/** The reserve stops growing at this descriptor limit. */
+/** The number of reserved file descriptors grows with the descriptor limit only up to this limit. */
 const MAX_SCALED_LIMIT = 4_096;
 
 /** How long the descriptor limit is cached. `prlimit` can change the limit of a running process. */
@@ -21,7 +21,7 @@ const NEVER = Number.NEGATIVE_INFINITY;
 let reserve: { readonly log: Log; warnedAtMs: number; refused: number } | undefined;
 const known = { limit: 0, atMs: NEVER };
 
-/** Enables the descriptor reserve. Only for Weir's own programs, because a library does not own its process. */
+/** Keeps some file descriptors free. Only for Weir's own programs, because a library does not own its process. */
 export function reserveOpenFiles(log: Log): void {
   reserve ??= { log, warnedAtMs: NEVER, refused: 0 };
 }

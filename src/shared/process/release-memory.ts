@@ -4,13 +4,13 @@ import { runInNewContext } from "node:vm";
 import type { ProgramAdmission } from "../listener/admission.ts";
 
 interface HeapLimits {
-  /** The size of both semi-spaces of V8's young generation together. */
+  /** The total size of V8's young generation, which consists of two semi-spaces. */
   readonly youngBytes: number;
   /** How far the old generation grows between two full collections. */
   readonly growthPercent: number;
 }
 
-/** The default limits. With a smaller young generation, open requests survive two collections: 25 % more CPU time. */
+/** The default heap limits. A smaller young generation costs 25 % more CPU, as open requests survive two collections. */
 const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
 
 /**

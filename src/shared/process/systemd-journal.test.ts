@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { pinoLog } from "../log/pino-log.ts";
 import { isJournal, journalLog, journalText } from "./systemd-journal.ts";
 
-test("each log line starts with the priority of its level", () => {
+test("each line for the systemd journal starts with the priority of its log level", () => {
   const lines: string[] = [];
   const log = journalLog((prefixed) =>
     pinoLog("debug", "weir", { write: (line) => void lines.push(prefixed(line)) }),

@@ -33,7 +33,7 @@ test("log lines are buffered until a background program returns to the foregroun
   expect(written).toBe("one\ntwo\n");
 });
 
-test("the last hundred background log lines are kept, and dropped lines are counted", () => {
+test("a background process keeps its last hundred log lines, and counts the dropped ones", () => {
   isInForeground = false;
   for (let number = 1; number <= 102; number++) lines.write(`${number}`);
   lines.flush();

@@ -3,7 +3,7 @@ import type { ServerHttp2Stream } from "node:http2";
 /** Smaller messages are not shared, because their copies come from Node's buffer pool. */
 const MIN_SHARED_BYTES = 4 * 1024;
 
-/** Source: grpc-js 1.14, `BaseServerInterceptingCall`. */
+/** The internals of grpc-js's call object that Weir uses. Source: grpc-js 1.14, `BaseServerInterceptingCall`. */
 interface BaseCall {
   readonly stream: ServerHttp2Stream;
   serializeMessage(message: unknown): Buffer;
@@ -22,8 +22,8 @@ export function baseCallOf(call: object): BaseCall | undefined {
 }
 
 /**
- * Makes streams that write the same bytes share one framed copy. grpc-js copies each message to prefix its length,
- * which costs hundreds of megabytes when thousands of clients connect at once.
+ * Lets streams that send the same message share one length-prefixed copy. Otherwise grpc-js copies the message for each
+ * stream, which costs hundreds of megabytes when thousands of clients connect at once.
  */
 export function shareLargeMessages(call: object): void {
   const base = baseCallOf(call);

@@ -4,11 +4,10 @@ import type { Socket } from "node:net";
 export const MAX_CLEANUPS_PER_TURN = 32;
 
 /**
- * Cleans up broken connections a few at a time. When a network fails, thousands break in one turn of the
- * event loop, and that turn would also have to end their HTTP/2 sessions and streams. Until its clean-up,
- * a broken connection looks open and silent.
- *
- * Over TLS, Node destroys a socket other than the accepted one, so those connections end at once.
+ * Cleans up broken connections a few at a time. When a network fails, thousands of connections break at once, and
+ * ending all their HTTP/2 sessions would block the event loop. Until its cleanup, a broken connection looks open and
+ * silent.
+ * TLS connections are still cleaned up at once, because Node destroys the TLS socket, not the accepted socket.
  */
 export class BrokenConnections {
   readonly #noticed: () => void;
@@ -23,7 +22,7 @@ export class BrokenConnections {
     return this.#cleanUps.length === 0;
   }
 
-  /** Defers the clean-up when the peer resets the connection. Any other `destroy` takes effect at once. */
+  /** Makes a socket postpone its cleanup if the peer resets the connection. Other `destroy` calls act at once. */
   watch(socket: Socket): void {
     const destroy = socket.destroy;
     socket.destroy = (error?: NodeJS.ErrnoException) => {

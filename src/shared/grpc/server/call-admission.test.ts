@@ -26,7 +26,7 @@ test("renewals and streams bypass the admission queue while other calls wait", a
   expect(counts()).toEqual([1, 1, 1]);
 });
 
-test("a call that is cancelled while it waits is counted, but not processed", async () => {
+test("a call that is cancelled while queued is counted as cancelled, and its handler does not run", async () => {
   const { handlers, service } = aBusyServer();
   const [call, finished] = [{ cancelled: false }, vi.fn()];
   service.register(call, vi.fn(), finished);

@@ -115,7 +115,7 @@ test("a burst of connections is admitted in batches per turn, newest first", () 
   expect(cutOff()).toEqual([]);
 });
 
-test("a connection that waited longer than the client timeout is reset", () => {
+test("a connection that was queued until its client would time out is reset", () => {
   come(2 * MAX_ADMITTED_PER_TURN);
   nowMs = MAX_QUEUE_WAIT_MS;
   come(1);

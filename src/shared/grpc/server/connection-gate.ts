@@ -14,7 +14,7 @@ import type { PendingHandshakes } from "./pending-handshakes.ts";
  */
 export const MAX_ADMITTED_PER_TURN = 64;
 
-/** How many connections each pause admits although the handshake slots are full, so silent clients block no one. */
+/** The connections admitted per pause while handshakes are at their limit, so that silent clients cannot block others. */
 export const ADMITTED_PER_PAUSE = 2;
 
 /** The longest queue wait. Clients time out after 5 s, so an older connection is not worth admitting. */
@@ -41,11 +41,11 @@ const POLICY: AdmissionPolicy = {
 };
 
 /**
- * Admits new connections a few at a time. When a replica dies, all of its clients connect to the others at
- * once. Admitted together, they would block the event loop until they time out, reconnect and time out
- * again. The newest connection goes first, because its client will wait the longest. A connection that
- * waited too long is reset, which is cheap and makes its client back off and try another replica. Broken
- * connections are cleaned up before new ones are admitted.
+ * Admits new connections a few at a time. When a replica dies, all its clients connect to the other replicas at once.
+ * If admitted together, they would block the event loop, time out and reconnect, again and again. The newest connection
+ * is admitted first, because its client has the most time left. A connection that has waited too long is reset, which
+ * is cheap and makes its client back off and try another replica. Broken connections are cleaned up before new ones are
+ * admitted.
  */
 export class ConnectionGate {
   readonly #options: ConnectionGateOptions;
@@ -82,7 +82,7 @@ export class ConnectionGate {
 
   #schedule(turn: () => void): void {
     const { handshakes, later, nextTurn } = this.#options;
-    // Pause while the handshake slots are full, because idle turns would take CPU time from the handshakes.
+    // Pauses while pending handshakes are at their limit, because polling each turn would take CPU time from them.
     const isIdle = this.#broken.isEmpty && handshakes.isFull;
     (isIdle ? later : nextTurn)(() => {
       this.#broken.cleanUpSome();

@@ -18,7 +18,7 @@ test("calls are counted by method and status, without zero counts", () => {
   ]);
 });
 
-test("all counters of a method add to the same count", () => {
+test("finished calls of the same method and status are counted together", () => {
   const finished = new FinishedCalls();
   finished.of(REGISTER)(Code.ABORTED);
   finished.of(REGISTER)(Code.ABORTED);

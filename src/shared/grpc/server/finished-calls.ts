@@ -1,7 +1,7 @@
 import { status as Code } from "@grpc/grpc-js";
 
 export interface FinishedCallCount {
-  /** `weir.v1.RegistryService/Register` */
+  /** The full method name, such as `weir.v1.RegistryService/Register`. */
   readonly method: string;
   /** `OK`, `INVALID_ARGUMENT`... */
   readonly code: string;

@@ -6,8 +6,8 @@ import { type Listener, type ListenOptions, listen, listenError } from "../../li
 import { ConnectionGate, type ConnectionGateOptions } from "./connection-gate.ts";
 
 /**
- * The number of sockets that share the port. libuv accepts one connection per socket and event loop turn. After a
- * replica fails, turns are long, and with one socket its clients would time out in the kernel's queue.
+ * The number of sockets that share the port. libuv accepts only one connection per socket in each event loop turn. When
+ * another replica fails, turns are long, and with one socket the new clients would time out in the kernel's queue.
  */
 const SOCKET_COUNT = 8;
 

@@ -33,8 +33,8 @@ const warn: UnexpectedErrorHandler = (error, path) => {
 };
 
 /**
- * A no-op default for a handler's third argument. That argument counts calls by status, more cheaply than an
- * interceptor. A call that the client cancelled, or whose deadline passed, counts as CANCELLED.
+ * The default for a handler's third argument, a callback that counts calls by status more cheaply than an interceptor.
+ * A call that the client cancelled, or whose deadline passed, counts as CANCELLED.
  */
 const uncounted: CountFinishedCall = () => undefined;
 
@@ -143,7 +143,7 @@ export function unary<Request, Response>(
 export interface OutgoingStream<Response> {
   /** Sends a message. Returns false if the peer reads too slowly; then wait for `writable`. */
   write(message: Response): boolean;
-  /** Ends the stream with OK, after what was written. */
+  /** Ends the stream with the status OK, after the messages already written. */
   end(): void;
   /** Ends the stream with an error, after what was written. */
   fail(error: unknown): void;
@@ -160,7 +160,7 @@ export interface StreamListener<Request> {
   halfClosed?(): void;
   /** Delays `halfClosed` by two round trips, so that a cancellation is not mistaken for a half-close. */
   readonly confirmsHalfClose?: boolean;
-  /** Called when writes are accepted again. If omitted, the server stops reading while the peer reads no responses. */
+  /** Called when backpressure ends. If omitted, the server stops reading requests while the peer reads no responses. */
   writable?(): void;
   /** Called exactly once, whichever side ended the stream; never during `open`. */
   closed?(): void;

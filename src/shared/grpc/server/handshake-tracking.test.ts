@@ -59,7 +59,7 @@ test("a stream's handshake finishes with its second message", () => {
   expect(served).toEqual(["hello", "batch"]);
 });
 
-test("the handshake tracker removes its data listener once the handshake has finished", () => {
+test("the handshake tracker stops listening to a stream once its connection's handshake has finished", () => {
   const call = new FakeCall(FIRST);
   serve("attach", call);
   for (const text of ["hello", "batch"]) call.emit("data", text);
@@ -69,7 +69,7 @@ test("the handshake tracker removes its data listener once the handshake has fin
   expect(second.listenerCount("data")).toBe(1);
 });
 
-test("a unary call finishes the handshake immediately", () => {
+test("a connection's handshake counts as finished as soon as it makes a unary call", () => {
   serve("register", new FakeCall(SECOND));
   expect(served).toEqual(["register"]);
   expect(isPending(SECOND)).toBe(false);

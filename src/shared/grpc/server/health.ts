@@ -13,7 +13,7 @@ import { toServiceError } from "../status.ts";
 import { unary } from "./handler.ts";
 import type { GrpcService } from "./server.ts";
 
-/** The limit on health watch streams. Only probes use Watch, so more streams indicate a client that leaks them. */
+/** The limit on gRPC health Watch streams. Only probes use them, so a higher number means that a client leaks them. */
 const MAX_WATCHERS = 1_000;
 
 /** Names that a client may ask about; `""` is the server as a whole. */
@@ -38,7 +38,7 @@ export class HealthRegistry {
     if (isServing === this.#isServing) return;
     this.#isServing = isServing;
     for (const [call, isKnown] of this.#watchers) {
-      // End a watch whose client does not read, because its updates would accumulate forever.
+      // Ends a health watch whose client does not read, because its updates would accumulate forever.
       if (isKnown && !call.write(this.#response())) this.#end(call);
     }
   }

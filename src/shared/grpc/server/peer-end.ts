@@ -28,8 +28,9 @@ export function peerEndOf(call: object): PeerEnd {
 }
 
 /**
- * Calls `task` once everything that the peer has queued has arrived. Node cancels a call by half-closing its stream and
- * resetting it a moment later. The reply to one PING can overtake that reset, but the reply to a second PING cannot.
+ * Calls `task` after all frames that the peer has queued have arrived. Node cancels a call by half-closing its stream,
+ * and resets the stream a moment later. The reply to one PING can arrive before that reset, but the reply to a second
+ * cannot.
  */
 export function afterQueuedFrames(call: object, task: () => void, pings = 2): void {
   const session = http2StreamOf(call)?.session;

@@ -8,7 +8,7 @@ import {
 
 const from = (remotePort: number) => ({ remoteAddress: "10.0.0.1", remotePort }) as Socket;
 
-test("a reused client port does not delay the expiry of older pending handshakes", () => {
+test("a pending handshake expires on time even if a newer connection reuses another one's port", () => {
   let nowMs = 0;
   const handshakes = new PendingHandshakes(() => nowMs);
   for (let port = 0; port < MAX_PENDING_HANDSHAKES; port++) handshakes.started(from(port));

@@ -12,7 +12,7 @@ import type { CountFinishedCall, FinishedCalls } from "./finished-calls.ts";
  */
 export const MAX_PENDING_HANDSHAKES = 256;
 
-/** A silent connection holds its handshake slot this long, so at least 256 connections per second are admitted. */
+/** A silent connection counts as a pending handshake this long, so at least 256 connections a second are admitted. */
 export const HANDSHAKE_SLOT_MS = 1_000;
 
 interface Call {
@@ -22,7 +22,7 @@ interface Call {
 /** Connections that were admitted and have not made their first request yet. */
 export class PendingHandshakes {
   readonly #nowMs: () => number;
-  /** When each peer was admitted, oldest first. */
+  /** When each connection was admitted, by peer address, oldest first. */
   readonly #sinceMs = new Map<string, number>();
 
   constructor(nowMs: () => number) {
@@ -39,7 +39,7 @@ export class PendingHandshakes {
     // A socket without an address is closed already.
     if (remoteAddress === undefined) return;
     const peer = `${remoteAddress}:${remotePort}`;
-    // Deleting first moves a reused port to the end.
+    // Deletes the entry first, so that a reused address moves to the end and the map stays ordered by time.
     this.#sinceMs.delete(peer);
     this.#sinceMs.set(peer, this.#nowMs());
   }

@@ -42,7 +42,7 @@ const SERVER_OPTIONS = {
   "grpc.keepalive_time_ms": 10_000,
   "grpc.keepalive_timeout_ms": 5_000,
   "grpc.max_connection_idle_ms": 300_000,
-  // grpc-js removes Node's limit; 64 MB per connection is far above normal use.
+  // grpc-js disables Node's memory limit per connection. 64 MB is far above normal use.
   "grpc-node.max_session_memory": 64,
   "grpc.enable_channelz": 0,
 };
@@ -77,7 +77,7 @@ export async function startGrpcServer(
       withHandshakeTracking(definition, withAdmission(definition, handlers), handshakes, finished),
     );
   }
-  // Connections pass a gate first, because grpc-js accepts any number of them at once.
+  // Connections pass through admission control first, because grpc-js accepts any number of them at once.
   const credentials = serverCredentials(security.mesh ? undefined : security.certificates);
   const injector = server.createConnectionInjector(credentials);
   const inject = (socket: Socket): void => injector.injectConnection(socket);

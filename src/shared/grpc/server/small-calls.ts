@@ -24,7 +24,7 @@ export const SMALL_CALL_TIMEOUT_MS = 5_000;
  */
 export function smallCallLimiter(finished: FinishedCalls): ServerInterceptor {
   return ({ path, requestStream }, call) => {
-    // Other calls pass through unwrapped, at no cost. The cast is safe, because the methods are the same.
+    // Other calls are not wrapped, to avoid overhead. The cast is safe, because both types have the same methods.
     if (!SMALL.test(path)) return call as unknown as ServerInterceptingCall;
     limitMessages(call);
     // Streaming handlers run from the start of the call, and enforce their own timeout.

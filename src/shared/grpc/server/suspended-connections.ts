@@ -1,7 +1,7 @@
 import type { Http2Session } from "node:http2";
 import type { AdmissionQueue } from "../../core/admission-queue.ts";
 
-/** An agent needs two streams per connection; benches and simulators open more. */
+/** The limit on streams per connection. An agent needs two; benchmarks and simulators open more. */
 export const MAX_CONCURRENT_STREAMS = 1_000;
 
 /** The number of queued calls at which a connection may be suspended. Agents and services never reach it. */

@@ -17,7 +17,7 @@ export type CallWithWriteBuffer = Pick<
  * @returns a function that stops the timer. Call it when the peer has read everything, before writing more.
  */
 export function resetWhenUnread(call: CallWithWriteBuffer): () => void {
-  // More may still be written, so the first check only records the buffer length.
+  // The first check only records the buffer length, because the handler may still be writing.
   let left = Number.POSITIVE_INFINITY;
   const timer = setInterval(() => {
     const { writableLength, destroyed } = call;
@@ -26,7 +26,7 @@ export function resetWhenUnread(call: CallWithWriteBuffer): () => void {
       return;
     }
     clearInterval(timer);
-    // gRPC clients report this error code as RESOURCE_EXHAUSTED.
+    // gRPC clients report NGHTTP2_ENHANCE_YOUR_CALM as RESOURCE_EXHAUSTED.
     if (writableLength > 0) http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   }, UNREAD_TIMEOUT_MS);
   timer.unref();

@@ -17,7 +17,7 @@ test("subjects contain the reserved shard, and only valid tokens", () => {
   expect(matchesSubject(subjects.all("delta"), subjects.of("hb", "x"))).toBe(false);
 });
 
-test("any origin string hashes to one valid subject token", () => {
+test("any replica identifier is hashed to a valid token for a NATS subject", () => {
   const texts = fc.oneof(fc.string(), fc.constantFrom("", "a.b", "*", ">", "a b", "a\r\nPUB x 0"));
   fc.assert(fc.property(texts, (origin) => isSubject(originToken(origin))));
   expect(originToken("a@1")).not.toBe(originToken("a@2"));
@@ -32,7 +32,7 @@ test.each(["", "a.b", "Prod", "*", ">", "a b", "-a", "a".repeat(64)])(
 );
 
 test.each(["", ".", "a.", ".a", "a..b", "a b", "a*", "*", "a.>", "a\r\n", "ä", "a".repeat(513)])(
-  "%j is not a valid subject",
+  "%j is not a valid NATS subject",
   (subject) => {
     expect(isSubject(subject)).toBe(false);
   },

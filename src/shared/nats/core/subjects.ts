@@ -14,13 +14,13 @@ const VERSION = "v1";
 export const ONLY_SHARD = "0";
 
 /**
- * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: leave messages.
- * `call`: requests that only the addressed replica can answer. `traffic`: agents' request statistics.
- * `limits`: demand for shared rate limits. `gateways`: connected gateways' names. `gateway-reports`: their reports.
- * `tap`: requests to tap the traffic of the addressed replica's agents.
- * `consul`: TTL reports for the replica that runs the check.
- * `resources`: digests of the active resources.
- * `alarms`: problems that only one replica sees, and sent notifications. `weights`: the factors of `weights: auto`.
+ * The kinds of bus message:
+ * - `delta`: batches of changes. `pull`: requests for a replica's records. `hb`: heartbeats. `ctl`: leave messages.
+ * - `call`: requests that only the addressed replica can answer. `tap`: requests to tap its agents' traffic.
+ * - `traffic`: request statistics. `limits`: demand for shared rate limits. `weights`: automatic weight factors.
+ * - `gateways`: the names of connected gateways. `gateway-reports`: their reports.
+ * - `consul`: TTL reports for the replica that runs the check. `resources`: digests of the active resources.
+ * - `alarms`: problems that only one replica sees, and sent notifications.
  */
 export type SubjectKind =
   | "delta"

@@ -17,7 +17,7 @@ test.each([
   { own: 2, others: [0], uneven: true, lacking: 1 },
   { own: 9, others: [], uneven: false, lacking: 0 },
 ])(
-  "$own clients here and $others on peers count as uneven: $uneven",
+  "with $own clients on this replica and $others on its peers, the load counts as uneven: $uneven",
   ({ own, others, uneven, lacking }) => {
     expect(isUneven(own, takers(others))).toBe(uneven);
     expect(totalPeerDeficit(own, takers(others))).toBeCloseTo(lacking);
