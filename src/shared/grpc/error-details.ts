@@ -12,7 +12,7 @@ import { durationToMs, msToDuration } from "../wire/duration.ts";
 /** ErrorInfo's domain, which makes its reasons globally unique. */
 const DOMAIN = "weir.dev";
 
-/** With these limits ErrorInfo alone always fits into a status. */
+/** Limits on ErrorInfo's metadata, so that ErrorInfo always fits into a gRPC status. */
 const MAX_INFO_PAIRS = 8;
 const MAX_INFO_CHARACTERS = 128;
 

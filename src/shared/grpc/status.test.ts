@@ -46,7 +46,7 @@ test("all error details survive a round trip through a gRPC status", () => {
   ]);
 });
 
-test("the text of an unexpected error is not sent", () => {
+test("the text of an unexpected error is not sent to the caller", () => {
   const sent = toServiceError(new Error("password=hunter2"));
   expect(sent.code).toBe(Code.INTERNAL);
   expect(JSON.stringify(statusOf(new Error("password=hunter2")))).not.toContain("hunter2");

@@ -6,13 +6,13 @@ import { decodeErrorDetails, encodeErrorDetails } from "./error-details.ts";
 /** The trailer that carries a `google.rpc.Status`. Source: grpc-go and every other gRPC implementation. */
 export const DETAILS_KEY = "grpc-status-details-bin";
 
-/** Proxies limit all headers together to about 8 KiB, and base64 turns 3 KiB into 4. */
+/** The size limit of an encoded status: 4 KiB in base64. Proxies limit all headers together to about 8 KiB. */
 const MAX_STATUS_BYTES = 3072;
 
-/** `grpc-message` is percent-encoded, which triples the size of non-ASCII text. */
+/** The maximum length of `grpc-message`. Its percent-encoding triples the size of non-ASCII text. */
 const MAX_MESSAGE_CHARACTERS = 500;
 
-/** `satisfies` turns a missing code into a compile error. */
+/** The gRPC status of each error code. `satisfies` turns a missing code into a compile error. */
 const GRPC_CODES = {
   INVALID_ARGUMENT: Code.INVALID_ARGUMENT,
   SERVICE_NOT_FOUND: Code.NOT_FOUND,

@@ -164,7 +164,7 @@ function pageFor(
     return { status: 404, body: `there is no such page; try ${Object.keys(routes).join(" ")}\n` };
   }
   const gone = new AbortController();
-  // Aborting is expensive, so skip it after a finished response, when no handler is waiting.
+  // Aborting is expensive, so it is skipped if the response has finished and no handler is waiting.
   response.once("close", () => response.writableFinished || gone.abort(CALLER_DISCONNECTED));
   return runHttpHandler(admitted, gone, (of) => route({ ...target, ...of }));
 }

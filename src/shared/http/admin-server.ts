@@ -45,7 +45,7 @@ export function adminServer(
   const server = createServer(limits, (request, response) => {
     const send = (ready: HttpAnswer): void => {
       const { fields, content } = encodeAnswer(ready, request.method === "HEAD");
-      // On this timeout Node closes the connection. The timeout does not carry over to the next request.
+      // When this timeout expires, Node closes the connection. The timeout does not apply to the next request.
       response.setTimeout(unreadMs);
       endInParts(response.writeHead(ready.status, fields), content);
     };

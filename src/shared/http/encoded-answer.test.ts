@@ -8,7 +8,7 @@ const list = Array.from({ length: 1_234 }, (_, i) => ({
 }));
 
 test.each([[list], [{ before: 1, list, after: [2] }]])(
-  "a long list encodes to the same bytes incrementally as in one step",
+  "encoding a long list in steps gives the same JSON as encoding it at once",
   async (body) => {
     const inParts = await withLongListEncoded({ status: 200, body });
     expect(inParts.body).toBeInstanceOf(Buffer);

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { BEARER_CHALLENGE } from "../listener/credentials.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
-/** Timeout for a client that stops reading: its response would stay in memory. */
+/** The timeout for a client that stops reading, whose response would otherwise stay in memory. */
 export const UNREAD_RESPONSE_TIMEOUT_MS = 30_000;
 
 /** The part size for long responses. A socket does not report the progress of a single write. */

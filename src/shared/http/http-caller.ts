@@ -10,7 +10,7 @@ import type { HttpAnswer } from "./http-answer.ts";
 
 export interface AuthenticatedCaller {
   readonly identity: Identity;
-  /** `address:port`. */
+  /** The caller's `address:port`. */
   readonly peer: string;
   readonly authenticator: Authenticator;
 }
@@ -47,7 +47,7 @@ export function runHttpHandler(
   }
 }
 
-/** Resolves to `answer`, or to a 401 if the caller's token is revoked first. A request may block for minutes. */
+/** Resolves to `answer`, or to a 401 if the caller's token is revoked during the wait, which may last minutes. */
 function unlessRevoked(
   answer: Promise<HttpAnswer>,
   { identity, authenticator }: AuthenticatedCaller,
@@ -93,7 +93,7 @@ export function portFullAnswer(maxConnections: number): HttpAnswer {
   );
 }
 
-/** Only the message of a MeshError is shown to the caller. */
+/** Converts an error to a response. Only a MeshError's message is shown to the caller. */
 export function errorToHttpAnswer(error: unknown): HttpAnswer {
   if (!(error instanceof MeshError)) {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

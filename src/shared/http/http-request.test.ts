@@ -23,7 +23,7 @@ test("a redirect is returned and not followed", async () => {
 test.each([
   ["plain", {}, Buffer.from("x".repeat(101))],
   ["compressed", { "content-encoding": "gzip" }, gzipSync("x".repeat(101))],
-])("a %s body over the limit fails, or is truncated on request", async (_, headers, body) => {
+])("a %s response body over the size limit fails the request, unless truncation is enabled", async (_, headers, body) => {
   const url = await serve((_, response) => response.writeHead(200, headers).end(body));
   await expect(sendRequest(url, LIMITS)).rejects.toThrow("the response has more than 100 bytes");
   const truncated = await sendRequest(url, { ...LIMITS, truncatesBody: true });
@@ -34,12 +34,12 @@ test.each<[string, RequestListener]>([
   ["the headers", () => undefined],
   ["the body", (_, response) => void response.write("a")],
   ["a body without a length", ({ socket }) => void socket.write("HTTP/1.1 200 OK\r\n\r\na")],
-])("the timeout covers a server that stalls before the end of %s", async (_, listener) => {
+])("the request timeout applies if the server stalls before the end of %s", async (_, listener) => {
   const request = sendRequest(await serve(listener), { ...LIMITS, timeoutMs: 50 });
   await expect(request).rejects.toThrow("no response within 50 ms");
 });
 
-test("a response that breaks off is an error", async () => {
+test("an HTTP response that ends prematurely fails the request", async () => {
   const url = await serve((_, response) => response.write("a", () => response.destroy()));
   await expect(sendRequest(url, LIMITS)).rejects.toThrow("aborted");
 });
@@ -64,7 +64,7 @@ test("a DELETE request declares the length of its body", async () => {
   );
 });
 
-test("a protocol switch fails the request at once", async () => {
+test("a 101 Switching Protocols response fails the request at once", async () => {
   const head = "HTTP/1.1 101 Switching\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n";
   const url = await serve(({ socket }) => socket.write(head));
   await expect(sendRequest(url, LIMITS)).rejects.toThrow("the server switched protocols");

@@ -19,7 +19,7 @@ export interface HttpRequest {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
-  /** The limit for the whole exchange. */
+  /** The timeout for the whole request and response. */
   readonly timeoutMs: number;
   readonly maxBodyBytes: number;
   /** Whether a body over `maxBodyBytes` is truncated. By default, such a body fails the request. */
@@ -34,7 +34,7 @@ export interface HttpRequest {
   readonly agent?: Agent;
   /** Whether the request follows Node's proxy variables (`NODE_USE_ENV_PROXY`). */
   readonly usesProxy?: boolean;
-  /** Replaces the URL's host, which cannot have an IPv6 zone. */
+  /** The host to connect to instead of the URL's host, because a URL cannot contain an IPv6 zone. */
   readonly hostname?: string;
   readonly signal?: AbortSignal;
 }
@@ -61,7 +61,7 @@ export function trustContext({ ca, cert, key }: Partial<ClientCertificate> = {})
 export async function sendRequest(url: string, options: HttpRequest): Promise<HttpResponse> {
   const { timeoutMs, signal } = options;
   signal?.throwIfAborted();
-  // The timer of `AbortSignal.timeout` would outlive the request, and `AbortSignal.any` leaks in Node 22.
+  // Uses a plain timer: that of `AbortSignal.timeout` outlives the request, and `AbortSignal.any` leaks in Node 22.
   const ending = new AbortController();
   const timeOut = (): void => ending.abort(new Error(`no response within ${timeoutMs} ms`));
   const timer = setTimeout(timeOut, timeoutMs).unref();
@@ -115,7 +115,7 @@ async function startRequest(
         }
       : { agent }),
   });
-  // An error after the response headers also fails the response, which reports it.
+  // Ignores errors here: after the response headers, the response stream reports them too.
   request.on("error", () => undefined).end(body);
   request.on("upgrade", (_, socket) => {
     socket.destroy();
@@ -125,7 +125,7 @@ async function startRequest(
   return response;
 }
 
-/** Object stores send a compressed file as it was stored, whatever the client accepts. */
+/** Decompresses a response. Object stores send files compressed as stored, whatever the client accepts. */
 function decompressed(response: IncomingMessage): Readable {
   const coding = response.headers["content-encoding"]?.toLowerCase() ?? "";
   if (!["gzip", "x-gzip", "deflate", "br"].includes(coding)) return response;

@@ -6,7 +6,7 @@ import { MeshError } from "../core/mesh-error.ts";
 import { readTextFile } from "../files/text-file.ts";
 import { errorText } from "../network/error-text.ts";
 
-/** The timeout of a plugin with a terminal. A sign-in code is valid for up to this long. */
+/** The timeout of a credential plugin that has a terminal. A sign-in code is valid for up to this long. */
 const PLUGIN_TIMEOUT_MS = 900_000;
 
 /** The plugin timeout without a terminal. It is shorter, because a prompt may go unseen while all requests wait. */

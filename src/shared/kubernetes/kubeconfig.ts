@@ -76,7 +76,7 @@ export function clusterAccess({ kubeconfig, context: wanted, env }: ClusterChoic
   throw invalid(`this is no pod, and ${paths.join(" or ")} does not exist; add --kubeconfig FILE`);
 }
 
-/** Merges kubeconfigs as kubectl does: the first file with a name wins, and paths are relative to that file. */
+/** Merges kubeconfigs as kubectl does: the first file that defines a name wins, and paths are relative to that file. */
 function fromFiles(
   paths: readonly string[],
   wanted: string | undefined,

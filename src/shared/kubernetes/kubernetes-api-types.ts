@@ -12,7 +12,7 @@ export interface ObjectFilter {
 export interface FollowOptions<Given, Kept> extends ObjectFilter {
   /** Extracts the part of an object to cache. */
   readonly keep: (object: Given) => Kept;
-  /** After each change of `objects`, also during the first list. `kept` is `undefined` for a deleted object. */
+  /** Called after each change of `objects`, even during the first list. `kept` is `undefined` for a deleted object. */
   readonly onChange?: (key: string, kept: Kept | undefined, former: Kept | undefined) => void;
   /** Called after each complete list: the initial list, and each relist after a gap in the watch. */
   readonly onListed?: () => void;
@@ -63,6 +63,6 @@ export interface KubernetesApi {
     kind: KubernetesKind,
     options: FollowOptions<Given, Kept>,
   ): FollowedObjects<Kept>;
-  /** Stop all `follow` results first. */
+  /** Closes the client. First stop every cache that `follow` has returned. */
   close(): void;
 }

@@ -147,7 +147,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     const { message } = connection.failure(error);
     this.isUnknownKind = hasStatus(error, 404);
     this.isForbidden = hasStatus(error, 403);
-    // List again, except after a 429, where a list would add to the overload.
+    // Lists the objects again, except after HTTP 429, because a list would add to the overload.
     if (!hasStatus(error, 429)) this.#version = undefined;
     this.problem = message;
     if (hasStatus(error, 410) || this.isUnknownKind || this.#reported === message) return;

@@ -42,7 +42,7 @@ export class ProgramAdmission {
   /** The ports whose connections arrive faster than the program accepts them. */
   readonly #flooded = new Set<BacklogLimit>();
 
-  /** The event loop adapter for admission queues. It records their overload in this object. */
+  /** The event loop interface for the admission queues. It also records when a queue was last overloaded. */
   readonly loop = {
     nowMs: (): number => performance.now(),
     nextTurn: (task: () => void): void => void setImmediate(task),
@@ -51,7 +51,7 @@ export class ProgramAdmission {
     },
   } satisfies AdmissionLoop;
 
-  /** Also measures saturation. `nextTurn` is only called under load, so an idle proxy pays nothing for it. */
+  /** Like `loop`, but also measures event loop saturation. `nextTurn` runs only under load, so idle proxies pay nothing. */
   readonly #requestLoop: AdmissionLoop = {
     ...this.loop,
     nextTurn: (task) => {
@@ -78,13 +78,13 @@ export class ProgramAdmission {
   /** The unary calls of all gRPC ports. */
   readonly calls = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 128 }, this.loop);
 
-  /** The new connections of all proxy ports. They queue before any read, when rejecting them is cheapest. */
+  /** The queue for new connections on all proxy ports. They wait before the first read, when rejection is cheapest. */
   readonly connections = new AdmissionQueue(
     { ...CONNECTION_LIMITS, perTurn: 16 },
     { ...this.loop, yieldsTo: () => this.duringFlood(this.requests) },
   );
 
-  /** Handshakes have their own quota, because many silent connections may begin theirs at the same moment. */
+  /** TLS handshakes have their own queue, because many idle connections may start a handshake at the same moment. */
   readonly #handshakes = new AdmissionQueue({ ...CONNECTION_LIMITS, perTurn: 8 }, this.loop);
 
   /** Whether work has recently arrived faster than the program could start it. */
@@ -106,7 +106,7 @@ export class ProgramAdmission {
     };
   }
 
-  /** Returns `preferred` only during a flood, so that open connections get priority but a short burst is not slowed. */
+  /** Returns the queue that goes before new connections: `preferred` during a flood, and none during a short burst. */
   duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefined {
     return this.#flooded.size > 0 ? preferred : undefined;
   }
@@ -119,7 +119,7 @@ export class ProgramAdmission {
       if (Number.isFinite(length)) this.#flooded.add(limit);
       else this.#flooded.delete(limit);
       const each = Math.min(fullLength, Math.max(MIN_BACKLOG, Math.ceil(length / sockets.length)));
-      // Linux lets a second listen(2) change the backlog, but Node's public method rejects the call.
+      // Linux lets a second listen(2) change the backlog. Node's public `listen` rejects that, so this uses the handle.
       for (const socket of sockets) Reflect.get(socket, "_handle")?.listen?.(each);
     });
     for (const socket of sockets) socket.on("connection", () => limit.accepted());
@@ -134,7 +134,7 @@ export class ProgramAdmission {
   unlessAbandoned(socket: Socket, admit: () => void): void {
     if (this.#flooded.size === 0) return void admit();
     socket.on("error", ignore);
-    // The next turn reads the client's first bytes, and the turn after it reads the client's FIN.
+    // Waits two turns: the first reads the client's initial bytes, and the second reads its FIN.
     setImmediate(setImmediate, () => setImmediate(() => closeIfAbandoned(socket) || admit()));
   }
 }

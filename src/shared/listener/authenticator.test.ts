@@ -20,7 +20,7 @@ function tokensOf(first: Readonly<Record<string, string>>) {
   };
 }
 
-test("a caller is named by its token, or by its certificate on a port without tokens", () => {
+test("a caller is identified by its token, or by its certificate if the port uses no tokens", () => {
   const [web, plain] = [{ certificateName: "web" }, { certificateName: undefined }];
   const strict = new Authenticator(tokensOf({ a: "ann" }));
   expect(strict.authenticate(web, "a")).toEqual({ name: "ann", token: "a" });
@@ -30,7 +30,7 @@ test("a caller is named by its token, or by its certificate on a port without to
   expect(open.authenticate(plain, undefined)).toEqual({ name: "anonymous" });
 });
 
-test("a grant is ended exactly once when its token is removed or reassigned", () => {
+test("an open stream is closed once when its token is removed or given to another caller", () => {
   const names = { a: "ann", b: "bob", c: "cid", d: "dan" };
   const tokens = tokensOf(names);
   const authenticator = new Authenticator(tokens);

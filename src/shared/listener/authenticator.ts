@@ -10,7 +10,7 @@ const EXPIRY_CHECK_MS = 1_000;
 
 type Caller = Omit<Peer, "address">;
 
-/** The number of revoked grants to end per event loop turn. A shared token may have ten thousand streams. */
+/** The number of revoked streams to end per event loop turn. A shared token may have ten thousand streams. */
 const ENDED_A_TURN = 100;
 
 /** The pause between batches when ending revoked streams, which spreads the clients' reconnects over seconds. */
@@ -73,13 +73,13 @@ export class Authenticator {
     return name === undefined ? undefined : { name, token };
   }
 
-  /** Why an initialised cluster rejects a caller; `undefined` if the caller only lacks a `--token-file` token. */
+  /** Why an initialised cluster rejects a caller; `undefined` if the caller merely lacks a `--token-file` token. */
   whyRefused(peer: Caller, token: string | undefined): string | undefined {
     const member = this.#memberOf(peer, token);
     return typeof member === "string" ? member : undefined;
   }
 
-  /** Registers a grant. Calls `end` if the identity's credential becomes invalid before `release`. */
+  /** Tracks a long-lived activity. Calls `end` if the identity's credential becomes invalid before `release`. */
   hold(identity: Identity, end: () => void): RevocableActivity {
     const grant = { identity, isRevoked: false, end };
     if (isRevocableIdentity(identity)) this.#grants.add(grant);
@@ -115,7 +115,7 @@ export class Authenticator {
       : `this control plane takes no caller without an identity; ${HOW_TO_JOIN_HINT}`;
   }
 
-  /** Polls the wall clock for expired credentials, because per-grant timers would miss clock changes. */
+  /** Polls the wall clock for expired credentials, because a timer per stream would miss clock changes. */
   #checkExpiry(): NodeJS.Timeout {
     return setTimeout(() => {
       this.#revokeMembers(Date.now());
@@ -123,7 +123,7 @@ export class Authenticator {
     }, EXPIRY_CHECK_MS).unref();
   }
 
-  /** Rechecks the members whose credentials expire by `untilMs`, and ends the grants of rejected members. */
+  /** Rechecks the members whose credentials expire by `untilMs`, and ends the streams of those that are now rejected. */
   #revokeMembers(untilMs: number): void {
     const revoked: RevocableActivity[] = [];
     for (const grant of this.#grants) {
@@ -137,7 +137,7 @@ export class Authenticator {
   }
 
   #revoke(): void {
-    /** Caches holder names by token, because each lookup compares the token with all known tokens. */
+    /** Caches each token's owner, because a lookup compares the token with all known tokens. */
     const names = new Map<string, string | undefined>();
     const revoked: RevocableActivity[] = [];
     for (const grant of this.#grants) {

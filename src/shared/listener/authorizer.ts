@@ -5,11 +5,11 @@ export interface Principal {
   readonly name: string;
   /** `host:port` of the connection, for the audit line. */
   readonly peer: string;
-  /** The holder to which the caller's mesh certificate was issued. `name` is then the certificate's SPIFFE ID. */
+  /** The name of the member that holds the caller's mesh certificate. `name` is then the certificate's SPIFFE ID. */
   readonly holder?: string;
-  /** For a caller with a mesh certificate: all services for which its holder joined. */
+  /** For a caller with a mesh certificate: all services that the caller has joined the mesh for. */
   readonly services?: readonly ServiceKey[];
-  /** Set on ports whose clients cannot authenticate. Anonymous clients get the permissions of this name. */
+  /** Set on ports whose clients cannot authenticate. Such clients act with the identity configured for the port. */
   readonly port?: "dns" | "nacos";
 }
 

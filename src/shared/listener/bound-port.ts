@@ -26,7 +26,7 @@ interface CrowdOptions {
 }
 
 export interface SocketOptions extends BindOptions {
-  /** Default: one socket, with an accept queue of constant length. */
+  /** Options for ports with many clients. Default: one socket, with an accept queue of constant length. */
   readonly crowds?: CrowdOptions;
 }
 

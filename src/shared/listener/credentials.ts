@@ -21,7 +21,7 @@ export interface Peer {
   readonly certificateName: string | undefined;
   /** In an initialised cluster: the member whose certificate the peer presented, or the reason for rejecting it. */
   readonly member?: MeshMember | string | undefined;
-  /** Only in an initialised cluster. `isLocal`: the peer is on this machine. `isExposed`: remote and without TLS. */
+  /** Set only in an initialised cluster. `isLocal`: the peer is on this machine. `isExposed`: it is remote without TLS. */
   readonly isLocal?: boolean;
   readonly isExposed?: boolean;
 }
@@ -44,7 +44,7 @@ function meshPeerOf(socket: Socket, mesh: MeshCallers, { certificates }: Listene
   if (!(socket instanceof TLSSocket)) return { ...unnamed, isExposed: !isLocal };
   const leaf = socket.getPeerCertificate();
   if (leaf.raw === undefined) return unnamed;
-  // `socket.authorized` depends on which certificate the port presented, because each has its own client CAs.
+  // `socket.authorized` depends on which server certificate was used, because each certificate has its own client CAs.
   const isMesh = certificates === undefined || socket.servername === CONTROL_PLANE_NAME;
   const isOwnCa = !isMesh && certificates.current().clientCa !== undefined;
   if (isOwnCa && socket.authorized) return { ...unnamed, certificateName: nameInCertificate(leaf) };
@@ -57,7 +57,7 @@ export const HOW_TO_JOIN_HINT =
 /** Returns a certificate's first URI (as used by SPIFFE), else its first DNS name, else its common name. */
 export function nameInCertificate(certificate: PeerCertificate | undefined): string | undefined {
   const alternatives = certificate?.subjectaltname ?? "";
-  // Node quotes names that contain the separator. Only a forged certificate has such a name.
+  // Node quotes names that contain `, `. Only a forged certificate has such a name, so all its names are ignored.
   const names = alternatives.includes('"') ? [] : alternatives.split(", ");
   for (const kind of ["URI:", "DNS:"]) {
     const name = names.find((text) => text.startsWith(kind));

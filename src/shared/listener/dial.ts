@@ -8,7 +8,7 @@ type DialOptions = { readonly noDelay: true } & (
   | { readonly host: string; readonly port: number; readonly lookup: LookupFunction }
 );
 
-/** Addresses that this process must not dial, with their listener counts. Listeners overlap during a reload. */
+/** Addresses that this process must not dial, each with its number of listeners, which overlap during a reload. */
 const OWN_PORTS = new Map<string, number>();
 
 /** Returns options for `net.connect`. They use the shared resolver, so that slow DNS cannot block all of Node's threads. */

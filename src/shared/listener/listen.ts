@@ -24,7 +24,7 @@ export interface ListenOptions extends SocketOptions {
   readonly name: string;
   /** The flag that sets the port's address, such as `--admin`. */
   readonly flag: string;
-  /** Default: LISTEN_FAILED. It decides the program's exit code. */
+  /** The error code if binding fails, which decides the program's exit code. Default: LISTEN_FAILED. */
   readonly errorCode?: MeshErrorCode;
   /** Enables TLS. Updated certificates apply to new connections. */
   readonly certificates?: ServerCertificates | undefined;
@@ -36,7 +36,7 @@ export interface ListenOptions extends SocketOptions {
   readonly acceptor?: Acceptor;
   /** Makes new connections and their TLS handshakes wait for admission. Admin ports leave it out, so that they respond during an overload. */
   readonly admission?: ProgramAdmission;
-  /** Offered by ALPN, the preferred one first. */
+  /** The protocols to offer by ALPN, in order of preference. */
   readonly protocols?: readonly string[];
   /** Connections over this limit are accepted briefly, so that clients get an error response. Default: no limit. */
   readonly maxConnections?: number;

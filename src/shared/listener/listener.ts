@@ -1,16 +1,16 @@
 import type { MeshErrorCode } from "../core/mesh-error.ts";
 
-/** By default, binding a port that is in use is an error. */
+/** How to bind a port. By default, binding a port that is in use is an error. */
 export interface BindOptions {
-  /** Shares the port with the process that uses it. If `undefined`, errors do not suggest `--take-over`. */
+  /** Whether to share the port with the process that uses it. If `undefined`, errors do not suggest `--take-over`. */
   readonly takeOver?: boolean | undefined;
-  /** Shares the port with a listener of this process, which keeps receiving the connections until it stops. */
+  /** Whether to share the port with another listener of this process, which gets the connections until it stops. */
   readonly inherits?: boolean;
-  /** Uses any free port if the port is in use. */
+  /** Whether to use any free port if the configured port is in use. */
   readonly mayMove?: boolean;
   /** Accepted connections wait for this promise, so that a prepared listener serves nothing before its configuration applies. */
   readonly serveAfter?: Promise<void>;
-  /** The setting that an error names, in place of the listener's usual flag. */
+  /** The setting to name in error messages, instead of the listener's usual flag. */
   readonly flag?: string;
   readonly errorCode?: MeshErrorCode;
 }

@@ -18,7 +18,7 @@ export interface MeshCallers {
   readonly certificates: ServerCertificates;
   readonly trustDomain: string;
   readonly isStrict: boolean;
-  /** Whether remote callers without an identity are allowed, by `--insecure` or a separate server certificate. */
+  /** Whether remote callers without an identity are allowed: true with `--insecure` or a separate server certificate. */
   readonly allowsStrangers: boolean;
   /**
    * @param leaf the client's certificate, as DER

@@ -9,7 +9,7 @@ import type { HostPort } from "../core/host-port.ts";
 
 const pathOf = ({ host, port }: HostPort): string => `\0weir-port-${host}:${port}`;
 
-/** After a takeover, the previous process holds the reservation until it exits. */
+/** The retry interval for reserving a port. After a takeover, the old process holds the reservation until it exits. */
 const RETRY_MS = 250;
 
 /** @returns a function that releases the address */

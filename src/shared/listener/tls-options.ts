@@ -2,7 +2,7 @@ import { constants } from "node:crypto";
 import { isIP } from "node:net";
 import type { ClientCertificate, ServerCertificates } from "../tls/certificates.ts";
 
-/** Far above the two round trips that a handshake needs. Node's default of 120 s lets slow clients hold sockets. */
+/** The TLS handshake timeout, far above the two round trips needed. Node's 120 s would let slow clients hold sockets. */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 const [OPENSSL_MAJOR = 0, OPENSSL_MINOR = 0] = process.versions.openssl.split(".").map(Number);

@@ -41,7 +41,7 @@ test("a client that waits for the server's greeting gets it in plaintext", async
   expect(await text(socket.end("hello"))).toBe("hello");
 });
 
-test("a probe that connects and closes without data is not passed to the handler", async () => {
+test("a connection that closes without data, such as a probe, is not passed to the handler", async () => {
   expect(await text(connect(await open({ silenceMs: () => 60_000 })).end())).toBe("");
 });
 

@@ -8,11 +8,11 @@ export interface TlsDetectionOptions {
    * connection. Default: silent clients are closed after a timeout.
    */
   readonly silenceMs?: () => number | undefined;
-  /** For applications that may use TLS themselves: the port only terminates handshakes that offer this ALPN protocol. */
+  /** If set, the port terminates only TLS handshakes that offer this ALPN protocol, so applications can use their own. */
   readonly requiredProtocol?: string;
 }
 
-/** Equals the HTTP idle timeout, because pools and browsers connect before they have a request. */
+/** The wait for a client's first bytes. It equals the HTTP idle timeout, as pools and browsers connect in advance. */
 const MAX_SILENCE_MS = 75_000;
 
 /** A TLS record starts with its type, major version, minor version and length. Source: RFC 8446, 5.1. */

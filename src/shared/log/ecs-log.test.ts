@@ -155,7 +155,7 @@ describe("the published schema", () => {
     expect(fields.filter((name) => !mappings.has(name))).toEqual([]);
   });
 
-  test("every field of the index template is logged, and has the same type as in the ECS schema", () => {
+  test("every field of the Elasticsearch index template is logged, with the type that ECS defines", () => {
     const others = [...mappings].filter(([name]) => !name.startsWith("weir."));
     expect(others).toEqual(others.map(([name]) => [name, SCHEMA[name]?.type]));
     expect([...mappings.keys()].filter((name) => !written.has(name))).toEqual([]);

@@ -13,7 +13,7 @@ export interface RequestFields {
   readonly method: string;
   /** The host as the client sent it, including any port. */
   readonly host: string;
-  /** Excludes the query string. */
+  /** The request path, without the query string. */
   readonly path: string;
   /** `NAMESPACE/SERVICE`. */
   readonly service: string | undefined;

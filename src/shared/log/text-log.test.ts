@@ -8,7 +8,7 @@ function linesOf(level: string, use: (log: ReturnType<typeof textLog>) => void):
   return lines;
 }
 
-test("a line has time, program and message, and a level only for warnings and errors", () => {
+test("a text log line has the time, program and message, and shows the level only for warnings and errors", () => {
   const lines = linesOf("info", (log) => {
     log.debug({}, "not of interest");
     log.info({ id: "web-1", token: "hunter2", zone: "" }, "the agent is up");

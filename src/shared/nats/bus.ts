@@ -44,7 +44,7 @@ export interface BusMessage {
   readonly subject: string;
   /** A view of a larger buffer: copy what must be kept. */
   readonly payload: Uint8Array;
-  /** Replies to a request. @returns false if nothing was sent or this is not a request. Drops count as for `publish`. */
+  /** Replies to a request. @returns false if nothing was sent (counted as in `publish`), or this is not a request */
   reply(payload: Uint8Array): boolean;
 }
 
@@ -96,13 +96,13 @@ export interface BusState {
   readonly server: string;
   /** The name that the NATS server reports for itself. */
   readonly serverName: string;
-  /** For example `2.15.3`; `""` before the first connection. */
+  /** The NATS server's version, such as `2.15.3`; `""` before the first connection. */
   readonly serverVersion: string;
   /** Monotonic time of the last connect or disconnect, or of the start. */
   readonly sinceMs: number;
-  /** The server's limit; larger messages are refused. 0 before the first connection. */
+  /** The NATS server's message size limit; 0 before the first connection. */
   readonly maxPayloadBytes: number;
-  /** Time of the last round trip to the server; `undefined` before the first and while disconnected. */
+  /** The duration of the last round trip to the server; `undefined` before the first one and while disconnected. */
   readonly rttMs: number | undefined;
   readonly reconnectCount: number;
   /** Publishes, requests and replies that were not sent. */

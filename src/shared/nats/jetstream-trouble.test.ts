@@ -52,7 +52,7 @@ test.each([
   ["one server for three copies", apiError(10074, 500), "other", /--policy-copies 1/],
   ["a subject is forbidden", denied(), "forbidden", /publishing to \$JS.API.INFO: .*permissions/],
   ["anything else", new Error("odd"), "other", /odd/],
-] as const)("policyTrouble classifies and explains the failure: %s", (_what, error, kind, says) => {
+] as const)("a JetStream error is classified and explained: %s", (_what, error, kind, says) => {
   const trouble = policyTrouble(error);
   expect(trouble.kind).toBe(kind);
   expect(trouble.message).toMatch(says);

@@ -16,7 +16,7 @@ const NOT_ENABLED_FOR_ACCOUNT = 10039;
 const NOT_ENABLED = 10076;
 const NOT_CLUSTERED = 10074;
 const NO_SUITABLE_PEERS = 10005;
-/** The error numbers for: system unavailable, not the leader, stream offline. */
+/** JetStream's error codes for "system unavailable", "not the leader" and "stream offline". */
 const WITHOUT_QUORUM: ReadonlySet<number> = new Set([10008, 10009, 10118]);
 const INSUFFICIENT_RESOURCES = 10023;
 /** JetStream's error codes for exhausted account limits, server resources and file storage. */
@@ -110,7 +110,7 @@ export function onForbidden(
       listener(forbidden(operation, at.subject), at.subject);
     }
   };
-  // The end of the connection is reported by `connection.closed()`.
+  // Errors are ignored here, because `connection.closed()` reports the end of the connection.
   read().catch(() => undefined);
 }
 

@@ -16,24 +16,24 @@ import { TimedOutError } from "./within-time.ts";
 const STREAM_NOT_FOUND = 10059;
 const NAME_IN_USE = 10058;
 const MAX_BYTES_REQUIRED = 10113;
-/** Since 2.11: an earlier write of the same key still waits for its quorum. */
+/** Since NATS 2.11: an earlier write of the same key is still waiting for a quorum. */
 const WRITE_PENDING = 10164;
 const WRONG_LAST_SEQUENCE: readonly number[] = [10071, WRITE_PENDING];
-/** "sequence not found", and "no message found" as the reason of a failed deletion. */
+/** JetStream's error codes for deleting a message that does not exist. */
 const NOT_REMOVED: readonly number[] = [10043, 10057];
 
 export interface BucketConfig {
   readonly bucket: string;
-  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
+  /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: number;
   /** The number of values kept per key. */
   readonly history: number;
-  /** Used only when the account requires a limit. */
+  /** The bucket's size limit, used only if the NATS account requires one. */
   readonly maxBytes: number;
   readonly more?: Partial<StreamConfig>;
 }
 
-/** The stream's name, by the convention of NATS clients. */
+/** Returns the name of a bucket's stream, by the convention of NATS clients. */
 export function bucketStreamName(bucket: string): string {
   return `KV_${bucket}`;
 }

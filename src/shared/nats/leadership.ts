@@ -13,7 +13,7 @@ export interface Leadership {
   close(): Promise<void>;
 }
 
-/** One value in a quorum store, with a revision that grows with each write. */
+/** Stores one value in a replicated store, with a revision that grows with each write. */
 export interface LeaseCell {
   /** Reads the lease; `undefined` if never written. @throws LaterFormatError, or Error if the store does not respond */
   read(): Promise<{ readonly revision: number; readonly value: string } | undefined>;
@@ -24,7 +24,7 @@ export interface LeaseCell {
    * @throws Error when the outcome is unknown
    */
   write(value: string, previous: number): Promise<number | undefined>;
-  /** Whether the store has not responded yet or failed to last time, so that it may be partitioned from its majority. */
+  /** Whether the store may have lost its quorum: it has not responded yet, or did not respond to the last request. */
   lacksQuorum?(): boolean;
   close(): Promise<void>;
 }

@@ -10,7 +10,7 @@ import { serversToDial } from "./nats-settings.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { withinTime } from "./within-time.ts";
 
-/** The request timeout, well below a third of any sensible lease, so a slow response costs only one renewal. */
+/** The request timeout. It is far below a third of any sensible lease, so a slow response costs only one renewal. */
 const ANSWER_WITHIN_MS = 1_500;
 
 /** The bucket's size limit, for accounts that require a limit. The bucket holds one short value. */
@@ -140,7 +140,7 @@ export async function ensureLeaseBucket(
   manager: JetStreamManager,
   { bucket, replicas, clock }: Pick<LeaseCellOptions, "bucket" | "replicas" | "clock">,
 ): Promise<void> {
-  // Revisions serve as leader terms. Start them at the Unix time, so that a recreated bucket has higher terms.
+  // Revisions serve as leader terms. They start at the Unix time, so that a recreated bucket has higher terms.
   const isTooOld = /^2\.\d\./.test(connection.info?.version ?? "");
   const more = isTooOld ? {} : { first_seq: Math.floor(clock.wallMs() / 1_000) };
   await ensureBucket(manager, { bucket, replicas, history: 1, maxBytes: MAX_BYTES, more });

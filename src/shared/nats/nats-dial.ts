@@ -12,7 +12,7 @@ import type { NatsServer, NatsSettings } from "./nats-settings.ts";
 /** A server that is silent for this long is frozen or behind a firewall, and the next one is tried. */
 export const DIAL_TIMEOUT_MS = 3_000;
 
-/** With two unanswered pings allowed, a dead link is noticed within 10 to 15 s. NATS' default is 2 minutes. */
+/** The ping interval. Two missed pings reveal a dead link within 10 to 15 s; NATS' default interval is 2 minutes. */
 export const PING_INTERVAL_MS = 5_000;
 
 const MAX_PINGS_UNANSWERED = 2;
@@ -22,7 +22,7 @@ export interface NatsDialOptions extends NatsSettings {
   readonly name: string;
   /** Prefix of the subjects for replies; the server must permit them. */
   readonly inboxPrefix: string;
-  /** Enforces TLS whatever the URLs say. Read anew at each connect. */
+  /** If set, TLS is required regardless of the URLs. The certificates are read again for each connection. */
   readonly certificates?: ClientCertificates | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -31,9 +31,8 @@ export interface NatsDialOptions extends NatsSettings {
 }
 
 /**
- * Opens a connection to one server, with automatic reconnects disabled. When the `nats` client reconnects, it drops
- * messages published meanwhile, stops after two equal authentication errors, and keeps using the original certificates
- * and secrets.
+ * Opens a connection to one server. Automatic reconnects are disabled, because the `nats` client drops messages while
+ * reconnecting, gives up after two equal authentication errors, and keeps using the original certificates and secrets.
  */
 export async function dialNats(
   server: NatsServer,
@@ -44,8 +43,8 @@ export async function dialNats(
   const { certificates, clock, random } = options;
   const greeting = { clock, random, tls: () => tlsOptions(server, certificates) };
   const { address, hasTls, isTlsFirst } = await findServer(server, timeout, greeting);
-  // Given TLS options, the client rejects a server without TLS, so that an attacker cannot strip configured TLS.
-  // Otherwise TLS is used if the server offers it, which is the client's default.
+  // If TLS is configured, a server without TLS is rejected, so that an attacker cannot strip TLS. Otherwise TLS is used
+  // if the server offers it, which is the NATS client's default.
   const usesTls = certificates !== undefined || server.isTls || hasTls;
   const tls: object = { ...(usesTls && greeting.tls()), handshakeFirst: isTlsFirst };
   return await connect({

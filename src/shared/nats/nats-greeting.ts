@@ -36,11 +36,9 @@ export interface GreetingOptions {
 }
 
 /**
- * Finds an address of the host at which a NATS server sends its INFO line. The client of `nats` is not used
- * for this: it never closes a socket whose server accepts and then stays silent, so each attempt at a
- * frozen server would leak a file descriptor. It also ignores /etc/hosts.
- *
- * @param timeoutMs for the look-up of the name, and again for each address
+ * Finds an address of the host at which a NATS server sends its INFO line. The `nats` library is not used for this: it
+ * ignores /etc/hosts, and it leaks the socket if a server accepts the connection and then stays silent.
+ * @param timeoutMs the timeout for resolving the name, and again for each address
  * @throws the failure of the last address
  */
 export async function findServer(

@@ -70,7 +70,7 @@ export class NatsLink {
   /** Connects in the background, as soon as a server is up. */
   start(): void {
     this.#keep().catch((error: unknown) => {
-      // The loop should never reject; if it did, the bus would stay disconnected without a report.
+      // The loop should never reject. If it does, report the error, because the bus will stay disconnected.
       this.#options.events.problem(explainNatsError("", error));
     });
   }
@@ -98,7 +98,7 @@ export class NatsLink {
     }
   }
 
-  /** @returns `isOver`, which resolves when a new connection is needed; `undefined` after a failure */
+  /** Connects once. @returns `undefined` on failure; else `isOver`, which resolves when a new connection is needed */
   async #attempt(): Promise<{ readonly isOver: Promise<void> } | undefined> {
     const { dial, events } = this.#options;
     const servers = this.#servers();
@@ -139,7 +139,8 @@ export class NatsLink {
       const onStatus = (status: Status): void => {
         if (this.#current !== connection) return;
         if (status.type === DebugEvents.StaleConnection) {
-          // Do not wait for `closed`: the NATS client first flushes its writes, which a dead link may never accept.
+          // Does not wait for `closed`, because the NATS client first flushes its writes, which may hang on a dead
+          // link.
           lose(new TimedOutError("it answers no pings: is it overloaded or frozen?"));
         } else if (status.type === Events.LDM) {
           const message = `NATS server ${server.url} is shutting down: moving to another one`;

@@ -23,7 +23,7 @@ test.each([
   expect(problem.message).toMatch(/^NATS server nats:\/\/bus:4222: /);
 });
 
-test("a TLS alert from a NATS server is explained by its name", () => {
+test("the explanation of a TLS alert from a NATS server names the alert", () => {
   const message =
     "40:error:0A000412:SSL routines:ssl3_read_bytes:ssl/tls alert handshake failure:x";
   const error = Object.assign(new Error(message), { code: "ERR_SSL_X" });
@@ -39,7 +39,7 @@ test("a NATS client error is explained by its underlying cause", () => {
   );
 });
 
-test("the suggested permission fix covers all subjects of the cluster", () => {
+test("the advice for a NATS permission error allows all subjects of the cluster", () => {
   expect(permissionFix("publish", "weir.prod.v1.0.delta.abc")).toContain(
     `permissions { publish: { allow: ["weir.prod.>"] } }`,
   );

@@ -46,10 +46,10 @@ const MEANINGS: Readonly<Record<string, readonly [BusProblemKind, string]>> = {
   [ErrorCode.Timeout]: ["unreachable", "it does not answer in time: is it overloaded or frozen?"],
 };
 
-/** TLS alerts and OpenSSL errors without an explanation of their own above. */
+/** Matches the TLS alerts and OpenSSL errors that have no specific explanation in the table above. */
 const TLS_CODE = /^(ERR_SSL|ERR_TLS|ERR_OSSL|CERT_|UNABLE_TO|EPROTO|TLS$)/;
 
-/** Explains an error of the server at `url`; `undefined` is a connection that ended without an error. */
+/** Explains an error from the NATS server at `url`. An `undefined` error means that the connection just ended. */
 export function explainNatsError(url: string, error: unknown): BusProblem {
   const [kind, why] = meaningOf(error);
   return { kind, message: `NATS server ${url}: ${why}` };

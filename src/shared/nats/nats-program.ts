@@ -11,14 +11,14 @@ const VERSION_TIMEOUT_MS = 20_000;
 /** Debian installs nats-server here, which is not in every user's PATH. */
 const SYSTEM_FOLDER = "/usr/sbin";
 
-/** 2.9 cannot sync each write to disk, and after a crash its server may never catch up with the others. */
+/** NATS 2.9 cannot sync each write to disk, and after a crash a 2.9 server may never catch up with the others. */
 const OLDEST_RELEASE = "2.10.0";
 
 /**
- * Finds nats-server: beside Node as in Weir's packages, or on `searchPath`.
- * @param given the file that a setting names
- * @param isNewCluster rejects versions with known defects, which an existing cluster may keep using
- * @returns its absolute path
+ * Finds nats-server next to the Node binary, as in Weir's packages, or on `searchPath`.
+ * @param given the path from the settings, if any
+ * @param isNewCluster whether to reject versions with known defects, which an existing cluster may keep using
+ * @returns the program's absolute path
  * @throws MeshError INVALID_ARGUMENT
  */
 export async function findNatsProgram(

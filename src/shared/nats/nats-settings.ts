@@ -39,10 +39,7 @@ export interface NatsServer {
   readonly token: string | undefined;
 }
 
-/**
- * Parses the server URLs. @throws MeshError INVALID_ARGUMENT, for example for two kinds of credentials; never quotes a
- * secret
- */
+/** Allows at most one kind of credentials. @throws MeshError INVALID_ARGUMENT, which never quotes a URL's secret */
 export function parseServers(settings: NatsSettings): readonly NatsServer[] {
   const { servers, credsFile, nkeyFile, user, passwordFile, tokenFile } = settings;
   if (servers.length === 0) throw invalid("no NATS server is named: give at least one URL");
@@ -75,7 +72,7 @@ export function serversToDial(
 
 function parseServer(text: string): NatsServer {
   const url = URL.parse(text.includes("://") ? text : `nats://${text}`);
-  // A malformed URL cannot be redacted, so it is quoted only when it cannot contain a secret.
+  // A malformed URL cannot be redacted, so the error quotes it only if it has no `@` and thus no credentials.
   const shown = text.includes("@") ? "the URL of a NATS server" : `"${text}"`;
   if (url === null || url.hostname === "") {
     throw invalid(`${shown} is not an address: write nats://HOST:PORT or tls://HOST:PORT`);

@@ -15,7 +15,7 @@ export class QuorumWatch {
     this.#isDenied = true;
   }
 
-  /** Awaits a request and records its outcome. @param isToStream if true, "no responders" means no leader */
+  /** Awaits a request and records its outcome. @param isToStream whether "no responders" means a stream without leader */
   async follow<T>(request: Promise<T>, isToStream: boolean): Promise<T> {
     try {
       const response = await request;

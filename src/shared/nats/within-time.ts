@@ -6,9 +6,8 @@ export class TimedOutError extends Error {
 }
 
 /**
- * Settles with `work`, or rejects after `limitMs`. Promises of the client of `nats` may never settle once
- * the connection is closed.
- *
+ * Settles like `work`, or rejects after `limitMs`. Promises of the `nats` client may never settle once the connection
+ * is closed.
  * @throws TimedOutError
  */
 export function withinTime<T>(

@@ -6,7 +6,7 @@ export function errorText(error: unknown): string {
   return code === "" ? message : `${message} (${code})`;
 }
 
-/** The code is `""` if the error has none. */
+/** Returns an error's code and message. The code is `""` if the error has none. */
 export function errorParts(error: unknown): { readonly code: string; readonly message: string } {
   if (!(error instanceof Error)) return { code: "", message: String(error) };
   const code = "code" in error && typeof error.code === "string" ? error.code : "";

@@ -80,7 +80,7 @@ test("hanging lookups do not delay cached names, and at most two lookups run at 
   expect(await Promise.all(gone)).toEqual(["gone", "gone", "gone"]);
 });
 
-test("a name whose last lookup failed is queued behind other names", async () => {
+test("a host name whose last lookup failed is resolved after other waiting names", async () => {
   const failing = lookup.addresses("x").catch(() => "gone");
   await settled();
   about("x").fail("EAI_AGAIN");
@@ -120,7 +120,7 @@ test.each([
   },
 );
 
-test("lookup() supports both callback forms of net.connect: one address and all addresses", async () => {
+test("the host lookup can return one address or all addresses to net.connect", async () => {
   await known("a");
   const answers: unknown[] = [];
   lookup.lookup("a", { all: true }, (...answer) => void answers.push(answer));

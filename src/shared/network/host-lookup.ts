@@ -9,7 +9,7 @@ const FRESH_MS = 5_000;
 /** How often a host name with open connections is resolved again, to detect an address change. */
 export const HOST_RECHECK_MS = 10_000;
 
-/** How long a cached address is used while lookups fail. Later, it may belong to another machine. */
+/** How long a cached address is used while lookups fail. After that, the address may belong to another machine. */
 const MAX_STALE_MS = 60_000;
 
 /**
@@ -18,7 +18,7 @@ const MAX_STALE_MS = 60_000;
  */
 const MAX_AT_ONCE = 2;
 
-/** The size of the name cache: more than the instances on one machine use. The oldest entry is evicted first. */
+/** The size of the name cache, which exceeds what one machine needs. The oldest entry is evicted first. */
 const MAX_NAMES = 10_000;
 
 interface Name {
@@ -156,12 +156,12 @@ export function hasHostAddressChanged(host: string, sockets: Iterable<Socket>): 
   return false;
 }
 
-/** A link-local address may end in `%eth0`. */
+/** Removes the zone, such as `%eth0`, from a link-local address. */
 function withoutZone(address: string): string {
   return address.replace(/%.*/, "");
 }
 
-/** `sharedLookup` as a NameResolver, for callers that choose among a host's addresses themselves. */
+/** The process-wide host lookup as a NameResolver, for callers that choose among a host's addresses themselves. */
 export const systemNameResolver: NameResolver = {
   async addresses(host) {
     return (await sharedLookup.addresses(host)).map(({ address }) => address);

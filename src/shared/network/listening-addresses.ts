@@ -18,7 +18,7 @@ async function listenersIn(path: string, port: number): Promise<string[]> {
   try {
     for await (const line of createInterface({ input })) {
       const [, hex = "", portHex = "", state] = /: (\w+):(\w+) \S+ (\w\w) /.exec(line) ?? [];
-      // The table lists listeners first, so stop before the long list of connections.
+      // The kernel's table lists listening sockets first, so stop before the long list of connections.
       if (state !== undefined && state !== LISTEN_STATE) break;
       if (Number.parseInt(portHex, 16) === port) addresses.push(addressOf(hex));
     }

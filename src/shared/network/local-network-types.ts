@@ -14,6 +14,6 @@ export interface LocalNetwork {
   firstAddress?(): string | undefined;
   /** The IP addresses on which programs listen at a TCP port. Empty or missing where that is unknown. */
   listeningAt?(port: number): Promise<readonly string[]>;
-  /** Sends nothing to `destination`, a `host:port`. @throws Error when the host has no address or no route */
+  /** Finds the route to a `host:port`, without sending anything. @throws Error if the host has no address or no route */
   routeTo(destination: string): Promise<NetworkRoute>;
 }

@@ -1,6 +1,7 @@
 /**
- * A `Connection` option by which an instance's agent reports that it could not connect to the instance, so that any
- * request may be retried elsewhere. It is hop-by-hop, so it always refers to this connection. Source: RFC 9110, 7.6.1.
+ * A `Connection` header option. An instance's agent sends it if it could not connect to the instance, so that the
+ * request may be retried elsewhere. The header is hop-by-hop, so it always refers to this connection. Source: RFC 9110,
+ * 7.6.1.
  */
 export const NOT_SENT_OPTION = "x-weir-not-sent";
 

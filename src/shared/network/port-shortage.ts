@@ -11,7 +11,7 @@ function lacksPort(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.some(lacksPort);
   if (!(error instanceof Error)) return false;
   const { code, syscall, address = "", port, cause }: Partial<SocketError> = error;
-  // With a source address, `bind` chooses the local port, so the shortage shows there.
+  // With a source address, `bind` chooses the local port, so a port shortage makes `bind` fail.
   if (code === "EADDRINUSE") return syscall === "connect" || (syscall === "bind" && !port);
   if (code !== "EADDRNOTAVAIL" || syscall !== "connect") return lacksPort(cause);
   // EADDRNOTAVAIL can also mean that the machine has no suitable IPv6 source address.

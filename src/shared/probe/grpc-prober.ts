@@ -18,8 +18,8 @@ const FRAME_HEADER_BYTES = 5;
 const MAX_ANSWER_BYTES = 4_096;
 
 /**
- * Calls `grpc.health.v1.Health/Check` over plaintext, on a dedicated HTTP/2 session. Avoids grpc-js, whose client leaks
- * its socket if closed while connecting, so that each probe of a frozen server would leak one.
+ * Calls `grpc.health.v1.Health/Check` over plaintext, on its own HTTP/2 session. It does not use grpc-js, whose client
+ * leaks its socket if closed while connecting, as in each probe of a hung server.
  */
 export const grpcProber: Prober<GrpcProbeTarget> = {
   probe(target, timeoutMs, signal) {

@@ -52,7 +52,7 @@ export function settleProbe(
   });
 }
 
-/** True when the connection was refused; for a name with several addresses, by all of them. */
+/** Whether the connection was refused. For a host name with several addresses, all must have refused. */
 function wasRefused(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.every(wasRefused);
   if (!(error instanceof Error)) return false;

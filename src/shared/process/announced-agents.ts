@@ -15,7 +15,7 @@ const MAX_AGENTS = 100;
 
 const LOOPBACK_OF_ALL: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
-/** Publishes an agent's admin address (`host:port`) on this machine; Linux only. @returns a function that withdraws it */
+/** Publishes an agent's admin `host:port` on this machine (Linux only). @returns a function that withdraws it */
 export function announceAgent(admin: string): () => void {
   if (process.platform !== "linux") return () => undefined;
   const { host, port } = splitHostPort(admin);
@@ -29,7 +29,7 @@ export function announceAgent(admin: string): () => void {
   return () => void server.close();
 }
 
-/** Any process can announce an address, so only local addresses count. @param isOwn whether an IP is local */
+/** Lists the announced admin addresses for which `isOwn` is true, because any process can announce any address. */
 export async function announcedAgents(isOwn: (ip: string) => boolean): Promise<string[]> {
   const table = await readFile("/proc/net/unix", "latin1").catch(() => "");
   const addresses = Array.from(table.matchAll(ANNOUNCEMENT), ([, address = ""]) => address);

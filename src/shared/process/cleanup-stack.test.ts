@@ -22,7 +22,7 @@ test("a failed start reports its own cause, even if a cleanup fails", async () =
   await expect(started).rejects.toThrow("port in use");
 });
 
-test("an interrupted start does not wait for a slow step, and closes what it has opened", async () => {
+test("an interrupted startup closes what it has opened, without waiting for a slow step", async () => {
   const [stop, closed] = [new AbortController(), [] as string[]];
   const started = startWithCleanup(stop.signal, async (cleanup) => {
     cleanup.defer(() => closed.push("port"));

@@ -68,7 +68,7 @@ export class CleanupStack {
   }
 }
 
-/** Starts a program with a new stack. If the start fails or is interrupted, the stack is closed before the error is rethrown. */
+/** Starts a program with a new cleanup stack. If the start fails or is interrupted, runs the cleanups and rethrows. */
 export async function startWithCleanup<Running>(
   signal: AbortSignal | undefined,
   start: (cleanup: CleanupStack) => Promise<Running>,

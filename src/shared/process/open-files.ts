@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Log } from "../log/log.ts";
 
-/** The share of the descriptor limit kept free. Accepting stops first, so that outgoing connections still work. */
+/** The share of the descriptor limit kept free. Accepting stops earlier than dialling, so outgoing calls still work. */
 const RESERVE = { accepted: 1 / 8, dialled: 1 / 16 } as const;
 
 /** The number of reserved file descriptors grows with the descriptor limit only up to this limit. */
@@ -51,7 +51,7 @@ export function closeIfInReserve(
   return true;
 }
 
-/** @param code an error's code. @returns an explanation if the code means that no file descriptor was left */
+/** Returns an explanation if the error code means that no file descriptor was left. */
 export function explainFileShortage(code: string): string | undefined {
   if (code === "ENFILE") return "this machine has too many open files";
   return code === "EMFILE" ? SHORTAGE : undefined;

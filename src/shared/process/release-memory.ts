@@ -38,8 +38,8 @@ export function keepHeapSmall(): void {
 }
 
 /**
- * Limits a proxy's heap, which a burst of short connections would grow by 150 MB. Adjusts the growth factor after each
- * collection, because V8 reads `--max-semi-space-size` only at startup.
+ * Limits a proxy's heap, which a burst of short connections would otherwise grow by 150 MB. V8 reads
+ * `--max-semi-space-size` only at startup, so the growth factor is adjusted after each collection instead.
  */
 export function limitHeapGrowth(admission: ProgramAdmission): void {
   let flags = "";

@@ -17,7 +17,7 @@ export function journalText(level: Level, text: string): string {
   return text.replace(/[^\n]+/g, `<${PRIORITIES[level]}>$&`);
 }
 
-/** @param open creates a synchronous log that passes its output through `prefixed` */
+/** Adds journal priorities to a log. @param open creates a synchronous log that passes its output through `prefixed` */
 export function journalLog(open: (prefixed: (text: string) => string) => Log): Log {
   let current: Level = "info";
   const log = open((text) => journalText(current, text));

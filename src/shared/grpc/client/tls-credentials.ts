@@ -17,9 +17,9 @@ export class TlsCredentials extends ChannelCredentials {
   readonly #serverName: string | undefined;
 
   /**
-   * @param certificate called for each connection, because a channel outlives its certificates.
-   * @param serverName the name in the server's certificate, if it differs from the address.
-   * @param isChecked false only if the caller verifies the response by a pin or a signature.
+   * @param certificate called for each connection, because a channel outlives its certificates
+   * @param serverName the name in the server's certificate, if it differs from the address
+   * @param isChecked whether to verify the certificate; false only if the caller checks a pin or signature instead
    */
   constructor(
     certificate: () => ClientCertificate,
@@ -32,7 +32,7 @@ export class TlsCredentials extends ChannelCredentials {
     this.#isChecked = isChecked;
   }
 
-  /** Returns the TLS context, cached until the certificates change, since parsing a CA bundle takes milliseconds. */
+  /** Returns the TLS context. It is cached until the certificates change, as parsing a CA bundle takes milliseconds. */
   #context(): SecureContext {
     const of = this.#certificate();
     if (this.#made?.of !== of)

@@ -25,7 +25,7 @@ const PROBES = "/grpc.health.v1.Health/";
 const ENROLMENT =
   /^\/weir\.v1\.(IdentityService\/(GetRoots|Join|RenewCertificates)|PeerService\/CheckPeer)$/;
 
-/** Each call's grant, keyed by the call's metadata. Empty on a port without client certificates and tokens. */
+/** The authentication state of each call, by its metadata. Empty on a port without client certificates and tokens. */
 const grants = new WeakMap<Metadata, RevocableActivity>();
 
 /** Returns the caller's identity, which is `anonymous` on a port without client certificates and tokens. */
@@ -88,7 +88,7 @@ export function authInterceptors(
               grants.set(metadata, grant);
               pass(metadata);
             },
-            // After a revocation, also drop messages that were sent earlier.
+            // After a revocation, also drops messages that the client had already sent.
             onReceiveMessage(message, pass) {
               if (grant?.isRevoked !== true) pass(message);
             },
@@ -110,7 +110,7 @@ function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefi
   return http2StreamOf({ call })?.session;
 }
 
-/** Looks up a call's peer. Certificates are slow to read, so they are cached per connection, or unread with tokens. */
+/** Finds a call's peer. Certificates are slow to read, so they are cached per connection, or skipped if tokens apply. */
 function peersOfCalls(security: ListenerSecurity) {
   const peers = new WeakMap<Http2Session, { readonly peer: Peer; readonly staleAtMs: number }>();
   return (call: ServerInterceptingCallInterface): Omit<Peer, "address"> => {
@@ -121,7 +121,7 @@ function peersOfCalls(security: ListenerSecurity) {
     }
     const known = peers.get(session) ?? withStaleTime(peerOf(session.socket, security));
     peers.set(session, known);
-    // Close gracefully, so that open calls finish and the client reconnects before its certificate expires.
+    // Closes the connection gracefully before the client's certificate expires, so that the client reconnects.
     if (known.staleAtMs < Date.now()) session.close();
     return known.peer;
   };

@@ -9,7 +9,7 @@ function aCall() {
   return base;
 }
 
-test("streams that write the same large message share its framed copy", () => {
+test("gRPC streams that send the same large message share one encoded copy", () => {
   const message = Buffer.alloc(5_000, 7);
   const framed = aCall().serializeMessage(message);
   expect(framed).toEqual(Buffer.concat([Buffer.from([0, 0, 0, 0x13, 0x88]), message]));

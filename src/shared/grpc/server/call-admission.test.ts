@@ -17,7 +17,7 @@ function aBusyServer() {
   };
 }
 
-test("renewals and streams bypass the admission queue while other calls wait", async () => {
+test("lease renewals and streams bypass the admission queue", async () => {
   const { handlers, service } = aBusyServer();
   const counts = () => Object.values(handlers).map(({ mock }) => mock.calls.length);
   for (const call of Object.values(service)) call({ cancelled: false });

@@ -6,7 +6,7 @@ import type { CountFinishedCall } from "./finished-calls.ts";
 import { SuspendedConnections } from "./suspended-connections.ts";
 import { http2StreamOf } from "./unread-answers.ts";
 
-/** Calls that bypass the queue. Delays would expire leases and certificates, or hide overload from operators and peers. */
+/** Calls that bypass the queue. Delaying them would let leases and certificates expire, or hide the overload. */
 const URGENT = /^\/grpc\.health\.|\/(Renew|RenewCertificates|CheckPeer|GetStatus)$/;
 
 const OVERLOADED = new MeshError(

@@ -99,7 +99,7 @@ test("a small number of connections is admitted immediately", () => {
   expect(turns).toEqual([]);
 });
 
-test("a burst of connections is admitted in batches per turn, newest first", () => {
+test("a burst of connections is admitted in batches, newest first", () => {
   come(3 * MAX_ADMITTED_PER_TURN);
   expect(opened).toHaveLength(MAX_ADMITTED_PER_TURN);
   turn();
@@ -136,13 +136,13 @@ test("a connection that breaks while queued is skipped, and its error is ignored
   expect(opened).toHaveLength(MAX_ADMITTED_PER_TURN + 1);
 });
 
-test("a full queue drops its oldest connection", () => {
+test("a full connection queue drops its oldest connection", () => {
   come(MAX_ADMITTED_PER_TURN + MAX_QUEUED_CONNECTIONS + 1);
   expect(gate.waitingCount).toBe(MAX_QUEUED_CONNECTIONS);
   expect(cutOff()).toEqual([MAX_ADMITTED_PER_TURN]);
 });
 
-test("a closed gate closes waiting and new connections", () => {
+test("after the connection gate is closed, it closes queued and new connections", () => {
   come(MAX_ADMITTED_PER_TURN + 1);
   gate.close();
   come(1);
@@ -163,7 +163,7 @@ test("while too many handshakes are pending, a few connections are admitted afte
   expect(opened).toHaveLength(MAX_PENDING_HANDSHAKES + 40);
 });
 
-test("a silent connection holds its handshake slot only for a limited time", () => {
+test("a silent connection counts as a pending handshake only for a limited time", () => {
   come(MAX_PENDING_HANDSHAKES);
   while (turns.length > 0) turn();
   nowMs = HANDSHAKE_SLOT_MS - 1;
@@ -175,7 +175,7 @@ test("a silent connection holds its handshake slot only for a limited time", () 
   expect(opened).toHaveLength(MAX_PENDING_HANDSHAKES + 40);
 });
 
-test("broken connections are cleaned up in batches per turn, in order, before new ones are admitted", () => {
+test("broken connections are cleaned up in batches before new connections are admitted", () => {
   const count = MAX_CLEANUPS_PER_TURN + 1;
   for (let i = 0; i < count; i++) {
     come(1);
@@ -194,7 +194,7 @@ test("broken connections are cleaned up in batches per turn, in order, before ne
   expect(turns).toEqual([]);
 });
 
-test("a locally closed connection is destroyed immediately, even while it awaits cleanup", () => {
+test("a connection that the server closes is destroyed immediately, without waiting for batched cleanup", () => {
   come(2);
   turn();
   sockets[0]?.destroy();

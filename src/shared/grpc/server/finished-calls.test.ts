@@ -4,7 +4,7 @@ import { FinishedCalls } from "./finished-calls.ts";
 
 const REGISTER = "/weir.v1.RegistryService/Register";
 
-test("calls are counted by method and status, without zero counts", () => {
+test("finished calls are counted by method and status, and zero counts are not listed", () => {
   const finished = new FinishedCalls();
   const registered = finished.of(REGISTER);
   finished.of("/weir.v1.RegistryService/Renew");

@@ -3,22 +3,22 @@ import { status as Code } from "@grpc/grpc-js";
 export interface FinishedCallCount {
   /** The full method name, such as `weir.v1.RegistryService/Register`. */
   readonly method: string;
-  /** `OK`, `INVALID_ARGUMENT`... */
+  /** The name of the gRPC status, such as `OK` or `INVALID_ARGUMENT`. */
   readonly code: string;
   readonly count: number;
 }
 
-/** Counts a finished call of one method. Made once per method, so that a call costs one addition. */
+/** Counts one finished call. The function is created once per method, so that counting costs one addition. */
 export type CountFinishedCall = (code: Code) => void;
 
 /** gRPC's statuses are the numbers 0 to 16. Source: google/rpc/code.proto. */
 const CODE_COUNT = 17;
 
-/** Only served methods are counted, so requests for arbitrary paths cannot add rows. */
+/** Counts finished calls by method and status. Only served methods count, so arbitrary paths cannot add rows. */
 export class FinishedCalls {
   readonly #methods = new Map<string, Float64Array>();
 
-  /** @param path as on the wire, `/weir.v1.RegistryService/Register` */
+  /** Returns the counter of a method. @param path the request path, such as `/weir.v1.RegistryService/Register` */
   of(path: string): CountFinishedCall {
     const method = path.slice(1);
     const counts = this.#methods.get(method) ?? new Float64Array(CODE_COUNT);

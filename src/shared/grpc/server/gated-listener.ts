@@ -44,7 +44,7 @@ export async function listenGated(
       listeners.push(listener);
       ({ port } = splitHostPort(listener.bound));
     } catch (error) {
-      // A name may have an IPv6 address on a machine without IPv6.
+      // Tries the other addresses, because a host name may have an IPv6 address on a machine without IPv6.
       failure ??= error;
     }
   }

@@ -105,7 +105,7 @@ test.each([
   { what: "that reads slowly", reads: 1, isReset: false },
   { what: "that has read everything", reads: 100, isReset: false },
 ])(
-  "whether the server resets the stream of a client $what: $isReset",
+  "the server resets the stream of a client $what: $isReset",
   async ({ reads, isReset }) => {
     const call = serve(0, (stream) => {
       for (let i = 0; i < 20; i++) stream.write("answer");

@@ -42,7 +42,7 @@ export interface CallContext {
   readonly principal: Principal;
   /** Aborts when the caller cancels, its deadline passes or its connection breaks. */
   readonly signal: AbortSignal;
-  /** Call while the stream is open. After the stream ends, the result shows how the peer ended it. */
+  /** Returns an object that shows how the peer ended the stream, once it has ended. Call it while the stream is open. */
   peerEnd(): PeerEnd;
   /** Makes the caller open a new connection for its next calls. Open calls continue. */
   goAway(): void;
@@ -195,7 +195,7 @@ type StreamingCall<Request, Response> =
   | ServerDuplexStream<Request, Response>
   | ServerWritableStream<Request, Response>;
 
-/** The key under which a call stores its stream. Calls can then share event listeners, saving five closures each. */
+/** The key under which a call stores its stream, so that all calls can share event listeners instead of closures. */
 const STREAM = Symbol("stream");
 
 interface CallWithStream {
@@ -211,8 +211,8 @@ function onDrain(this: CallWithStream): void {
 }
 
 /**
- * Defers the half-close, because a broken stream also emits `end`, one tick before grpc-js reports the break. Treating
- * that as a clean exit would mark a drain SAFE while a disconnected agent still sends requests.
+ * Delays reporting a half-close, because a broken stream also emits `end`, one tick before grpc-js reports the break.
+ * Treating that as a clean exit would mark a drain SAFE while a disconnected agent still sends requests.
  */
 function onEnd(this: CallWithStream): void {
   setImmediate(() => this[STREAM].halfClosed());

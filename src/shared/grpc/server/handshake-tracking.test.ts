@@ -48,7 +48,7 @@ function serve(method: "attach" | "register", call: FakeCall): void {
 
 const isPending = (peer: string) => handshakes.has(new FakeCall(peer));
 
-test("a stream's handshake finishes with its second message", () => {
+test("a connection's handshake counts as finished after the second message of a stream", () => {
   const call = new FakeCall(FIRST);
   serve("attach", call);
   call.emit("data", "hello");

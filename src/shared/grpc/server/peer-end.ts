@@ -6,7 +6,7 @@ export interface PeerEnd {
   readonly isDeliberate: boolean;
 }
 
-/** Whether the peer closed each connection. Shared by its streams, to limit the listeners on the socket. */
+/** Whether the peer has closed each connection. A connection's streams share the entry, to limit socket listeners. */
 const connections = new WeakMap<Http2Session, { isClosedByPeer: boolean }>();
 
 export function peerEndOf(call: object): PeerEnd {

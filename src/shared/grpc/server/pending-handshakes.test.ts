@@ -21,7 +21,7 @@ test("a pending handshake expires on time even if a newer connection reuses anot
   expect([has(0), has(1)]).toEqual([true, false]);
 });
 
-test("an already closed connection takes no handshake slot", () => {
+test("an already closed connection does not count as a pending handshake", () => {
   const handshakes = new PendingHandshakes(() => 0);
   for (let i = 0; i < MAX_PENDING_HANDSHAKES; i++) handshakes.started({ remotePort: i } as Socket);
   expect(handshakes.isFull).toBe(false);

@@ -7,8 +7,8 @@ import type {
 import type { CountFinishedCall, FinishedCalls } from "./finished-calls.ts";
 
 /**
- * The limit on concurrent handshakes. Clients behind a slow machine or network respond in bursts. The event loop
- * handles a whole burst in one turn, at half a millisecond per handshake.
+ * The limit on concurrent handshakes. Clients behind a slow network respond in bursts, and the event loop handles a
+ * whole burst in one turn, at half a millisecond per handshake.
  */
 export const MAX_PENDING_HANDSHAKES = 256;
 
@@ -44,7 +44,7 @@ export class PendingHandshakes {
     this.#sinceMs.set(peer, this.#nowMs());
   }
 
-  /** Runs for every call, so the empty case is fast. */
+  /** Whether the call's connection has a pending handshake. Fast if there are none, because it runs for every call. */
   has(call: Call): boolean {
     return this.#sinceMs.size > 0 && this.#sinceMs.has(call.getPeer());
   }
@@ -71,7 +71,7 @@ type Handle = (
   finished?: CountFinishedCall,
 ) => void;
 
-/** Wraps handlers to free a connection's handshake slot after its first request, and to count calls by status. */
+/** Wraps handlers to end a connection's pending handshake at its first request, and to count calls by status. */
 export function withHandshakeTracking(
   definition: ServiceDefinition,
   handlers: object,

@@ -9,9 +9,9 @@ export function serverCredentials(certificates: ServerCertificates | undefined):
 }
 
 /**
- * New connections use the current certificate, and open ones keep theirs. Certificate and CA change
- * together, and only to files that passed their checks. grpc-js's own provider replaces them one after
- * the other and refuses all connections while one is unreadable. Source: grpc-js 1.14, server-credentials.ts.
+ * TLS credentials that can be replaced: new connections use the current certificate, and open ones keep theirs. The
+ * certificate and CA change together, and only after validation. grpc-js's own provider replaces them separately, and
+ * refuses all connections while one file is unreadable. Source: grpc-js 1.14, server-credentials.ts.
  */
 class ReplaceableCertificate extends ServerCredentials {
   constructor(certificates: ServerCertificates) {

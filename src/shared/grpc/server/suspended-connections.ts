@@ -4,7 +4,7 @@ import type { AdmissionQueue } from "../../core/admission-queue.ts";
 /** The limit on streams per connection. An agent needs two; benchmarks and simulators open more. */
 export const MAX_CONCURRENT_STREAMS = 1_000;
 
-/** The number of queued calls at which a connection may be suspended. Agents and services never reach it. */
+/** A connection may be suspended at this many queued calls. Normal agents and services never have as many. */
 const MANY_WAITING = 32;
 
 const SUSPEND_ABOVE_MS = 500;
@@ -14,8 +14,8 @@ const MAX_SUSPENDED_MS = 10_000;
 type Backlog = Pick<AdmissionQueue, "backlogMs" | "stats">;
 
 /**
- * Throttles connections that flood a queue. Rejecting a call costs Node almost as much as serving it, so a suspended
- * connection's stream limit is set to 0. Its open streams continue, and new calls wait in the client.
+ * Throttles connections that flood the call queue. Rejecting a call costs Node almost as much as serving it, so the
+ * connection's stream limit is set to 0 instead. Open streams continue, and new calls wait in the client.
  * Source: RFC 9113, 6.5.2.
  */
 export class SuspendedConnections {
@@ -46,7 +46,7 @@ export class SuspendedConnections {
   }
 
   #resumeSome(): void {
-    // Wait for two empty checks, because the calls of a resumed connection take a moment to arrive.
+    // Resumes only after the queue was empty twice, because the calls of a resumed connection take a moment to arrive.
     this.#emptyChecks = this.#queue.stats.waiting === 0 ? this.#emptyChecks + 1 : 0;
     for (const [session, sinceMs] of this.#sinceMs) {
       if (this.#emptyChecks < 2 && performance.now() - sinceMs < MAX_SUSPENDED_MS) return;

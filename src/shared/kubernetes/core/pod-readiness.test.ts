@@ -24,7 +24,7 @@ test.each([
   [status(true, true, "Unknown"), "gated", "balancer"],
   [status(true, true, "True"), "ready", "the pod ready"],
 ])(
-  "pod readiness depends on containers, sidecars and gates, but not on the agent: case %#",
+  "a pod's readiness is derived from its containers and readiness gates, ignoring the agent (case %#)",
   (given, state, named) => {
     const pod = { metadata: { name: "p" }, spec, status: given } as RunningPod;
     expect(readinessOfPod(pod)).toEqual({ state, detail: expect.stringContaining(named) });

@@ -8,7 +8,7 @@ import {
   originToken,
 } from "./subjects.ts";
 
-test("subjects contain the reserved shard, and only valid tokens", () => {
+test("a cluster's NATS subjects follow the layout weir.CLUSTER.v1.SHARD.KIND.ORIGIN", () => {
   const subjects = new ClusterSubjects("prod-eu");
   expect(subjects.of("delta", "a@1")).toMatch(/^weir\.prod-eu\.v1\.0\.delta\.[0-9a-v]{13}$/);
   expect(subjects.all("hb")).toBe("weir.prod-eu.v1.0.hb.*");
@@ -39,7 +39,7 @@ test.each(["", ".", "a.", ".a", "a..b", "a b", "a*", "*", "a.>", "a\r\n", "ä", 
 );
 
 test.each(["", "a.", ">", "a.>.b", "a*", "a b.*", "a\n.*"])(
-  "%j is not a valid pattern",
+  "%j is not a valid NATS subject pattern",
   (pattern) => {
     expect(isSubjectPattern(pattern)).toBe(false);
   },
@@ -55,7 +55,7 @@ test.each([
   ["a.>", "a.b", true],
   ["a.>", "a.b.c", true],
   ["a.b.c", "a.b", false],
-])("pattern %s matches subject %s: %s", (pattern, subject, isMatch) => {
+])("whether the NATS pattern %s matches the subject %s: %s", (pattern, subject, isMatch) => {
   expect(isSubjectPattern(pattern)).toBe(true);
   expect(matchesSubject(pattern, subject)).toBe(isMatch);
 });

@@ -3,14 +3,14 @@ import { MeshError } from "../../core/mesh-error.ts";
 import { isName } from "../../core/names.ts";
 
 /**
- * The subjects of replicas: `weir.CLUSTER.v1.SHARD.KIND.ORIGIN`. No unchecked text becomes a token: origins are
- * hashed, and the cluster's name is validated.
+ * The NATS subjects of replicas: `weir.CLUSTER.v1.SHARD.KIND.ORIGIN`. Every part is safe: the origin is hashed, and the
+ * cluster's name is validated.
  */
 
-/** Version of the subject layout; messages have their own. */
+/** The version of the subject layout. Messages have a separate version. */
 const VERSION = "v1";
 
-/** The only shard in use. The token is reserved so that a replica could hold a subset of the records. */
+/** The only shard in use. Subjects include a shard, so that a replica could later hold a subset of the records. */
 export const ONLY_SHARD = "0";
 
 /**
@@ -64,8 +64,8 @@ export function matchesSubject(pattern: string, subject: string): boolean {
 }
 
 /**
- * Hashes any text to a valid token; two different texts collide with a probability of 2^-64. Receivers read
- * the origin from the message, never from the subject.
+ * Hashes a replica's name to a valid subject token; two names collide with a probability of 2^-64. Receivers read the
+ * sender from the message, never from the subject.
  */
 export function originToken(origin: string): string {
   return hash64(origin).toString(32).padStart(13, "0");
@@ -76,7 +76,7 @@ export class ClusterSubjects {
   readonly #prefix: string;
   /** Prefix of reply subjects; inside the cluster's subjects, so that one permission covers everything. */
   readonly inboxPrefix: string;
-  /** Pattern of all subjects that a replica uses, for permissions. */
+  /** The pattern that matches all subjects of this cluster, for NATS permissions. */
   readonly everything: string;
 
   /** @throws MeshError INVALID_ARGUMENT when `cluster` is not a valid name */
@@ -93,7 +93,7 @@ export class ClusterSubjects {
     this.everything = `weir.${cluster}.>`;
   }
 
-  /** The subject that `origin` publishes to, or for `pull` and `call` subscribes to. */
+  /** The subject to which the replica `origin` publishes. For `pull` and `call`, the replica subscribes to it instead. */
   of(kind: SubjectKind, origin: string): string {
     return `${this.#prefix}.${kind}.${originToken(origin)}`;
   }

@@ -24,7 +24,7 @@ test.each([
   },
 );
 
-test("replicas that rebalance simultaneously reach an even load, and move only their surplus clients", () => {
+test("replicas that rebalance at the same time reach an even load without moving extra clients", () => {
   const random = seededRandom(1);
   for (let round = 0; round < 300; round++) {
     const before = Array.from({ length: 2 + (round % 4) }, () => Math.floor(random() ** 2 * 1_000));
@@ -40,7 +40,7 @@ test("replicas that rebalance simultaneously reach an even load, and move only t
   }
 });
 
-test("the number of moved clients does not exceed the limit", () => {
+test("rebalancing moves no more clients than the limit", () => {
   expect(planSurplusMoves(90, takers([0, 0]), 4)).toEqual(["0", "0", "1", "1"]);
 });
 
