@@ -43,9 +43,8 @@ export interface NatsLeaseCell extends LeaseCell {
 }
 
 /**
- * Creates the storage for a leader's lease in a JetStream key-value bucket. Reads and writes go to the stream's leader,
- * so a partitioned server cannot serve them.
- * @throws MeshError INVALID_ARGUMENT for a bad URL
+ * Stores a leader's lease in a JetStream key-value bucket. Reads and writes go to the stream's leader, so a partitioned
+ * server cannot serve them. @throws MeshError INVALID_ARGUMENT for a bad URL
  */
 export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   const { clock, random } = options;

@@ -98,7 +98,7 @@ export class NatsLink {
     }
   }
 
-  /** Connects once. @returns `undefined` on failure; else `isOver`, which resolves when a new connection is needed */
+  /** Connects once. Returns `undefined` on failure. `isOver` resolves when a new connection is needed. */
   async #attempt(): Promise<{ readonly isOver: Promise<void> } | undefined> {
     const { dial, events } = this.#options;
     const servers = this.#servers();
