@@ -112,11 +112,7 @@ export class AcmeSite {
     return this.#save({ ...this.#saved, order: order && { ...order, directory } });
   }
 
-  /**
-   * Records a failed order.
-   * @param count the number of consecutive failures across all gateways
-   * @returns the backoff in ms
-   */
+  /** Records a failed order, and returns the backoff in ms. @param count the consecutive failures on all gateways */
   recordFailure({ kind, problem, retryAfterMs }: AuthorityFailure, count: number): number {
     const waitMs = orderBackoffMs(kind, count, retryAfterMs);
     this.#wait({ kind, count, waitMs }, problem);
