@@ -1,9 +1,9 @@
 /** Several agents in one process, each with its own connections and counts: `balancing-real-agents.ts POLICY COUNT PORT...`. */
 import type { PolicyName } from "../../src/balancing/core/policy.ts";
-import { endpointAt, startProxy } from "../../test/support/proxy/proxy.ts";
+import { endpointAtPort, startProxy } from "../../test/support/proxy/proxy.ts";
 
 const [policy, count, ...ports] = process.argv.slice(2);
-const endpoints = ports.map((port, i) => endpointAt(`e${i}`, Number(port)));
+const endpoints = ports.map((port, i) => endpointAtPort(`e${i}`, Number(port)));
 const settings = { policy: policy as PolicyName, retryAttempts: 0 };
 const agents = Array.from({ length: Number(count) }, () => startProxy(endpoints, { settings }));
 process.send?.((await Promise.all(agents)).map(({ port }) => port));

@@ -1,7 +1,7 @@
 /** Simulates one cell for each message. */
 import { type SimPolicy, simulateBalancing } from "../../test/simulation/balancing/fleet.ts";
 import type { BalancingResults } from "../../test/simulation/balancing/latencies.ts";
-import { SCENARIOS } from "../../test/simulation/balancing/scenarios.ts";
+import { BALANCING_SCENARIOS } from "../../test/simulation/balancing/scenarios.ts";
 
 export interface CellOrder {
   readonly scenario: string;
@@ -15,7 +15,7 @@ export type CellAnswer = BalancingResults;
 const MEASURED_MS = 12_000;
 
 process.on("message", ({ scenario, policy, loadPercent, seed }: CellOrder) => {
-  const described = SCENARIOS[scenario];
+  const described = BALANCING_SCENARIOS[scenario];
   if (described === undefined) throw new Error(`no scenario ${scenario}`);
   const { measuredMs = MEASURED_MS } = described;
   const common = { scenario: described, policy, seed, measuredMs };

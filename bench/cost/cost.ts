@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { earlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
-import { builtProgram } from "../../test/support/programs/built-program.ts";
+import { buildEarlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { round } from "../median.ts";
 import { type Backend, startBackends } from "../proxy/backends.ts";
 import type { Figures } from "../proxy/rounds.ts";
@@ -76,8 +76,8 @@ export async function cost(options: CostOptions): Promise<BenchResult> {
 
 async function compare(stage: Stage): Promise<BenchResult> {
   const { directory, path, say, beside = RELEASE } = stage;
-  const program = builtProgram();
-  const release = earlierRelease({ directory, note: say }, beside, undefined).main;
+  const program = ensureProgramBundle();
+  const release = buildEarlierRelease({ directory, note: say }, beside, undefined).main;
   const own = await measure(stage, "weir", (launch) => path.weir(program, launch));
   const baselines = {
     release: await measure(stage, "release", (launch) => path.weir(release, launch)),

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { freePort } from "../../test/support/harness/free-port.ts";
 import { type KeyPairFiles, TestCa } from "../../test/support/identity/certificates.ts";
 import { aKeyServer, aSigningKey, bearerHeader } from "../../test/support/identity/token-issuer.ts";
-import { builtProgram } from "../../test/support/programs/built-program.ts";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { round } from "../median.ts";
 import { startProgram, startWeirServer } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";
@@ -30,7 +30,7 @@ const ROUND_SECONDS = 4;
 /** Until every token is cached, and the hot paths are compiled. V8 compiles them again after the first connections have closed. */
 const WARM_UPS = 3;
 
-const WEIR = builtProgram();
+const WEIR = ensureProgramBundle();
 
 /** One user after the other. The requests are made once, so that wrk has little to do. */
 function script(tokens: readonly string[]): string {

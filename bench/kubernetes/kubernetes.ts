@@ -1,10 +1,13 @@
 /** The controller with 5,000 pods of one Service, between a real API server and an agent; see README.md. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Api, ApiObject } from "../../test/conformance/kubernetes/api.ts";
-import { Cluster } from "../../test/conformance/kubernetes/cluster.ts";
+import type {
+  TestKubernetesApi,
+  TestKubernetesObject,
+} from "../../test/conformance/kubernetes/api.ts";
+import { KubernetesCluster } from "../../test/conformance/kubernetes/cluster.ts";
 import { runInNamespaces } from "../../test/conformance/kubernetes/inside.ts";
-import { buildRunOutcome, type Run } from "../../test/e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../../test/e2e/harness/scale.ts";
 import { Stage } from "../../test/e2e/harness/stage.ts";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { median, round } from "../median.ts";
@@ -37,15 +40,20 @@ interface Options {
 }
 
 export async function kubernetes({ rounds, say }: Options & { say: Say }): Promise<BenchResult> {
-  const { result } = await runInNamespaces<Run>(import.meta.url, "scenario", { rounds }, say);
+  const { result } = await runInNamespaces<RunOutcome>(
+    import.meta.url,
+    "scenario",
+    { rounds },
+    say,
+  );
   const { bare_p50_ms = null, bare_p99_ms = null, ...figures } = result.figures;
   return { figures, peers: { bare_p50_ms, bare_p99_ms } };
 }
 
 /** Runs in the cluster's namespaces. */
-export function scenario({ rounds }: Options, say: Say): Promise<Run> {
+export function scenario({ rounds }: Options, say: Say): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const { api, access, kubeconfig } = await Cluster.start(stage, { isBare: true });
+    const { api, access, kubeconfig } = await KubernetesCluster.start(stage, { isBare: true });
     const version = await populate(api);
     say(`${SLICE_COUNT * SLICE_SIZE} pods exist`);
     const server = stage.weir("server", ["server", "--settle-after", "0s", "--state-dir", "state"]);
@@ -114,7 +122,7 @@ export function scenario({ rounds }: Options, say: Say): Promise<Run> {
 }
 
 /** Writes what Kubernetes' own controllers would. @returns the version after that. */
-async function populate(api: Api): Promise<string> {
+async function populate(api: TestKubernetesApi): Promise<string> {
   const account = { metadata: { name: "default" } };
   await waitUntil("the namespace", () => api.call("GET", CORE), { timeoutMs: TIMEOUT_MS });
   await api.call("POST", `${CORE}/serviceaccounts`, account);
@@ -134,7 +142,8 @@ async function populate(api: Api): Promise<string> {
       spec,
     }));
     await Promise.all(pods.map((pod) => api.call("POST", `${CORE}/pods`, pod)));
-    version = (await api.call<ApiObject>("POST", SLICES, slice)).metadata.resourceVersion;
+    version = (await api.call<TestKubernetesObject>("POST", SLICES, slice)).metadata
+      .resourceVersion;
   }
   return version;
 }

@@ -3,15 +3,15 @@ import { get } from "node:https";
 import { createInterface } from "node:readline";
 import { DEFAULT_POLICY } from "../../src/balancing/core/policy.ts";
 import { ControlPlaneClient } from "../../src/client/control-plane-client.ts";
-import { clientDependencies } from "../../src/client/system-dependencies.ts";
+import { createClientDependencies } from "../../src/client/system-dependencies.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
-import type { ApiAccess } from "../../test/conformance/kubernetes/api.ts";
+import type { KubernetesApiAccess } from "../../test/conformance/kubernetes/api.ts";
 import { quietLog, watchedTable } from "../memory/watched-table.ts";
 import { nowNs } from "../propagate/protocol.ts";
 import { serveRemote } from "../remote.ts";
 
 export type WatcherCommand =
-  | { readonly type: "bare"; readonly access: ApiAccess; readonly path: string }
+  | { readonly type: "bare"; readonly access: KubernetesApiAccess; readonly path: string }
   | { readonly type: "agent"; readonly address: string; readonly service: string }
   /** Responds with the time of the first arrival after `afterNs`. */
   | { readonly type: "next"; readonly afterNs: number }
@@ -27,7 +27,7 @@ function note(): void {
   arrived?.();
 }
 
-function watchApi({ url, ca, token }: ApiAccess, path: string): Promise<void> {
+function watchApi({ url, ca, token }: KubernetesApiAccess, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     get(`${url}${path}`, { ca, headers: { authorization: `Bearer ${token}` } }, (input) => {
       createInterface({ input }).on("line", (line) => {
@@ -46,7 +46,7 @@ function watchWeir(address: string, service: string): void {
   );
   const endpoints = () => services.entry(`default/${service}` as ServiceKey)?.set.endpoints() ?? [];
   count = () => endpoints().filter(({ state }) => state === "healthy").length;
-  new ControlPlaneClient([address], clientDependencies({}, "bench", quietLog))
+  new ControlPlaneClient([address], createClientDependencies({}, "bench", quietLog))
     .watch({ agentId: "bench", isDataPlane: true }, { services })
     .start();
 }

@@ -1,7 +1,7 @@
 /** An agent's table of services, with a callback for each update. */
 
 import type { WatchedServices } from "../../src/client/endpoint-watch.ts";
-import type { ApplyResult } from "../../src/discovery/core/apply-result.ts";
+import type { EndpointUpdateResult } from "../../src/discovery/core/apply-result.ts";
 import type { EndpointsUpdate } from "../../src/discovery/core/update.ts";
 import { ServiceTable } from "../../src/proxy/upstream/service-table.ts";
 import type { ServiceSettings } from "../../src/proxy/upstream/upstream-service.ts";
@@ -23,7 +23,7 @@ const SETTINGS: ServiceSettings = {
 /** @param applied runs after the picker uses the update */
 export function watchedTable(
   names: readonly string[],
-  applied: (update: EndpointsUpdate, result: ApplyResult) => void,
+  applied: (update: EndpointsUpdate, result: EndpointUpdateResult) => void,
   policy = SETTINGS.policy,
 ): WatchedServices {
   const settings = { ...SETTINGS, policy };

@@ -2,7 +2,7 @@
 import { readJoinToken } from "../../src/identity/core/token-text.ts";
 import { joinWithNewKey, renewSavedIdentity } from "../../src/identity/member/enrol.ts";
 import { tokenCredential } from "../../src/identity/member/join-credential.ts";
-import { pinoLog } from "../../src/shared/log/pino-log.ts";
+import { createPinoLog } from "../../src/shared/log/pino-log.ts";
 import { systemClock as clock } from "../../src/shared/timing/system-clock.ts";
 import { round } from "../median.ts";
 import type { Figures } from "../proxy/rounds.ts";
@@ -17,7 +17,7 @@ export async function certificates(home: string): Promise<Figures> {
   try {
     const text = await operate("token", "create", "--service", "echo", "--uses", String(MACHINES));
     const token = tokenCredential(readJoinToken(text));
-    const deps = { addresses: [address], clock, log: pinoLog("warn", "bench") };
+    const deps = { addresses: [address], clock, log: createPinoLog("warn", "bench") };
     const fleet = await timed(Array(MACHINES).fill(token), (one) => joinWithNewKey(one, deps));
     const again = await timed(fleet.results, (saved) => renewSavedIdentity(saved, deps));
     return { seconds_1000_certificates: fleet.seconds, seconds_1000_renewals: again.seconds };

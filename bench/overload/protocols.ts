@@ -4,19 +4,23 @@ import { connect as connectTls, createSecureContext } from "node:tls";
 import { encodeLiteralField } from "../../src/proxy/http2/block-builder.ts";
 import {
   ACK,
+  CLIENT_PREFACE,
   DATA,
   END_HEADERS,
   END_STREAM,
   FRAME_HEAD_BYTES,
   HEADERS,
   PING,
-  PREFACE,
   RST_STREAM,
   SETTINGS,
   WINDOW_UPDATE,
 } from "../../src/proxy/http2/frames.ts";
 import { splitHostPort } from "../../src/shared/core/host-port.ts";
-import { encodeFrame, type Frame, parseFrames } from "../../test/support/proxy/http2-frames.ts";
+import {
+  encodeFrame,
+  type Http2Frame,
+  parseFrames,
+} from "../../test/support/proxy/http2-frames.ts";
 
 /** A connection that carries one request at a time. */
 export interface Connection {
@@ -66,7 +70,7 @@ export function http1(address: string, host: string, usesTls = false): Protocol 
 const EMPTY = Buffer.alloc(0);
 
 const GREETING = Buffer.concat([
-  PREFACE,
+  CLIENT_PREFACE,
   encodeFrame({ type: SETTINGS, flags: 0, id: 0, payload: EMPTY }),
   encodeFrame({ type: WINDOW_UPDATE, flags: 0, id: 0, payload: Buffer.of(0x7f, 0, 0, 0) }),
 ]);
@@ -101,7 +105,7 @@ export function unaryGrpc(address: string, fields: Record<string, string>, body:
 }
 
 /** Acknowledges settings and pings, and passes on all other frames. */
-function readFrames(socket: Socket, received: (frame: Frame) => void): void {
+function readFrames(socket: Socket, received: (frame: Http2Frame) => void): void {
   let unread = EMPTY;
   socket.on("data", (bytes: Buffer) => {
     unread = Buffer.concat([unread, bytes]);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { CleanupStack } from "../../src/shared/process/cleanup-stack.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
-import { builtProgram } from "../../test/support/programs/built-program.ts";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { type Server, startProgram } from "../processes.ts";
 import { DEADLINE_MS } from "./clients.ts";
 
@@ -43,7 +43,9 @@ export class Programs {
 
   /** Runs a command to its end, and returns its output. */
   async run(...args: string[]): Promise<string> {
-    return (await promisify(execFile)(process.execPath, [builtProgram(), ...args])).stdout.trim();
+    return (
+      await promisify(execFile)(process.execPath, [ensureProgramBundle(), ...args])
+    ).stdout.trim();
   }
 
   /** @param name also names the state directory */
@@ -54,7 +56,7 @@ export class Programs {
   ): Promise<Subject> {
     const [address, admin] = [await freeAddress(), await freeAddress()];
     const ports = [verb === "gateway" ? "--https" : "--listen", address, "--admin", admin];
-    const command = [process.execPath, builtProgram(), verb, ...ports, ...flags];
+    const command = [process.execPath, ensureProgramBundle(), verb, ...ports, ...flags];
     command.push("--state-dir", this.path(name));
     const readyUrl = `http://${admin}/${verb === "server" ? "readyz" : "ready"}`;
     const isReady = async (): Promise<boolean> =>

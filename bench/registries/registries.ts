@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { javaProgram } from "../../test/e2e/harness/java-program.ts";
+import { buildJavaProgram } from "../../test/e2e/harness/java-program.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
 import { builtPackage } from "../built-package.ts";
 import { median, round } from "../median.ts";
@@ -101,7 +101,7 @@ async function startWeir(): Promise<Server> {
 /** Spring Cloud Netflix's, with its defaults. */
 async function startEureka(): Promise<Server> {
   const builds = join(tmpdir(), `weir-eureka-${userInfo().uid}`);
-  const program = await javaProgram(pathOf("registries/eureka-server"), builds, "Server");
+  const program = await buildJavaProgram(pathOf("registries/eureka-server"), builds, "Server");
   const address = await free();
   const port = address.split(":")[1] ?? "";
   return startProgram("Eureka", [...program, port], address, () => isUp(address));

@@ -1,6 +1,6 @@
 /** One agent with default settings at an ordinary load, beside Envoy and HAProxy; see README.md. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { builtProgram } from "../../test/support/programs/built-program.ts";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { median, round } from "../median.ts";
 import { allThreadsMs, residentBytes } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";
@@ -26,7 +26,12 @@ interface SidecarOptions {
 
 export async function sidecar(options: SidecarOptions): Promise<BenchResult> {
   const backends = await startBackends();
-  const subjects = [sidecarFor("http1", { program: builtProgram() }), envoy, haproxy, floorRelay()];
+  const subjects = [
+    sidecarFor("http1", { program: ensureProgramBundle() }),
+    envoy,
+    haproxy,
+    floorRelay(),
+  ];
   return withProxies(subjects, backends.addresses, (all) => measure(all, options)).finally(
     backends.stop,
   );

@@ -1,6 +1,6 @@
 /** An agent with two processes beside one with one, at saturation; see README.md. */
 import { readFileSync } from "node:fs";
-import { builtProgram } from "../../test/support/programs/built-program.ts";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { median, round } from "../median.ts";
 import { cpuMs } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";
@@ -22,7 +22,7 @@ export async function workers({
 }): Promise<BenchResult> {
   const backends = await startBackends();
   // Linux divides busy cores between sessions, and a worker has its own: the primary must not share one with the load.
-  const agent = { program: builtProgram(), launcher: ["setsid"] };
+  const agent = { program: ensureProgramBundle(), launcher: ["setsid"] };
   const subjects = [1, 2].map((count) => ({
     ...sidecarFor("http1", { ...agent, flags: ["--workers", String(count)] }),
     name: `workers_${count}`,

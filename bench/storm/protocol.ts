@@ -1,6 +1,6 @@
 /** Messages between the storm bench and its client processes. */
 
-import type { Digest } from "../../src/shared/core/digest.ts";
+import type { EndpointSetDigest } from "../../src/shared/core/digest.ts";
 
 export const SERVICES = 300;
 export const INSTANCES_PER_SERVICE = 10;
@@ -11,7 +11,7 @@ export function serviceName(index: number): string {
 }
 
 /** Digests contain bigints, which cannot be sent between processes. */
-export function digestText({ count, sum }: Digest): string {
+export function digestText({ count, sum }: EndpointSetDigest): string {
   return `${count} ${sum}`;
 }
 

@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
 import { DiscoveryServiceClient, type ResolveResponse } from "../../src/gen/weir/v1/discovery.ts";
 import { EMPTY_DIGEST } from "../../src/shared/core/digest.ts";
-import { checkOut } from "../../test/e2e/upgrade/upgrade-release.ts";
+import { checkOutCommit } from "../../test/e2e/upgrade/upgrade-release.ts";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { type Replica, startCluster } from "../cluster.ts";
 import { median, round } from "../median.ts";
@@ -125,7 +125,7 @@ export async function storm({
 function temporaryCheckout(commit: string): string {
   const checkout = mkdtempSync(join(tmpdir(), "weir-bench-storm-"));
   process.once("exit", () => rmSync(checkout, { recursive: true, force: true }));
-  checkOut(commit, checkout);
+  checkOutCommit(commit, checkout);
   return checkout;
 }
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { earlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
+import { buildEarlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
 import { builtPackage } from "../built-package.ts";
 import { round } from "../median.ts";
 import { heldBytes, NODE_FLAGS, startWeirServer } from "../processes.ts";
@@ -34,7 +34,7 @@ export async function throughputRatios(
   about: { readonly rounds: number; readonly say: (line: string) => void },
 ): Promise<Figures> {
   const built = builtPackage();
-  const release = earlierRelease(
+  const release = buildEarlierRelease(
     { directory: built, note: about.say },
     WITHOUT_OUTCOMES,
     undefined,

@@ -1,6 +1,6 @@
 /** One second of traffic, as an agent tells it. */
 
-import { SUCCESS } from "../../src/shared/core/request-outcome.ts";
+import { SUCCESS_RESULT } from "../../src/shared/core/request-outcome.ts";
 import { type LatencySum, recordLatency } from "../../src/telemetry/core/latency-histogram.ts";
 import { EMPTY_OUTBOUND, type ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
 
@@ -32,7 +32,7 @@ export function trafficOf(service: string, source: string, endpoints: number): S
       const at = { operation: `GET /things/:id/part-${i}`, endpoint: `${service}-${i}` };
       const failed = { outcome: "server_error", cause: "500", count: 1 } as const;
       return [
-        { ...at, ...SUCCESS, count: 19, latency, latencySumMs },
+        { ...at, ...SUCCESS_RESULT, count: 19, latency, latencySumMs },
         { ...at, ...failed, latency: [], latencySumMs: 0 },
       ];
     }).flat(),

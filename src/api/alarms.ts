@@ -1,7 +1,7 @@
 import * as wire from "../gen/weir/v1/admin.ts";
 import { enumShape, flag, list, message, type ValueOf } from "../shared/wire/shape.ts";
 
-export const ALARMS = message<wire.ListAlarmsResponse>()({
+export const ALARM_REPORT_CODEC = message<wire.ListAlarmsResponse>()({
   alarms: list(
     message<wire.Alarm>()({
       severity: enumShape(wire.AlarmSeverity, "ALARM_SEVERITY", "warning"),
@@ -13,6 +13,6 @@ export const ALARMS = message<wire.ListAlarmsResponse>()({
   sending: flag,
 });
 
-export type AlarmReport = ValueOf<typeof ALARMS>;
+export type AlarmReport = ValueOf<typeof ALARM_REPORT_CODEC>;
 
 export type ReportedAlarm = AlarmReport["alarms"][number];

@@ -8,7 +8,7 @@ import {
   type ValueOf,
 } from "../shared/wire/shape.ts";
 
-export const SERVICE_CALLERS = message<wire.ServiceCallers>()({
+export const SERVICE_CALLERS_CODEC = message<wire.ServiceCallers>()({
   callers: list(
     message<wire.SeenCaller>()({
       allowed: count,
@@ -21,4 +21,4 @@ export const SERVICE_CALLERS = message<wire.ServiceCallers>()({
 });
 
 /** The callers of a service, and the service's instances that are reachable without mutual TLS. */
-export type ServiceCallers = ValueOf<typeof SERVICE_CALLERS>;
+export type ServiceCallers = ValueOf<typeof SERVICE_CALLERS_CODEC>;

@@ -1,7 +1,7 @@
 import type { UnaryApi } from "../shared/grpc/unary-api.ts";
-import type { SERVICES } from "./services.ts";
+import type { GRPC_SERVICES } from "./services.ts";
 
-type Services = typeof SERVICES;
+type Services = typeof GRPC_SERVICES;
 
 export type ServiceApis = {
   readonly [Name in keyof Services]: UnaryApi<
@@ -19,16 +19,16 @@ export interface ControlPlaneApi extends ServiceApis {
   close(): void;
 }
 
-export type ResponseOf<
+export type ApiResponse<
   Service extends keyof ServiceApis,
   Method extends keyof ServiceApis[Service],
 > = ServiceApis[Service][Method] extends (request: never) => Promise<infer Response>
   ? Response
   : never;
 
-export type ServiceSummary = ResponseOf<"registry", "listServices">["services"][number];
+export type ServiceSummary = ApiResponse<"registry", "listServices">["services"][number];
 
-export type InstanceListing = ResponseOf<"registry", "listInstances">["instances"][number];
+export type InstanceListing = ApiResponse<"registry", "listInstances">["instances"][number];
 
 /** The response of `drain`. Declared explicitly so that protocol changes cannot silently alter the library's API. */
 export interface DrainReport {
@@ -55,6 +55,6 @@ export type PendingReason =
   | "unknown";
 
 /** An agent and the replica that it is connected to. The replica is empty if the server is too old to report it. */
-export type AgentSummary = ResponseOf<"admin", "listAgents">["agents"][number];
+export type AgentSummary = ApiResponse<"admin", "listAgents">["agents"][number];
 
-export type ServerState = ResponseOf<"admin", "getStatus">;
+export type ServerStatusResponse = ApiResponse<"admin", "getStatus">;

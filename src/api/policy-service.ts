@@ -14,7 +14,7 @@ export interface PolicyChangeRequest {
 }
 
 /** The fields of a policy write that the caller supplies. `changedBy` comes from the caller's identity. */
-export type PolicyChangeFields = Omit<PolicyChangeRequest, "changedBy">;
+export type PolicyChangeInput = Omit<PolicyChangeRequest, "changedBy">;
 
 /** The protocol-independent API for policies. All methods throw PERMISSION_DENIED for an unauthorised caller. */
 export interface PolicyService {
@@ -22,14 +22,14 @@ export interface PolicyService {
   apply(
     caller: Principal,
     policy: ServicePolicy,
-    change: PolicyChangeFields,
+    change: PolicyChangeInput,
   ): Promise<PolicyRevision>;
   /** @throws MeshError POLICY_NOT_FOUND */
   get(caller: Principal, key: ServiceKey): PolicyRevision;
   /** @param namespace `""` for all namespaces */
   list(caller: Principal, namespace: string, page: PageRequest): Page<PolicyRevision>;
   /** @throws MeshError POLICY_NOT_FOUND, ETAG_MISMATCH, STORAGE_FAILED */
-  delete(caller: Principal, key: ServiceKey, change: PolicyChangeFields): Promise<void>;
+  delete(caller: Principal, key: ServiceKey, change: PolicyChangeInput): Promise<void>;
   /** Lists the policy's revisions, newest first. @throws MeshError POLICY_NOT_FOUND, STORAGE_FAILED */
   history(caller: Principal, key: ServiceKey): Promise<readonly PolicyRevision[]>;
   /** Stores an earlier revision's content as a new revision. @throws MeshError as `apply` and `history` */
@@ -37,7 +37,7 @@ export interface PolicyService {
     caller: Principal,
     key: ServiceKey,
     revision: number,
-    change: PolicyChangeFields,
+    change: PolicyChangeInput,
   ): Promise<PolicyRevision>;
   /** The policy store's current problem; `""` if there is none. */
   readonly warning: string;

@@ -15,11 +15,11 @@ import type { MeshError } from "../shared/core/mesh-error.ts";
 import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
 import type { RegistrationWarning } from "../shared/core/registration-warning.ts";
 import type { ExplainedWeight } from "../shared/core/weight-source.ts";
-import type { Principal, Verb } from "../shared/listener/authorizer.ts";
+import type { PermissionVerb, Principal } from "../shared/listener/authorizer.ts";
 import type { BusState } from "../shared/nats/bus.ts";
 import type { PolicyStoreState } from "../shared/nats/policy-store.ts";
 import type { MeshEvent } from "./mesh-event.ts";
-import type { ProcessState, StateDirectoryState, StatusSummary } from "./server.ts";
+import type { ServerProcessState, StateDirectoryState, StatusSummary } from "./server.ts";
 
 /**
  * One caller's Attach session. Each message needs the same permissions as the corresponding unary call, and counts as a
@@ -61,7 +61,7 @@ export interface ServiceState {
 }
 
 /** All services of a namespace, for protocols whose clients fetch the whole list at once. */
-export interface Catalog {
+export interface ServiceCatalog {
   /** Increases when any service changes. Versions are comparable only within one epoch. */
   readonly version: number;
   readonly epoch: number;
@@ -95,7 +95,7 @@ export interface RegistryService {
   /** Returns the reasons why clients will be unable to reach an instance that `caller` has just registered. */
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
   /** Checks a permission, for protocols that act on a registration without calling the other methods. */
-  checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void;
+  checkRight(caller: Principal, verb: PermissionVerb, target: ServiceKey | LeaseKey): void;
   /** Rejects a caller that has no permissions at all. */
   checkCaller(caller: Principal): void;
   /**
@@ -150,7 +150,7 @@ export interface RegistryService {
   find(caller: Principal, lease: LeaseKey): InstanceRecord | undefined;
   resolve(caller: Principal, service: ServiceKey): ServiceState;
   /** Returns a catalog that includes every change acknowledged before this call. */
-  catalog(caller: Principal, namespace: string): Catalog;
+  catalog(caller: Principal, namespace: string): ServiceCatalog;
   /**
    * Long-polls the catalog: resolves once its version differs from `version`, or when `signal` aborts.
    * @param namespace `""` for all
@@ -161,7 +161,7 @@ export interface RegistryService {
     namespace: string,
     version: number,
     signal: AbortSignal,
-  ): Promise<Catalog>;
+  ): Promise<ServiceCatalog>;
   /**
    * Long-polls a service: resolves once its version differs from `version`, or when `signal` aborts.
    * @param version `newestVersion` of the last response; with -1, the response includes all earlier registrations
@@ -191,7 +191,7 @@ export interface ServerStatus extends Omit<StatusSummary, keyof ServerResources>
 export interface ServerResources
   extends Pick<StatusSummary, "wallMs" | "isDraining" | "usage" | "listeners"> {
   readonly stateDirectory: StateDirectoryState;
-  readonly process: ProcessState;
+  readonly process: ServerProcessState;
   readonly policyStore: PolicyStoreState;
 }
 

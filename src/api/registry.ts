@@ -3,9 +3,9 @@ import type { Service } from "../gen/weir/v1/types.ts";
 import { endpointStateFromWire, endpointStateToWire } from "../shared/wire/endpoint.ts";
 import {
   defaultsToWire,
-  defaultsUnchecked,
   instanceToWire,
-  instanceUnchecked,
+  uncheckedDefaults,
+  uncheckedInstance,
 } from "../shared/wire/instance.ts";
 import { protocolFromWire } from "../shared/wire/parts.ts";
 import {
@@ -23,11 +23,11 @@ import {
   wallMillis,
 } from "../shared/wire/shape.ts";
 
-const instance = required("an instance", optional(convert(instanceUnchecked, instanceToWire)));
+const instance = required("an instance", optional(convert(uncheckedInstance, instanceToWire)));
 
 const serviceDefaults = named(
   "defaults",
-  convert(defaultsUnchecked, (defaults) => defaults && defaultsToWire(defaults)),
+  convert(uncheckedDefaults, (defaults) => defaults && defaultsToWire(defaults)),
 );
 
 const leaseToken = convert<Buffer, Uint8Array>(
@@ -35,13 +35,13 @@ const leaseToken = convert<Buffer, Uint8Array>(
   (bytes) => Buffer.from(bytes),
 );
 
-export const REGISTRATION = message<Omit<wire.RegisterRequest, "unansweredMs">>()({
+export const REGISTRATION_CODEC = message<Omit<wire.RegisterRequest, "unansweredMs">>()({
   instance,
   serviceDefaults,
   leaseToken,
 });
 
-export const LEASE_GRANT = message<wire.RegisterResponse>()({
+export const LEASE_GRANT_CODEC = message<wire.RegisterResponse>()({
   generation: count,
   leaseToken,
   lease: millis,
@@ -49,16 +49,16 @@ export const LEASE_GRANT = message<wire.RegisterResponse>()({
   warnings: same<wire.RegistrationWarning[]>(),
 });
 
-export const RENEW_RESPONSE = message<wire.RenewResponse>()({
+export const RENEW_RESPONSE_CODEC = message<wire.RenewResponse>()({
   results: list(required("a known result", enumShape(wire.LeaseResult, "LEASE_RESULT", undefined))),
 });
 
-export const DRAIN_REQUEST = message<wire.DrainRequest>()({
+export const DRAIN_REQUEST_CODEC = message<wire.DrainRequest>()({
   lease: same<wire.LeaseKey | undefined>(),
   deadline: millis,
 });
 
-export const DRAIN_REPORT = message<wire.DrainResponse>()({
+export const DRAIN_REPORT_CODEC = message<wire.DrainResponse>()({
   // An unknown outcome is an error, so that it is never mistaken for a safe outcome.
   outcome: required("a known outcome", enumShape(wire.DrainOutcome, "DRAIN_OUTCOME", undefined)),
   pending: list(
@@ -69,7 +69,7 @@ export const DRAIN_REPORT = message<wire.DrainResponse>()({
   waited: millis,
 });
 
-export const INSTANCE_VIEW = message<wire.InstanceView>()({
+export const INSTANCE_VIEW_CODEC = message<wire.InstanceView>()({
   instance,
   state: convert(endpointStateFromWire, endpointStateToWire),
   draining: flag,
@@ -95,7 +95,7 @@ export interface ServiceSummary {
 }
 
 /** Reads the fields of `Service` that a listing sets. The Watch RPC uses the same message with more fields. */
-export function serviceSummary(service: Service): ServiceSummary {
+export function serviceSummaryFromWire(service: Service): ServiceSummary {
   return {
     namespace: service.namespace,
     name: service.name,

@@ -1,13 +1,13 @@
-import type { Redundancy } from "../replication/cluster-status.ts";
+import type { RedundancyStatus } from "../replication/cluster-status.ts";
 import type { CaExpiryStatus } from "../shared/core/trust.ts";
 import type { FinishedCallCount } from "../shared/grpc/server/finished-calls.ts";
-import type { ListenerState, ProcessState, StateDirectoryState } from "./server.ts";
+import type { ListenerState, ServerProcessState, StateDirectoryState } from "./server.ts";
 
 /** The state of a server's machine and process, for operators; requests never depend on it. */
-export interface ServerHost {
+export interface ServerHostState {
   listeners(): readonly ListenerState[];
   stateDirectory(): StateDirectoryState;
-  process(): ProcessState;
+  process(): ServerProcessState;
   /** Finished calls on the gRPC port since the start. */
   finishedCalls(): readonly FinishedCallCount[];
   /** Counts DNS responses since startup, by response code (`NOERROR`, `NXDOMAIN`...). */
@@ -26,5 +26,5 @@ export interface ServerHost {
    * `undefined` unless the cluster runs its own NATS servers. @param aliveIds the reachable replicas, including this
    * one
    */
-  readonly redundancy?: ((aliveIds: readonly string[]) => Redundancy) | undefined;
+  readonly redundancy?: ((aliveIds: readonly string[]) => RedundancyStatus) | undefined;
 }

@@ -22,7 +22,7 @@ const PROCESS = message<wire.ProcessState>()({
   heapLimitBytes: count,
 });
 
-export const SERVER_STATUS = message<wire.GetStatusResponse>()({
+export const SERVER_STATUS_CODEC = message<wire.GetStatusResponse>()({
   epoch: count,
   version: count,
   settled: flag,
@@ -38,10 +38,10 @@ export const SERVER_STATUS = message<wire.GetStatusResponse>()({
 });
 
 /** The server status without the resource store. Fields that an older server omits are `undefined` or 0. */
-export type StatusSummary = Omit<ValueOf<typeof SERVER_STATUS>, "policyStore">;
+export type StatusSummary = Omit<ValueOf<typeof SERVER_STATUS_CODEC>, "policyStore">;
 
 export type ListenerState = ValueOf<typeof LISTENER>;
 
 export type StateDirectoryState = ValueOf<typeof STATE_DIRECTORY>;
 
-export type ProcessState = ValueOf<typeof PROCESS>;
+export type ServerProcessState = ValueOf<typeof PROCESS>;

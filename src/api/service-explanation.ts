@@ -12,7 +12,7 @@ export interface ServiceExplanation {
   readonly hashOn: string | null;
   /** Where the session affinity token is carried: `cookie:NAME` or `header:NAME`; `null` without sessions. */
   readonly session: string | null;
-  readonly list: ListSource;
+  readonly list: EndpointListSource;
   /** The number of simulated picks that the probabilities are based on; 1 if a hash key was given. */
   readonly picks: number;
   /** Explains how weights adapt to load, or why they do not; `""` without `weights: auto`. Only replicas set it. */
@@ -22,7 +22,7 @@ export interface ServiceExplanation {
 }
 
 /** The source and freshness of the endpoint list. */
-export interface ListSource {
+export interface EndpointListSource {
   /** `disk`: the agent's saved file, used until the control plane responds. */
   readonly source: "replica" | "disk";
   /** The replica that sent the list; `""` for a list from disk. */

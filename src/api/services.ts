@@ -15,20 +15,20 @@ import { CLUSTER_MESSAGE } from "../replication/cluster-status.ts";
 import { durationToMs } from "../shared/wire/duration.ts";
 import { endpointFromWire, endpointToWire } from "../shared/wire/endpoint.ts";
 import { convert, list, message, optional, required, type ValueOf } from "../shared/wire/shape.ts";
-import { batchFromWire } from "../telemetry/wire/tap.ts";
-import { ALARMS } from "./alarms.ts";
-import { SERVICE_CALLERS } from "./callers.ts";
+import { tapBatchFromWire } from "../telemetry/wire/tap.ts";
+import { ALARM_REPORT_CODEC } from "./alarms.ts";
+import { SERVICE_CALLERS_CODEC } from "./callers.ts";
 import {
-  DRAIN_REPORT,
-  DRAIN_REQUEST,
-  INSTANCE_VIEW,
-  LEASE_GRANT,
-  REGISTRATION,
-  RENEW_RESPONSE,
-  serviceSummary,
+  DRAIN_REPORT_CODEC,
+  DRAIN_REQUEST_CODEC,
+  INSTANCE_VIEW_CODEC,
+  LEASE_GRANT_CODEC,
+  REGISTRATION_CODEC,
+  RENEW_RESPONSE_CODEC,
+  serviceSummaryFromWire,
 } from "./registry.ts";
-import { SERVER_STATUS } from "./server.ts";
-import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "./traffic.ts";
+import { SERVER_STATUS_CODEC } from "./server.ts";
+import { SERVICE_TRAFFIC_CODEC, TRAFFIC_DETAIL_CODEC } from "./traffic.ts";
 
 /** Added to a drain's deadline to get the RPC timeout, so that a DEADLINE response arrives in time. */
 const DRAIN_GRACE_MS = 5_000;
@@ -45,25 +45,26 @@ const EXPLANATION = message<discovery.ExplainResponse>()({
 });
 
 /** The control plane's gRPC services. `methods` lists only the methods that need `MethodOptions`. */
-export const SERVICES = {
+export const GRPC_SERVICES = {
   registry: {
     definition: registry.RegistryServiceService,
     methods: {
-      register: { write: REGISTRATION.write, read: LEASE_GRANT.read },
-      renew: { read: RENEW_RESPONSE.read },
+      register: { write: REGISTRATION_CODEC.write, read: LEASE_GRANT_CODEC.read },
+      renew: { read: RENEW_RESPONSE_CODEC.read },
       drain: {
-        write: DRAIN_REQUEST.write,
-        read: DRAIN_REPORT.read,
-        timeoutMs: ({ deadlineMs }: ValueOf<typeof DRAIN_REQUEST>) => deadlineMs + DRAIN_GRACE_MS,
+        write: DRAIN_REQUEST_CODEC.write,
+        read: DRAIN_REPORT_CODEC.read,
+        timeoutMs: ({ deadlineMs }: ValueOf<typeof DRAIN_REQUEST_CODEC>) =>
+          deadlineMs + DRAIN_GRACE_MS,
       },
       listServices: {
         read: ({ services }: registry.ListServicesResponse) => ({
-          services: services.map(serviceSummary),
+          services: services.map(serviceSummaryFromWire),
         }),
       },
       listInstances: {
         read: ({ instances }: registry.ListInstancesResponse) => ({
-          instances: instances.map(INSTANCE_VIEW.read),
+          instances: instances.map(INSTANCE_VIEW_CODEC.read),
         }),
       },
     },
@@ -71,24 +72,24 @@ export const SERVICES = {
   admin: {
     definition: admin.AdminServiceService,
     methods: {
-      getStatus: { read: SERVER_STATUS.read },
+      getStatus: { read: SERVER_STATUS_CODEC.read },
       listMembers: { read: CLUSTER_MESSAGE.read },
-      listAlarms: { read: ALARMS.read },
+      listAlarms: { read: ALARM_REPORT_CODEC.read },
       listAgents: {
         read: ({ agents, replicaId }: admin.ListAgentsResponse) => ({
           agents: agents.map((agent) => ({ replicaId, ...AGENT_CONVERTER.read(agent) })),
         }),
       },
-      getTraffic: { read: TRAFFIC_DETAIL.read },
+      getTraffic: { read: TRAFFIC_DETAIL_CODEC.read },
       listTraffic: {
         read: ({ services }: admin.ListTrafficResponse) => ({
-          services: services.map(SERVICE_TRAFFIC.read),
+          services: services.map(SERVICE_TRAFFIC_CODEC.read),
         }),
       },
       listCallers: {
         pageSize: CALLERS_PAGE_SIZE,
         read: ({ services, observed }: admin.ListCallersResponse) => ({
-          services: services.map(SERVICE_CALLERS.read),
+          services: services.map(SERVICE_CALLERS_CODEC.read),
           observedMs: durationToMs(observed) ?? 0,
         }),
       },
@@ -106,6 +107,6 @@ export const SERVICES = {
   rights: { definition: RightsServiceService, methods: {} },
   rollouts: { definition: RolloutServiceService, methods: {} },
   routes: { definition: RouteServiceService, methods: {} },
-  taps: { definition: TapServiceService, methods: { tap: { read: batchFromWire } } },
+  taps: { definition: TapServiceService, methods: { tap: { read: tapBatchFromWire } } },
   weights: { definition: WeightServiceService, methods: {} },
 };

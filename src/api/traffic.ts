@@ -46,10 +46,14 @@ const connections = optional(
   message<wire.ConnectionFigures>()({ closes: list(message<wire.ConnectionCloses>()({})) }),
 );
 
-export const SERVICE_TRAFFIC = message<wire.ServiceFigures>()({ traffic, requests, connections });
+export const SERVICE_TRAFFIC_CODEC = message<wire.ServiceFigures>()({
+  traffic,
+  requests,
+  connections,
+});
 
-export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
-  service: required("the service", optional(SERVICE_TRAFFIC)),
+export const TRAFFIC_DETAIL_CODEC = message<wire.GetTrafficResponse>()({
+  service: required("the service", optional(SERVICE_TRAFFIC_CODEC)),
   instances: list(
     message<wire.InstanceFigures>()({
       state: convert(endpointStateFromWire, endpointStateToWire),
@@ -65,7 +69,7 @@ export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
 });
 
 /** A service's current traffic figures, as measured by its clients. */
-export type MeasuredService = ValueOf<typeof SERVICE_TRAFFIC>;
+export type ServiceTrafficSummary = ValueOf<typeof SERVICE_TRAFFIC_CODEC>;
 
 /** A service's traffic figures per instance (ordered by id), per caller and per operation. */
-export type TrafficDetail = ValueOf<typeof TRAFFIC_DETAIL>;
+export type TrafficDetail = ValueOf<typeof TRAFFIC_DETAIL_CODEC>;

@@ -1,16 +1,16 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import type { ResourceAck } from "../discovery/core/update.ts";
-import { ACK_AFTER_UPDATES, ACK_DELAY_MS, Acknowledger } from "./acknowledger.ts";
+import { ACK_AFTER_UPDATES, ACK_DELAY_MS, AckBatcher } from "./acknowledger.ts";
 
 let clock: FakeClock;
 let sent: (readonly ResourceAck[])[];
-let acks: Acknowledger;
+let acks: AckBatcher;
 
 beforeEach(() => {
   clock = new FakeClock();
   sent = [];
-  acks = new Acknowledger(clock, (some) => void sent.push(some));
+  acks = new AckBatcher(clock, (some) => void sent.push(some));
 });
 
 function ack(service: string, version: number): ResourceAck {

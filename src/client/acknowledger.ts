@@ -9,7 +9,7 @@ export const ACK_DELAY_MS = 100;
 export const ACK_AFTER_UPDATES = MAX_UNACKED_UPDATES / 2;
 
 /** Batches acknowledgements, and keeps only the latest for each resource. */
-export class Acknowledger {
+export class AckBatcher {
   readonly #clock: Clock;
   readonly #send: (acks: readonly ResourceAck[]) => void;
   #pending = new Map<string, ResourceAck>();

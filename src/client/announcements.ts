@@ -7,7 +7,7 @@ const ASK_EVERY_MS = 200;
 /** The maximum number of extra heartbeats. During an outage, the regular heartbeats are enough. */
 const QUICK_ASKS = 15;
 
-export interface AnnouncementsOptions {
+export interface PropagationOptions {
   readonly clock: Clock;
   /** Sends an extra heartbeat, which must be reported through `beatSent` like any other. */
   readonly beat: () => void;
@@ -15,8 +15,8 @@ export interface AnnouncementsOptions {
 }
 
 /** Uses heartbeat responses to detect when a session's healthy instances have reached the other replicas. */
-export class AnnouncementTracker {
-  readonly #options: AnnouncementsOptions;
+export class PropagationTracker {
+  readonly #options: PropagationOptions;
   /** Instances that have not reached all replicas, each with the number of heartbeats sent before its last change. */
   readonly #waiting = new Map<LocalRegistration, number>();
   #sent = 0;
@@ -24,7 +24,7 @@ export class AnnouncementTracker {
   #asksLeft = 0;
   #cancelAsk: (() => void) | undefined;
 
-  constructor(options: AnnouncementsOptions) {
+  constructor(options: PropagationOptions) {
     this.#options = options;
   }
 

@@ -4,7 +4,7 @@ import type { Destination, ReplicaAddress } from "../shared/grpc/client/destinat
 import type { StreamEnd } from "../shared/grpc/stream-end.ts";
 
 /** Identifies one registration of an instance. An operator may leave `registrationId` empty to match any registration. */
-export interface LeaseName {
+export interface LeaseIdentifier {
   readonly namespace: string;
   readonly service: string;
   readonly instanceId: string;
@@ -41,7 +41,7 @@ export type RegistrationResult =
     };
 
 export interface AttachNotice {
-  readonly lease: LeaseName;
+  readonly lease: LeaseIdentifier;
   readonly kind: "superseded" | "reattach" | "evicted";
   /** Details of the notice, such as the registration that now has the instance id. */
   readonly detail: string;
@@ -80,8 +80,8 @@ export interface AttachSession {
   /** At most 1,000 registrations per call. */
   register(requestId: number, registrations: readonly Registration[]): void;
   beat(sequence: number): void;
-  health(reports: readonly { readonly lease: LeaseName; readonly health: Health }[]): void;
-  deregister(requestId: number, leases: readonly LeaseName[]): void;
+  health(reports: readonly { readonly lease: LeaseIdentifier; readonly health: Health }[]): void;
+  deregister(requestId: number, leases: readonly LeaseIdentifier[]): void;
   /** Closes the session and its connection; its leases stay valid until they expire. */
   close(): void;
 }

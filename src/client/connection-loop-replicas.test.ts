@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { maxJitter, startConnectionLoop } from "../../test/support/client/connection-loop.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import type { NameResolver } from "../shared/network/name-resolver.ts";
-import { CONNECT_WATCHDOG_MS, REFUSED_RETRY_MS } from "./connection-loop.ts";
+import { REFUSED_RETRY_MS, STREAM_OPEN_TIMEOUT_MS } from "./connection-loop.ts";
 
 /** Resolves names from a table; other names have no address. */
 class TestResolver implements NameResolver {
@@ -27,10 +27,10 @@ test("the client resolves a replica's host name for each attempt, and tries each
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1", "10.0.0.2"] });
   const { clock, opened } = startConnectionLoop(["weir.example:7400"], maxJitter, resolver);
   await heard();
-  clock.advance(CONNECT_WATCHDOG_MS + 200);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS + 200);
   await heard();
   resolver.table.set("weir.example", ["10.0.0.3"]);
-  clock.advance(CONNECT_WATCHDOG_MS + 400);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS + 400);
   await heard();
   expect(opened.map(({ address }) => address)).toEqual([
     "10.0.0.1:7400",
@@ -58,7 +58,7 @@ test("a DNS failure is reported, and the last known address is used if there is 
   await heard();
   expect(opened).toHaveLength(1);
   resolver.table.clear();
-  clock.advance(CONNECT_WATCHDOG_MS + 400);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS + 400);
   await heard();
   expect(opened.map(({ address }) => address)).toEqual(["10.0.0.1:7400", "10.0.0.1:7400"]);
 });
@@ -71,7 +71,7 @@ test("an unresponsive DNS resolver times out after the same delay as an unrespon
     resolver,
   );
   await heard();
-  clock.advance(CONNECT_WATCHDOG_MS);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS);
   clock.advance(1);
   expect(opened.map(({ address }) => address)).toEqual(["10.0.0.9:1"]);
 });

@@ -3,15 +3,15 @@ import { startConnectionLoop } from "../../test/support/client/connection-loop.t
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
 import {
-  CONNECT_WATCHDOG_MS,
-  DRAIN_SPREAD_MS,
-  HEALTHY_AFTER_MS,
+  BACKOFF_RESET_AFTER_MS,
+  RECONNECT_JITTER_MS,
   REFUSED_RETRY_MS,
+  STREAM_OPEN_TIMEOUT_MS,
 } from "./connection-loop.ts";
 
 test("an unresponsive server times out after 5 s, and the next address is tried", () => {
   const { clock, opened } = startConnectionLoop(["one:1", "two:2"]);
-  clock.advance(CONNECT_WATCHDOG_MS - 1);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS - 1);
   expect(opened).toHaveLength(1);
   expect(opened[0]?.isClosed).toBe(false);
   clock.advance(1);
@@ -50,8 +50,8 @@ test("the reconnect delay doubles from 0.2 s to 10 s, with full jitter", () => {
 });
 
 test.each([
-  { heldMs: HEALTHY_AFTER_MS, nextWaitMs: 200, because: "it held for 60 s" },
-  { heldMs: HEALTHY_AFTER_MS - 1, nextWaitMs: 1_600, because: "it was flapping" },
+  { heldMs: BACKOFF_RESET_AFTER_MS, nextWaitMs: 200, because: "it held for 60 s" },
+  { heldMs: BACKOFF_RESET_AFTER_MS - 1, nextWaitMs: 1_600, because: "it was flapping" },
 ])(
   "after three failures and a connection that lasted $heldMs ms, the reconnect delay is $nextWaitMs ms: $because",
   ({ heldMs, nextWaitMs }) => {
@@ -118,8 +118,8 @@ test("a server's RetryInfo sets the minimum reconnect delay", () => {
 });
 
 test.each([
-  { addresses: ["one:1"], latestMs: 4_000 + DRAIN_SPREAD_MS, because: "there is nowhere else" },
-  { addresses: ["one:1", "two:2"], latestMs: DRAIN_SPREAD_MS, because: "another one is there" },
+  { addresses: ["one:1"], latestMs: 4_000 + RECONNECT_JITTER_MS, because: "there is nowhere else" },
+  { addresses: ["one:1", "two:2"], latestMs: RECONNECT_JITTER_MS, because: "another one is there" },
 ])(
   "a client that is told to leave and retry in 4 s reconnects within $latestMs ms: $because",
   ({ addresses, latestMs }) => {
@@ -139,7 +139,7 @@ test.each([
 test("late events of an abandoned connection are ignored", () => {
   const { clock, opened, loop } = startConnectionLoop();
   const first = opened[0];
-  clock.advance(CONNECT_WATCHDOG_MS + 200);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS + 200);
   first?.events.welcomed("late", 10_000, []);
   first?.events.ended(streamEnd(14));
   expect(loop.isConnected).toBe(false);
@@ -183,12 +183,12 @@ test("a client that is redirected to a replica tries it first, even if that repl
   const { clock, last } = startConnectionLoop(["one:1", "two:1", "three:1"]);
   last().events.welcomed("one", 10_000, told);
   last().events.drained(0, "it stops", told);
-  clock.advance(DRAIN_SPREAD_MS);
+  clock.advance(RECONNECT_JITTER_MS);
   expect(last().address).toBe("two:1");
   last().events.welcomed("two", 10_000, told);
   last().events.drained(0, "it has too many", told, "one");
-  clock.advance(DRAIN_SPREAD_MS);
+  clock.advance(RECONNECT_JITTER_MS);
   expect(last().address).toBe("one:1");
-  clock.advance(CONNECT_WATCHDOG_MS + 1_000);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS + 1_000);
   expect(last().address).toBe("three:1");
 });

@@ -1,6 +1,6 @@
 import { Backoff } from "../shared/core/backoff.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
-import { peerTimeout } from "../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../shared/core/peer-timeout.ts";
 import type { Random } from "../shared/core/random.ts";
 import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { StreamEnd } from "../shared/grpc/stream-end.ts";
@@ -11,16 +11,16 @@ import type { StreamDependencies } from "./client-dependencies.ts";
 import { formatDestination, hostToResolve, type ReplicaList } from "./replica-list.ts";
 
 /** The connect timeout, for frozen servers that accept connections but never respond. */
-export const CONNECT_WATCHDOG_MS = 5_000;
+export const STREAM_OPEN_TIMEOUT_MS = 5_000;
 
 /** A connection that lasted this long resets the backoff. */
-export const HEALTHY_AFTER_MS = 60_000;
+export const BACKOFF_RESET_AFTER_MS = 60_000;
 
 /** Delay after a failure that retries cannot fix, such as a wrong token or address. */
 export const REFUSED_RETRY_MS = 60_000;
 
 /** The jitter for reconnects after a server drain, which disconnects all of the server's agents at once. */
-export const DRAIN_SPREAD_MS = 500;
+export const RECONNECT_JITTER_MS = 500;
 
 /** The minimum time between warnings, so that an outage of hours does not fill a disk with logs. */
 const WARN_EVERY_MS = 60_000;
@@ -50,7 +50,7 @@ export interface ConnectionEvents {
 }
 
 /** Shared by all connection loops of a program. */
-export interface LoopDependencies {
+export interface ConnectionDependencies {
   /** All connection loops share this list, so that each avoids the replicas that have failed for another. */
   readonly replicas: ReplicaList;
   /** If omitted, `open` receives host names and resolves them itself. */
@@ -61,7 +61,7 @@ export interface LoopDependencies {
   readonly onRenewal?: StreamDependencies["onRenewal"];
 }
 
-export interface ConnectionLoopOptions extends LoopDependencies {
+export interface ConnectionLoopOptions extends ConnectionDependencies {
   /** The connection's purpose as shown in logs, for example `watch`. */
   readonly purpose: string;
   /** The connection counts as dead after this many intervals of `lifeEveryMs` without a message. */
@@ -180,8 +180,8 @@ export class ConnectionLoop {
     const { replicas, resolver } = this.#options;
     const attempt = ++this.#attempt;
     const isCurrent = () => attempt === this.#attempt && !this.#isStopped;
-    this.#awaitServer(CONNECT_WATCHDOG_MS, () =>
-      this.#failed(`no answer within ${CONNECT_WATCHDOG_MS / 1000} s`, {
+    this.#awaitServer(STREAM_OPEN_TIMEOUT_MS, () =>
+      this.#failed(`no answer within ${STREAM_OPEN_TIMEOUT_MS / 1000} s`, {
         ...NO_DETAILS,
         code: "TIMEOUT",
       }),
@@ -265,7 +265,7 @@ export class ConnectionLoop {
     this.#problem = reason;
     this.#disconnect();
     replicas.failed(this.#destination);
-    this.#wait((isAlone ? retryAfterMs : 0) + random() * DRAIN_SPREAD_MS);
+    this.#wait((isAlone ? retryAfterMs : 0) + random() * RECONNECT_JITTER_MS);
   }
 
   /** Treats CANCELLED as a lost connection, because streams that the client cancels do not report an end. */
@@ -288,7 +288,7 @@ export class ConnectionLoop {
     const { clock, replicas } = this.#options;
     const { reason } = details;
     const heldMs = this.#welcomedAtMs === undefined ? 0 : clock.nowMs() - this.#welcomedAtMs;
-    if (heldMs >= HEALTHY_AFTER_MS) this.#backoff.reset();
+    if (heldMs >= BACKOFF_RESET_AFTER_MS) this.#backoff.reset();
     const destination = this.#destination;
     this.#disconnect();
     this.#failedInARow++;
@@ -342,7 +342,7 @@ export class ConnectionLoop {
 
   #awaitServer(timeoutMs: number, expire: () => void): void {
     this.#cancelTimer();
-    this.#cancelTimer = peerTimeout(this.#options.clock, timeoutMs, expire);
+    this.#cancelTimer = startPeerTimeout(this.#options.clock, timeoutMs, expire);
   }
 }
 

@@ -1,5 +1,5 @@
 import type { MeshIdentity } from "../identity/mesh-identity.ts";
-import type { ClientProgram } from "../shared/grpc/client/access-names.ts";
+import type { ControlPlaneClientKind } from "../shared/grpc/client/access-names.ts";
 
 /** How a program connects to its control plane. Without any of these: plaintext, without a token. */
 export interface ControlPlaneAccessSettings {
@@ -20,5 +20,5 @@ export interface ControlPlaneAccessSettings {
   /** Allows sending a token in plaintext over a trusted network. */
   readonly insecure?: boolean | undefined;
   /** The kind of program, which decides how errors name these settings. Default: `verb`, meaning a `weir` command. */
-  readonly program?: ClientProgram;
+  readonly program?: ControlPlaneClientKind;
 }

@@ -1,6 +1,6 @@
 import { NO_LOCALITY } from "../shared/core/instance.ts";
 import type { StreamDependencies } from "./client-dependencies.ts";
-import type { LoopDependencies } from "./connection-loop.ts";
+import type { ConnectionDependencies } from "./connection-loop.ts";
 import { EndpointWatch, type EndpointWatchOptions } from "./endpoint-watch.ts";
 import { RegistrationClient, type RegistrationClientOptions } from "./registration-client.ts";
 import { ReplicaList } from "./replica-list.ts";
@@ -9,14 +9,14 @@ import type { AgentHello } from "./watch-source.ts";
 /** A watcher's identity. Drains wait for a watcher only if `isDataPlane` is set. */
 type Watcher = Pick<AgentHello, "agentId"> & Partial<AgentHello>;
 
-type WatchOptions = Omit<EndpointWatchOptions, keyof LoopDependencies | "source" | "hello">;
+type WatchOptions = Omit<EndpointWatchOptions, keyof ConnectionDependencies | "source" | "hello">;
 
 type SessionOptions = Pick<RegistrationClientOptions, "clientId" | "onChange" | "onConnection">;
 
 /** Creates a program's streams to the control plane. The streams share a replica list and fail over on their own. */
 export class ControlPlaneClient {
   readonly #dependencies: StreamDependencies;
-  readonly #loop: LoopDependencies;
+  readonly #loop: ConnectionDependencies;
 
   /** @param addresses `host:port` of replicas */
   constructor(addresses: readonly string[], dependencies: StreamDependencies) {

@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-api.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
 import type { Log } from "../shared/log/log.ts";
-import type { LeaseName } from "./attach-source.ts";
+import type { LeaseIdentifier } from "./attach-source.ts";
 import { renewImportedLeases } from "./copied-instances.ts";
 
 const LOG = { debug: () => undefined } as unknown as Log;
 
-function leasesOf(ids: readonly string[]): LeaseName[] {
+function leasesOf(ids: readonly string[]): LeaseIdentifier[] {
   const service = { namespace: "default", service: "orders", registrationId: "r" };
   return ids.map((instanceId) => ({ ...service, instanceId }));
 }
@@ -39,7 +39,7 @@ test("imported instances that the control plane has lost are registered again, e
   const { api, batches } = stage();
   const ids = ["lost-1", ...Array.from({ length: 1_000 }, (_, i) => `i-${i}`), "lost-2"];
   const restored: string[] = [];
-  const restore = async ({ instanceId }: LeaseName) => {
+  const restore = async ({ instanceId }: LeaseIdentifier) => {
     restored.push(instanceId);
     if (instanceId === "lost-1") throw new MeshError("LIMIT_REACHED", "it is full");
   };

@@ -5,12 +5,15 @@ import type { Instance } from "../shared/core/instance.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
 import type { Log } from "../shared/log/log.ts";
-import type { LeaseName } from "./attach-source.ts";
+import type { LeaseIdentifier } from "./attach-source.ts";
 
 /** The maximum number of concurrent re-registrations after the control plane has lost instances. */
 const MAX_RESTORED = 64;
 
-export function leaseOf(key: ServiceKey, { id, registrationId }: Endpoint): LeaseName {
+export function leaseOfEndpoint(
+  key: ServiceKey,
+  { id, registrationId }: Endpoint,
+): LeaseIdentifier {
   return { ...splitServiceKey(key), instanceId: id, registrationId };
 }
 
@@ -31,8 +34,8 @@ export function rethrowUnlessNotFound(error: unknown): void {
  */
 export async function renewImportedLeases(
   api: ControlPlaneApi,
-  leases: readonly LeaseName[],
-  restore: (lease: LeaseName) => Promise<void> | undefined,
+  leases: readonly LeaseIdentifier[],
+  restore: (lease: LeaseIdentifier) => Promise<void> | undefined,
   log: Log,
 ): Promise<boolean> {
   let hasFailed = false;
@@ -52,9 +55,9 @@ export async function renewImportedLeases(
 /** @returns the leases that the control plane does not know */
 async function renew(
   api: ControlPlaneApi,
-  leases: readonly LeaseName[],
+  leases: readonly LeaseIdentifier[],
   log: Log,
-): Promise<LeaseName[]> {
+): Promise<LeaseIdentifier[]> {
   try {
     const { results } = await api.registry.renew({ leases });
     return leases.filter((_, i) => results[i] === "not-found");
@@ -66,7 +69,7 @@ async function renew(
     }
   }
   // One instance that another client owns fails the whole batch, so split the batch in half and retry.
-  const lost: LeaseName[] = [];
+  const lost: LeaseIdentifier[] = [];
   for (const half of batches(leases, Math.ceil(leases.length / 2)))
     lost.push(...(await renew(api, half, log)));
   return lost;

@@ -3,7 +3,7 @@ import { MeshError } from "../shared/core/mesh-error.ts";
 import { isTransient } from "../shared/core/transient-error.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { pause } from "../shared/timing/pause.ts";
-import type { LeaseName } from "./attach-source.ts";
+import type { LeaseIdentifier } from "./attach-source.ts";
 import type { ClientDependencies } from "./client-dependencies.ts";
 import type { ConnectionState } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
@@ -19,11 +19,11 @@ const FIRST_STEP_MS = 100;
 const RECONNECT_MS = 3_000;
 const RECONNECT_CHECK_MS = 100;
 
-export interface DrainingAgent {
+export interface DrainContext {
   readonly connection: ConnectionState;
   readonly replicas: readonly string[];
   instances(): readonly RegistrationView[];
-  replacedLease?(key: string): LeaseName | undefined;
+  replacedLease?(key: string): LeaseIdentifier | undefined;
 }
 
 export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
@@ -34,7 +34,7 @@ export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
  * @returns the last report; `undefined` when the instance is not registered or no control plane is reachable.
  */
 export async function drainInstance(
-  plane: DrainingAgent,
+  plane: DrainContext,
   local: LocalInstance,
   { clock, openApi }: DrainDependencies,
   budgetMs: number,
@@ -62,16 +62,16 @@ export async function drainInstance(
  * drain, and the other replicas' agents would keep sending requests meanwhile.
  */
 class OtherReplicas {
-  readonly #plane: DrainingAgent;
+  readonly #plane: DrainContext;
   readonly #openApi: DrainDependencies["openApi"];
   #told: ControlPlaneApi[] | undefined;
 
-  constructor(plane: DrainingAgent, openApi: DrainDependencies["openApi"]) {
+  constructor(plane: DrainContext, openApi: DrainDependencies["openApi"]) {
     this.#plane = plane;
     this.#openApi = openApi;
   }
 
-  tellIfNeeded(lease: LeaseName, answer: DrainReport | "away"): void {
+  tellIfNeeded(lease: LeaseIdentifier, answer: DrainReport | "away"): void {
     const isNeeded =
       answer === "away" || answer.pending.some(({ reason }) => reason === "replica-unreachable");
     if (!isNeeded || this.#told !== undefined) return;
@@ -90,7 +90,7 @@ class OtherReplicas {
 
 async function ask(
   api: ControlPlaneApi,
-  lease: LeaseName,
+  lease: LeaseIdentifier,
   deadlineMs: number,
 ): Promise<DrainReport | "refused" | "away"> {
   try {
@@ -104,7 +104,10 @@ async function ask(
 }
 
 /** @returns `undefined` when no server has this process's registration. */
-function leaseOf(plane: DrainingAgent, { key, instance }: LocalInstance): LeaseName | undefined {
+function leaseOf(
+  plane: DrainContext,
+  { key, instance }: LocalInstance,
+): LeaseIdentifier | undefined {
   const view = plane.instances().find((one) => one.key === key);
   // An instance with the status `away` can still be drained, because it is only moving to another replica.
   if (view === undefined) return undefined;
@@ -114,7 +117,7 @@ function leaseOf(plane: DrainingAgent, { key, instance }: LocalInstance): LeaseN
   return { namespace, service, instanceId, registrationId: view.registrationId };
 }
 
-async function isConnected(plane: DrainingAgent, clock: Clock, leftMs: number): Promise<boolean> {
+async function isConnected(plane: DrainContext, clock: Clock, leftMs: number): Promise<boolean> {
   const endMs = clock.nowMs() + Math.min(leftMs, RECONNECT_MS);
   while (!plane.connection.isConnected && clock.nowMs() < endMs) {
     await pause(clock, RECONNECT_CHECK_MS);

@@ -3,26 +3,29 @@ import { expect, test } from "vitest";
 import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-api.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
-import { outageInfo } from "../shared/core/quorum-outage.ts";
+import { noQuorumErrorDetail } from "../shared/core/quorum-outage.ts";
 import { withElectionRetries } from "./election-retries.ts";
 
 test.each([
-  ["an unconfirmed change with a request id", outageInfo(true), "id", 9_000, "stored"],
-  ["an unsent change without a request id", outageInfo(false), "", 9_000, "stored"],
-  ["an unconfirmed change without a request id", outageInfo(true), "", 100, "failed"],
+  ["an unconfirmed change with a request id", noQuorumErrorDetail(true), "id", 9_000, "stored"],
+  ["an unsent change without a request id", noQuorumErrorDetail(false), "", 9_000, "stored"],
+  ["an unconfirmed change without a request id", noQuorumErrorDetail(true), "", 100, "failed"],
   ["a change that fails for another reason", {}, "id", 100, "failed"],
-  ["a change during a lasting outage", outageInfo(false), "id", 11_000, "failed"],
-])("a write is retried through a NATS leader election only if that is safe and useful: %s", async (_, detail, requestId, outageMs, expected) => {
-  const [clock, replica] = [new FakeClock(), new FakeControlPlaneApi()];
-  const electedAtMs = clock.nowMs() + outageMs;
-  const applyResources = async (): Promise<string> => {
-    if (clock.nowMs() < electedAtMs) throw new MeshError("STORAGE_FAILED", "failed", detail);
-    return "stored";
-  };
-  Object.assign(replica.resources, { applyResources });
-  const outcome = withElectionRetries(replica, clock)
-    .resources.applyResources({ requestId } as never)
-    .catch((error: Error) => error.message);
-  for (let step = 0; step < 30; step++) await nextTurn().then(() => clock.advance(500));
-  expect(await outcome).toBe(expected);
-});
+  ["a change during a lasting outage", noQuorumErrorDetail(false), "id", 11_000, "failed"],
+])(
+  "a write is retried through a NATS leader election only if that is safe and useful: %s",
+  async (_, detail, requestId, outageMs, expected) => {
+    const [clock, replica] = [new FakeClock(), new FakeControlPlaneApi()];
+    const electedAtMs = clock.nowMs() + outageMs;
+    const applyResources = async (): Promise<string> => {
+      if (clock.nowMs() < electedAtMs) throw new MeshError("STORAGE_FAILED", "failed", detail);
+      return "stored";
+    };
+    Object.assign(replica.resources, { applyResources });
+    const outcome = withElectionRetries(replica, clock)
+      .resources.applyResources({ requestId } as never)
+      .catch((error: Error) => error.message);
+    for (let step = 0; step < 30; step++) await nextTurn().then(() => clock.advance(500));
+    expect(await outcome).toBe(expected);
+  },
+);

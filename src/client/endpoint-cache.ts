@@ -1,6 +1,6 @@
-import type { ApplyResult } from "../discovery/core/apply-result.ts";
+import type { EndpointUpdateResult } from "../discovery/core/apply-result.ts";
 import { EndpointSet } from "../discovery/core/endpoint-set.ts";
-import type { EndpointsUpdate, ServiceUpdate, Update } from "../discovery/core/update.ts";
+import type { EndpointsUpdate, ServiceUpdate, WatchUpdate } from "../discovery/core/update.ts";
 import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
 import type { DeliveredResource } from "../shared/core/resource.ts";
 import type { WatchedService, WatchedServices } from "./endpoint-watch.ts";
@@ -16,7 +16,7 @@ export interface CachedService extends WatchedService {
 export type CacheListener = (
   service: CachedService,
   update: EndpointsUpdate,
-) => ApplyResult["rejected"] | undefined;
+) => EndpointUpdateResult["rejected"] | undefined;
 
 /** The endpoints of watched services, for programs that do not route requests themselves. */
 export class EndpointCache implements WatchedServices {
@@ -49,7 +49,7 @@ export class EndpointCache implements WatchedServices {
     if (!this.#services.has(key)) this.#add(key);
   }
 
-  apply(update: Update, epoch: number): ApplyResult | undefined {
+  apply(update: WatchUpdate, epoch: number): EndpointUpdateResult | undefined {
     if (update.type === "service") this.#recorded(update);
     if (update.type !== "endpoints") return undefined;
     const key = serviceKey(update.namespace, update.service);

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import {
-  A_DRAINING,
   aDelta,
   aSnapshot,
   EMPTY_SNAPSHOT,
   ENDPOINT_A,
+  ENDPOINT_A_DRAINING,
   ENDPOINT_B,
   ENDPOINT_C,
 } from "../../test/support/client/endpoint-updates.ts";
@@ -27,7 +27,9 @@ test("the watch acknowledges a drain only after applying it and reporting the re
     pickedAtAck = upstream.candidates.map(({ endpoint: { id } }) => id);
     acknowledge(acks);
   };
-  last.listener.update(aDelta(1, [A_DRAINING, ENDPOINT_B], { upserts: [A_DRAINING] }));
+  last.listener.update(
+    aDelta(1, [ENDPOINT_A_DRAINING, ENDPOINT_B], { upserts: [ENDPOINT_A_DRAINING] }),
+  );
   expect(pickedAtAck).toEqual(["b"]);
   expect(last.written.slice(-2)).toEqual(["in-flight", "ack"]);
   expect(last.reports).toMatchObject([{ instanceId: "a", registrationId: "a-1", count: 1 }]);
@@ -38,12 +40,14 @@ test("the watch acknowledges a drain only after applying it and reporting the re
 test("if a draining endpoint becomes busy again, the watch reports this with its next acknowledgement", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(aSnapshot([A_DRAINING]));
+  source.last.listener.update(aSnapshot([ENDPOINT_A_DRAINING]));
   const upstream = upstreamOf(table);
   const load = upstream.pick(0, () => 0, 0, []);
   if (load === undefined) throw new Error("no endpoint can be picked");
   upstream.begin(load, 0);
-  source.last.listener.update(aDelta(1, [A_DRAINING, ENDPOINT_B], { upserts: [ENDPOINT_B] }));
+  source.last.listener.update(
+    aDelta(1, [ENDPOINT_A_DRAINING, ENDPOINT_B], { upserts: [ENDPOINT_B] }),
+  );
   clock.advance(ACK_DELAY_MS);
   expect(source.last.written.slice(-2)).toEqual(["in-flight", "ack"]);
   upstream.end(load, "success", 0, clock.nowMs());
@@ -53,7 +57,7 @@ test("if a draining endpoint becomes busy again, the watch reports this with its
 test("the watch reports the requests in flight to a removed endpoint until the endpoint is idle", () => {
   const { source, table, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));
+  source.last.listener.update(aSnapshot([ENDPOINT_A_DRAINING, ENDPOINT_B]));
   const undrained = { ...ENDPOINT_A, operatorRevision: 2 };
   source.last.listener.update(aDelta(1, [undrained, ENDPOINT_B], { upserts: [undrained] }));
   const upstream = upstreamOf(table);
@@ -75,7 +79,7 @@ test("the watch reports the requests in flight to a removed endpoint until the e
 test("the watch tells each new server that a draining endpoint is idle", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));
+  source.last.listener.update(aSnapshot([ENDPOINT_A_DRAINING, ENDPOINT_B]));
   expect(source.last.reports.map(({ count }) => count)).toEqual([0]);
   source.last.listener.end(streamEnd(1));
   clock.advance(1_000);
@@ -89,12 +93,12 @@ test("the watch tells each new server that a draining endpoint is idle", () => {
 test("after a reconnect, the watch reports its draining endpoints to the new server", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
-  source.last.listener.update(aSnapshot([A_DRAINING, ENDPOINT_B]));
+  source.last.listener.update(aSnapshot([ENDPOINT_A_DRAINING, ENDPOINT_B]));
   source.last.listener.end(streamEnd(1));
   clock.advance(1_000);
   source.last.welcome();
   source.last.listener.update(
-    aDelta(1, [A_DRAINING, ENDPOINT_B, ENDPOINT_C], { upserts: [ENDPOINT_C] }),
+    aDelta(1, [ENDPOINT_A_DRAINING, ENDPOINT_B, ENDPOINT_C], { upserts: [ENDPOINT_C] }),
   );
   expect(source.last.reports.map(({ instanceId, count }) => [instanceId, count])).toEqual([
     ["a", 0],

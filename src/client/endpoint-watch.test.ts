@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import {
-  A_DRAINING,
   aDelta,
   anEndpoint,
   aSnapshot,
   ENDPOINT_A,
+  ENDPOINT_A_DRAINING,
   ENDPOINT_B,
   ENDPOINT_C,
   endpointsDigestOf,
@@ -13,7 +13,7 @@ import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { startOrdersWatch } from "../../test/support/client/watching.ts";
 import { serviceKey } from "../shared/core/names.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
-import { MISMATCH_RETRY_MS } from "./endpoint-watch.ts";
+import { RESUBSCRIBE_RETRY_MS } from "./endpoint-watch.ts";
 
 const KEY = serviceKey("default", "orders");
 
@@ -86,7 +86,10 @@ test.each([
       removals: [{ ...removalOf(ENDPOINT_B), reason: "evicted" }],
     }),
   },
-  { name: "a drain", update: aDelta(1, [A_DRAINING, ENDPOINT_B], { upserts: [A_DRAINING] }) },
+  {
+    name: "a drain",
+    update: aDelta(1, [ENDPOINT_A_DRAINING, ENDPOINT_B], { upserts: [ENDPOINT_A_DRAINING] }),
+  },
   { name: "a rejection", update: aDelta(1, [badA(), ENDPOINT_B], { upserts: [badA()] }) },
 ])("the watch acknowledges $name immediately", ({ update }) => {
   const { source } = startOrdersWatch();
@@ -131,7 +134,7 @@ test("a watch that misses a version resubscribes from its last applied version",
     },
   ]);
   for (let i = 0; i < 6; i++) {
-    clock.advance(MISMATCH_RETRY_MS / 6);
+    clock.advance(RESUBSCRIBE_RETRY_MS / 6);
     source.last.listener.heartbeat();
   }
   expect(source.last.subscribed).toHaveLength(3);
@@ -148,13 +151,13 @@ test("a watch whose endpoints do not match the server's digest resubscribes at m
   ]);
   expect(source.last.acks.at(-1)?.digestMismatch).toBe(true);
   for (let i = 0; i < 6; i++) {
-    clock.advance(MISMATCH_RETRY_MS / 6);
+    clock.advance(RESUBSCRIBE_RETRY_MS / 6);
     source.last.listener.heartbeat();
   }
   expect(source.last.subscribed).toHaveLength(3);
   source.last.listener.update(aSnapshot([ENDPOINT_A], { version: 6 }));
   for (let i = 0; i < 12; i++) {
-    clock.advance(MISMATCH_RETRY_MS / 6);
+    clock.advance(RESUBSCRIBE_RETRY_MS / 6);
     source.last.listener.heartbeat();
   }
   expect(source.last.subscribed).toHaveLength(3);

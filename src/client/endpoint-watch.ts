@@ -1,27 +1,27 @@
-import type { ApplyResult } from "../discovery/core/apply-result.ts";
+import type { EndpointUpdateResult } from "../discovery/core/apply-result.ts";
 import type { EndpointSet } from "../discovery/core/endpoint-set.ts";
 import type {
   EndpointsUpdate,
   InFlightReport,
   ResourceAck,
-  Update,
+  WatchUpdate,
 } from "../discovery/core/update.ts";
 import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../shared/core/names.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { Destination } from "../shared/grpc/client/destination.ts";
-import { repeat } from "../shared/timing/repeat.ts";
+import { repeatEvery } from "../shared/timing/repeat.ts";
 import { ReportBatcher } from "../telemetry/core/report-batcher.ts";
-import type { TapAnswer, TapQuestion } from "../telemetry/core/tap/tap.ts";
+import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
-import { Acknowledger } from "./acknowledger.ts";
+import { AckBatcher } from "./acknowledger.ts";
 import {
   type ConnectionChange,
+  type ConnectionDependencies,
   type ConnectionEvents,
   ConnectionLoop,
   type ConnectionState,
-  type LoopDependencies,
 } from "./connection-loop.ts";
 import type {
   AgentHello,
@@ -38,7 +38,7 @@ const MAX_SUBSCRIPTIONS_A_MESSAGE = 1_000;
 const SILENCE_FACTOR = 2.5;
 
 /** Minimum interval between resubscriptions to a service that stays out of sync. */
-export const MISMATCH_RETRY_MS = 60_000;
+export const RESUBSCRIBE_RETRY_MS = 60_000;
 
 /** How long a stop waits for the server to close the stream. */
 const GOODBYE_MS = 1_000;
@@ -57,7 +57,7 @@ export interface WatchedServices {
   entries(): Iterable<WatchedService>;
   entry(key: ServiceKey): WatchedService | undefined;
   /** Applies the update synchronously. @returns `undefined` for an unknown service */
-  apply(update: Update, epoch: number): ApplyResult | undefined;
+  apply(update: WatchUpdate, epoch: number): EndpointUpdateResult | undefined;
 }
 
 export interface InFlightRequestSource {
@@ -68,7 +68,7 @@ export interface InFlightRequestSource {
   applied?(key: ServiceKey): Promise<unknown>;
 }
 
-export interface EndpointWatchOptions extends LoopDependencies {
+export interface EndpointWatchOptions extends ConnectionDependencies {
   readonly source: WatchSource;
   readonly hello: AgentHello;
   readonly services: WatchedServices;
@@ -78,7 +78,7 @@ export interface EndpointWatchOptions extends LoopDependencies {
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
   /** Answers a tap query. The returned promise must not reject. */
-  readonly onTap?: ((question: TapQuestion) => Promise<TapAnswer>) | undefined;
+  readonly onTap?: ((question: AgentTapRequest) => Promise<AgentTapResponse>) | undefined;
   /** Called after each successful connect and each failure. */
   readonly onConnection?: ((news: ConnectionChange) => void) | undefined;
 }
@@ -87,7 +87,7 @@ export interface EndpointWatchOptions extends LoopDependencies {
 export class EndpointWatch {
   readonly #options: EndpointWatchOptions;
   readonly #loop: ConnectionLoop;
-  readonly #acks: Acknowledger;
+  readonly #acks: AckBatcher;
   readonly #seen: VersionVector;
   /** Services whose draining endpoints were reported on the current stream. */
   readonly #introduced = new Set<ServiceKey>();
@@ -113,7 +113,7 @@ export class EndpointWatch {
     this.#options = options;
     this.#hello = options.hello;
     this.#seen = options.seen ?? new VersionVector();
-    this.#acks = new Acknowledger(options.clock, (acks) => this.#sendAcks(acks));
+    this.#acks = new AckBatcher(options.clock, (acks) => this.#sendAcks(acks));
     this.#loop = new ConnectionLoop({
       ...options,
       purpose: "watch",
@@ -253,7 +253,7 @@ export class EndpointWatch {
     // Subscribes to `*` after sending the resume tokens. Otherwise the server would resend those services in full.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
     const beat = () => this.#stream?.heartbeat(++this.#beats);
-    this.#cancelBeat = repeat(this.#options.clock, heartbeatIntervalMs, beat);
+    this.#cancelBeat = repeatEvery(this.#options.clock, heartbeatIntervalMs, beat);
   }
 
   #subscription(key: ServiceKey): ServiceSubscription {
@@ -299,7 +299,7 @@ export class EndpointWatch {
     this.#outOfSync.clear();
   }
 
-  #update(update: Update): void {
+  #update(update: WatchUpdate): void {
     this.#lastUpdateAtMs = this.#options.clock.nowMs();
     const { namespace, service, version } = update;
     const result = this.#options.services.apply(this.#compared(update), this.#epoch);
@@ -321,7 +321,7 @@ export class EndpointWatch {
   }
 
   /** Records an update's version vector, and flags the update if its replica lacks resources that this client has seen. */
-  #compared(update: Update): Update {
+  #compared(update: WatchUpdate): WatchUpdate {
     if (update.type !== "endpoints" || update.positions === undefined) return update;
     const { positions, settled } = update;
     this.#seen.merge(positions, this.#options.clock.wallMs());
@@ -332,7 +332,7 @@ export class EndpointWatch {
   }
 
   /** Must be called only after routing has applied the update, because drains rely on the acknowledgement. */
-  #acknowledge(update: EndpointsUpdate, result: ApplyResult): void {
+  #acknowledge(update: EndpointsUpdate, result: EndpointUpdateResult): void {
     const { namespace, service, version, chunk } = update;
     const { rejected, digestMismatch, held } = result;
     const key = serviceKey(namespace, service);
@@ -380,9 +380,9 @@ export class EndpointWatch {
     const { clock, services, log } = this.#options;
     if (fromScratch) services.entry(key)?.set.forgetPosition();
     this.#outOfSync.add(key);
-    this.#cancelRetry ??= clock.after(MISMATCH_RETRY_MS, () => this.#retryOutOfSync());
+    this.#cancelRetry ??= clock.after(RESUBSCRIBE_RETRY_MS, () => this.#retryOutOfSync());
     const lastMs = this.#askedAgainAtMs.get(key);
-    if (lastMs !== undefined && clock.nowMs() - lastMs < MISMATCH_RETRY_MS) return;
+    if (lastMs !== undefined && clock.nowMs() - lastMs < RESUBSCRIBE_RETRY_MS) return;
     this.#askedAgainAtMs.set(key, clock.nowMs());
     const reason = fromScratch ? "the digest does not match" : "a version is missing";
     log.warn(

@@ -1,9 +1,9 @@
 import type { Health } from "../shared/core/instance.ts";
 import {
-  afterProbe,
+  nextProbeState,
   type ProbeState,
   type ProbeThresholds,
-  UNPROVEN_PROBE_STATE,
+  STARTING_PROBE_STATE,
 } from "../shared/core/probe-state.ts";
 import type { Random } from "../shared/core/random.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../shared/probe/prober.ts";
@@ -70,7 +70,7 @@ export class HealthMonitor {
    * Starts probing immediately. An instance that is already being probed starts over.
    * @param state `HEALTHY_PROBE_STATE` if the instance already gets requests, so that refusals count as failures
    */
-  add(instanceKey: string, plan: ProbePlan, state = UNPROVEN_PROBE_STATE): void {
+  add(instanceKey: string, plan: ProbePlan, state = STARTING_PROBE_STATE): void {
     this.remove(instanceKey);
     const watched: Watched = {
       plan,
@@ -96,7 +96,7 @@ export class HealthMonitor {
 
   /** Returns `unhealthy` for an instance that is unknown to the monitor or has not passed a probe yet. */
   healthOf(instanceKey: string): Health {
-    return healthIn(this.#watched.get(instanceKey)?.state ?? UNPROVEN_PROBE_STATE);
+    return healthIn(this.#watched.get(instanceKey)?.state ?? STARTING_PROBE_STATE);
   }
 
   stop(): void {
@@ -134,7 +134,7 @@ export class HealthMonitor {
       return;
     }
     const before = watched.state;
-    watched.state = afterProbe(before, result.ok, watched.plan.thresholds);
+    watched.state = nextProbeState(before, result.ok, watched.plan.thresholds);
     const isTolerated = !result.ok && watched.state.isHealthy;
     const isNews = hasReported ? watched.state.isHealthy !== before.isHealthy : !isTolerated;
     watched.hasReported ||= isNews;

@@ -11,10 +11,10 @@ export type AddressSelection = (
   former: readonly string[],
 ) => readonly string[];
 
-export const ALL_ADDRESSES: AddressSelection = (found) => found.toSorted();
+export const selectAllAddresses: AddressSelection = (found) => found.toSorted();
 
 /** Selects a single address, and keeps it for as long as DNS returns it. */
-export const ONE_ADDRESS: AddressSelection = (found, former) =>
+export const selectOneAddress: AddressSelection = (found, former) =>
   former.some((address) => found.includes(address)) ? former : found.slice(0, 1);
 
 /** Periodically resolves instances' host names for consumers that need IPs. A failed lookup keeps the last result. */

@@ -6,7 +6,7 @@ import { parseLocalInstances } from "../proxy/local-instances.ts";
 import { instanceSchema } from "../proxy/settings-schema.ts";
 import { NO_LOCALITY } from "../shared/core/instance.ts";
 import type { Prober } from "../shared/probe/prober.ts";
-import { InstanceLocator } from "./instance-locator.ts";
+import { InstanceAddressFinder } from "./instance-locator.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
@@ -23,7 +23,7 @@ async function located(
         ? { ok: true, detail: "" }
         : { ok: false, detail: "refused", isRefused: true },
   };
-  const locator = new InstanceLocator({
+  const locator = new InstanceAddressFinder({
     controlPlanes,
     network,
     prober,

@@ -4,7 +4,7 @@ import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { ProbeResult, Prober } from "../shared/probe/prober.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { LocalInstance } from "./local-instance.ts";
-import { type AddressChoice, chooseOwnAddress, LOOPBACK } from "./own-address.ts";
+import { chooseOwnAddress, LOOPBACK, type OwnAddressMode } from "./own-address.ts";
 import { withLoopbackSearch } from "./searching-prober.ts";
 
 /** The retry interval for finding a network route. The network or DNS may become available only after startup. */
@@ -13,7 +13,7 @@ const ROUTE_RETRY_MS = 1_000;
 /** A short timeout is enough, because a local connection is accepted or refused immediately. */
 const LOOK_TIMEOUT_MS = 1_000;
 
-export interface InstanceLocatorOptions {
+export interface AddressFinderOptions {
   readonly controlPlanes: readonly string[];
   readonly network: LocalNetwork;
   readonly prober: Prober;
@@ -27,11 +27,11 @@ interface Search {
 }
 
 /** Chooses addresses for instances that configure none, and detects programs that listen on an unexpected address. */
-export class InstanceLocator {
-  readonly #options: InstanceLocatorOptions;
+export class InstanceAddressFinder {
+  readonly #options: AddressFinderOptions;
   readonly #searches = new Map<string, AbortController>();
 
-  constructor(options: InstanceLocatorOptions) {
+  constructor(options: AddressFinderOptions) {
     this.#options = options;
   }
 
@@ -57,7 +57,7 @@ export class InstanceLocator {
     for (const key of [...this.#searches.keys()]) this.remove(key);
   }
 
-  #choose(local: LocalInstance, choice: AddressChoice, search: Search, isFirst: boolean): void {
+  #choose(local: LocalInstance, choice: OwnAddressMode, search: Search, isFirst: boolean): void {
     const { controlPlanes, network, clock, log } = this.#options;
     const { signal } = search;
     const instance = local.key;

@@ -1,7 +1,7 @@
 import type { ResumeToken } from "../discovery/core/update.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import type { ServiceDefaults } from "../shared/core/instance.ts";
-import type { DeliveredResource, ResourcesPosition } from "../shared/core/resource.ts";
+import type { DeliveredResource, ResourcesRevision } from "../shared/core/resource.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 
 export interface SavedService {
@@ -9,7 +9,7 @@ export interface SavedService {
   readonly service: string;
   readonly defaults?: ServiceDefaults;
   readonly resources?: readonly DeliveredResource[];
-  readonly resourcesPosition?: ResourcesPosition;
+  readonly resourcesPosition?: ResourcesRevision;
   readonly endpoints: readonly Endpoint[];
   readonly resume: ResumeToken;
 }
@@ -26,7 +26,7 @@ export interface SavedAgentSnapshot extends AgentSnapshot {
 }
 
 /** An agent's saved state, so that it can start while the control plane is unreachable. */
-export interface LastKnownGood {
+export interface AgentSnapshotStore {
   /** @returns `undefined` when nothing was saved, or the file is damaged. */
   load(): SavedAgentSnapshot | undefined;
   /** @throws MeshError STORAGE_FAILED; the previously saved state is kept then. */

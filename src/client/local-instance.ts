@@ -1,6 +1,6 @@
 import type { Instance, ServiceDefaults } from "../shared/core/instance.ts";
 import type { ProbePlan } from "./health-monitor.ts";
-import type { AddressChoice } from "./own-address.ts";
+import type { OwnAddressMode } from "./own-address.ts";
 
 /** An instance that this agent registers and probes, as configured. */
 export interface LocalInstance {
@@ -12,7 +12,7 @@ export interface LocalInstance {
   /** `undefined` switches probes off: the instance counts as healthy while the agent runs. */
   readonly probe: ProbePlan | undefined;
   /** How to choose the address if the settings do not fix one. Until it is chosen, the address is 127.0.0.1. */
-  readonly addressChoice?: AddressChoice;
+  readonly addressChoice?: OwnAddressMode;
   /** The id of the machine, set if the address is valid only on that machine, such as a loopback address. */
   readonly machine?: string;
   /** The host on which the program listens; set if the instance registers its agent's address instead. */

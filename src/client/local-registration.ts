@@ -2,7 +2,7 @@ import type { Health } from "../shared/core/instance.ts";
 import { withMachineTag } from "../shared/core/machine-tag.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
 import type { RegistrationWarning } from "../shared/core/registration-warning.ts";
-import type { LeaseName, Registration } from "./attach-source.ts";
+import type { LeaseIdentifier, Registration } from "./attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
 /** The maximum number of registrations in one batch. The server rejects larger batches. */
@@ -110,12 +110,15 @@ export function isKnownToServers({ generation, status, leaseToken }: LocalRegist
   return generation > 0 && status !== "superseded" && status !== "evicted";
 }
 
-export function leaseOf({ local, registrationId }: LocalRegistration): LeaseName {
+export function leaseOfRegistration({ local, registrationId }: LocalRegistration): LeaseIdentifier {
   const { namespace, service, id } = local.instance;
   return { namespace, service, instanceId: id, registrationId };
 }
 
-export function registrationOf(registration: LocalRegistration, nowMs: number): Registration {
+export function toRegistrationRequest(
+  registration: LocalRegistration,
+  nowMs: number,
+): Registration {
   const { local, registrationId, generation, health, leaseToken } = registration;
   const instance = { ...local.instance, registrationId, generation, health };
   const unansweredMs = nowMs - (registration.unansweredSinceMs ?? nowMs);

@@ -12,7 +12,7 @@ import type {
 /** The limit on concurrent calls: enough for thousands of writes in seconds, without overloading the target. */
 const MAX_CALLS = 64;
 
-export interface CopyTarget {
+export interface MirrorTarget {
   /** The target's name in logs, for example `etcd shop`. */
   readonly name: string;
   /** The word for an entry in logs. Default: `an instance`. */
@@ -23,8 +23,8 @@ export interface CopyTarget {
   remove(name: string): Promise<void>;
 }
 
-export class OneWayCopy {
-  readonly #target: CopyTarget;
+export class MirrorRunner {
+  readonly #target: MirrorTarget;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #mirror: OneWayMirror;
@@ -33,7 +33,7 @@ export class OneWayCopy {
   #isAtWork = false;
   #scope: ComparisonScope = "known";
 
-  constructor(target: CopyTarget, mirror: OneWayMirror, clock: Clock, log: Log) {
+  constructor(target: MirrorTarget, mirror: OneWayMirror, clock: Clock, log: Log) {
     this.#target = target;
     this.#mirror = mirror;
     this.#clock = clock;

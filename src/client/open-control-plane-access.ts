@@ -1,12 +1,12 @@
-import { certificateOf, meshAccess } from "../identity/member/member-certificate.ts";
+import { certificateGetter, replicaTlsAccess } from "../identity/member/member-certificate.ts";
 import type { MeshIdentity } from "../identity/mesh-identity.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
-import { ACCESS_NAMES } from "../shared/grpc/client/access-names.ts";
+import { ACCESS_OPTION_NAMES } from "../shared/grpc/client/access-names.ts";
 import { type ChannelAccess, channelAccess } from "../shared/grpc/client/channel-access.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { ClientCertificateFiles, SYSTEM_CA } from "../shared/tls/client-certificates.ts";
-import { tokenSource } from "../shared/tls/token-files.ts";
+import { createTokenGetter } from "../shared/tls/token-files.ts";
 import type { ControlPlaneAccessSettings } from "./control-plane-access.ts";
 
 export interface ControlPlaneAccess extends ChannelAccess {
@@ -23,7 +23,7 @@ export interface ControlPlaneAccess extends ChannelAccess {
  * changes, so replacing them needs no restart.
  * @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix
  */
-export function controlPlaneAccess(
+export function openControlPlaneAccess(
   settings: ControlPlaneAccessSettings,
   clock: Clock,
   log: Log,
@@ -33,7 +33,7 @@ export function controlPlaneAccess(
   if ((cert === undefined) !== (key === undefined)) {
     throw new MeshError(
       "INVALID_ARGUMENT",
-      `a client certificate needs its key: give both ${ACCESS_NAMES[program].pair}`,
+      `a client certificate needs its key: give both ${ACCESS_OPTION_NAMES[program].pair}`,
     );
   }
   const isTls = ca !== undefined || cert !== undefined || key !== undefined;
@@ -42,7 +42,7 @@ export function controlPlaneAccess(
   const access = channelAccess({
     certificates: isTls ? new ClientCertificateFiles({ ca, cert, key }, clock, log) : undefined,
     serverName,
-    token: tokenSource(settings, clock, log),
+    token: createTokenGetter(settings, clock, log),
     allowsPlaintextToken: insecure,
     program,
   });
@@ -51,7 +51,7 @@ export function controlPlaneAccess(
 }
 
 function memberAccess(member: MeshIdentity, clock: Clock): ControlPlaneAccess {
-  const access = meshAccess(certificateOf(member));
+  const access = replicaTlsAccess(certificateGetter(member));
   return {
     ...access,
     usesListedReplicas: true,

@@ -3,7 +3,7 @@ import { errorMessage, MeshError } from "../shared/core/mesh-error.ts";
 import type { LocalNetwork, NetworkRoute } from "../shared/network/local-network-types.ts";
 
 /** The value of the `address` setting with which Weir chooses the address itself. */
-export const AUTO = "auto";
+export const AUTO_ADDRESS = "auto";
 
 export const LOOPBACK = "127.0.0.1";
 
@@ -11,11 +11,11 @@ export const LOOPBACK = "127.0.0.1";
  * - `auto`: the address of the interface that reaches the control plane.
  * - `default`: the same, but loopback when the control plane runs on this machine.
  */
-export type AddressChoice = "auto" | "default";
+export type OwnAddressMode = "auto" | "default";
 
 /** Derives the address from the route to the control plane. @throws MeshError INVALID_ARGUMENT without a route */
 export async function chooseOwnAddress(
-  choice: AddressChoice,
+  choice: OwnAddressMode,
   controlPlanes: readonly string[],
   network: LocalNetwork,
 ): Promise<string> {

@@ -6,7 +6,7 @@ import {
   aRegistrationClient,
   sentRegistrations,
 } from "../../test/support/client/registration-client.ts";
-import { DEREGISTER_WAIT_MS, MAX_ATTEMPTS } from "./pending-deregistrations.ts";
+import { DEREGISTER_WAIT_MS, MAX_DEREGISTER_TRIES } from "./pending-deregistrations.ts";
 
 test("stopping the registration client deregisters all instances, and waits for the response", async () => {
   const { source, client } = aRegisteredClient();
@@ -104,12 +104,12 @@ test("a deregistration is given up after too many sessions have failed while it 
   const { clock, source, client } = aRegisteredClient([aLocalInstance("a"), aLocalInstance("b")]);
   source.last.answersGoodbye = false;
   void client.remove("default/orders/a");
-  for (let session = 0; session < MAX_ATTEMPTS + 2; session++) {
+  for (let session = 0; session < MAX_DEREGISTER_TRIES + 2; session++) {
     source.last.listener.end(streamEnd(3));
     clock.advance(60_000);
     source.last.answersGoodbye = false;
     source.last.welcome();
   }
   const said = source.sessions.flatMap(({ deregistered }) => deregistered);
-  expect(said).toHaveLength(MAX_ATTEMPTS);
+  expect(said).toHaveLength(MAX_DEREGISTER_TRIES);
 });

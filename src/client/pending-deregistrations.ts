@@ -1,5 +1,5 @@
 import type { Clock } from "../shared/timing/clock.ts";
-import type { AttachSession, LeaseName } from "./attach-source.ts";
+import type { AttachSession, LeaseIdentifier } from "./attach-source.ts";
 import { MAX_REGISTER_BATCH } from "./local-registration.ts";
 
 /** How long a stop waits for the control plane to confirm deregistrations. Unconfirmed leases expire. */
@@ -9,10 +9,10 @@ export const DEREGISTER_WAIT_MS = 2_000;
 const MAX_UNCONFIRMED = 1_000;
 
 /** A deregistration is dropped after this many sessions failed with it, because it probably causes the failures. */
-export const MAX_ATTEMPTS = 5;
+export const MAX_DEREGISTER_TRIES = 5;
 
 interface PendingDeregistration {
-  readonly leases: readonly LeaseName[];
+  readonly leases: readonly LeaseIdentifier[];
   /** The request id in the current session; `undefined` until the request is sent in this session. */
   requestId: number | undefined;
   attempts: number;
@@ -39,7 +39,7 @@ export class PendingDeregistrations {
    * Queues leases for the next `send` to deregister. Resolves when servers have confirmed all of them, or after 2 s.
    * Unconfirmed leases stay pending.
    */
-  async add(leases: readonly LeaseName[]): Promise<void> {
+  async add(leases: readonly LeaseIdentifier[]): Promise<void> {
     const added: Promise<void>[] = [];
     for (let i = 0; i < leases.length; i += MAX_REGISTER_BATCH) {
       added.push(this.#add(leases.slice(i, i + MAX_REGISTER_BATCH)));
@@ -47,7 +47,7 @@ export class PendingDeregistrations {
     await Promise.all(added);
   }
 
-  #add(leases: readonly LeaseName[]): Promise<void> {
+  #add(leases: readonly LeaseIdentifier[]): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#clock.after(DEREGISTER_WAIT_MS, resolve);
       const deregistration: PendingDeregistration = {
@@ -87,7 +87,7 @@ export class PendingDeregistrations {
   lost(): void {
     for (const deregistration of this.#pending) {
       deregistration.requestId = undefined;
-      if (deregistration.attempts >= MAX_ATTEMPTS) this.#end(deregistration);
+      if (deregistration.attempts >= MAX_DEREGISTER_TRIES) this.#end(deregistration);
     }
   }
 

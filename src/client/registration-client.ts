@@ -2,20 +2,20 @@ import { Backoff } from "../shared/core/backoff.ts";
 import type { Health } from "../shared/core/instance.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
 import type { Destination } from "../shared/grpc/client/destination.ts";
-import { repeat } from "../shared/timing/repeat.ts";
-import { AnnouncementTracker } from "./announcements.ts";
+import { repeatEvery } from "../shared/timing/repeat.ts";
+import { PropagationTracker } from "./announcements.ts";
 import type {
   AttachNotice,
   AttachSession,
   AttachSource,
-  LeaseName,
+  LeaseIdentifier,
   RegistrationResult,
 } from "./attach-source.ts";
 import {
   type ConnectionChange,
+  type ConnectionDependencies,
   type ConnectionEvents,
   ConnectionLoop,
-  type LoopDependencies,
 } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import { type InstanceLabels, withLabelsOf } from "./local-instance.ts";
@@ -23,13 +23,13 @@ import {
   isInSession,
   isKnownToServers,
   type LocalRegistration,
-  leaseOf,
+  leaseOfRegistration,
   MAX_REGISTER_BATCH,
   newLocalRegistration,
   REGISTRATION_END_MESSAGES,
   type RegistrationStatus,
   type RegistrationView,
-  registrationOf,
+  toRegistrationRequest,
   toRegistrationView,
 } from "./local-registration.ts";
 import { PendingDeregistrations } from "./pending-deregistrations.ts";
@@ -53,7 +53,7 @@ const PERMANENT_REJECTION_CODES: ReadonlySet<number> = new Set([3, 7, 16]);
 type Accepted = Extract<RegistrationResult, { kind: "accepted" }>;
 type Refused = Extract<RegistrationResult, { kind: "refused" }>;
 
-export interface RegistrationClientOptions extends LoopDependencies {
+export interface RegistrationClientOptions extends ConnectionDependencies {
   readonly source: AttachSource;
   readonly clientId: string;
   readonly softwareVersion: string;
@@ -70,7 +70,7 @@ export class RegistrationClient {
   readonly #options: RegistrationClientOptions;
   readonly #entries = new Map<string, LocalRegistration>();
   /** Previous registrations by instance key. Servers keep them until the instance's new process has registered. */
-  readonly #replaced = new Map<string, LeaseName[]>();
+  readonly #replaced = new Map<string, LeaseIdentifier[]>();
   readonly #loop: ConnectionLoop;
   /** Batches that the server has not answered yet, by request id. */
   readonly #batches = new Map<number, readonly LocalRegistration[]>();
@@ -82,7 +82,7 @@ export class RegistrationClient {
   #cancelRetry: (() => void) | undefined;
   #cancelAsking: (() => void) | undefined;
   readonly #pending: PendingDeregistrations;
-  readonly #announcements: AnnouncementTracker;
+  readonly #announcements: PropagationTracker;
   readonly #busyBackoff: Backoff;
   #isConnecting = false;
   #isStopping = false;
@@ -91,7 +91,7 @@ export class RegistrationClient {
     this.#options = options;
     this.#busyBackoff = new Backoff(options.random, BUSY_BACKOFF);
     this.#pending = new PendingDeregistrations(options.clock);
-    this.#announcements = new AnnouncementTracker({
+    this.#announcements = new PropagationTracker({
       clock: options.clock,
       beat: () => this.#beat(),
       onAnnounced: (entry) => {
@@ -114,7 +114,7 @@ export class RegistrationClient {
   }
 
   /** Returns an instance's previous registration, which gets the traffic until the new process has registered. */
-  replacedLease(key: string): LeaseName | undefined {
+  replacedLease(key: string): LeaseIdentifier | undefined {
     return this.#replaced.get(key)?.at(-1);
   }
 
@@ -122,7 +122,10 @@ export class RegistrationClient {
   add(local: LocalInstance): void {
     const former = this.#entries.get(local.key);
     if (former !== undefined && isKnownToServers(former))
-      this.#replaced.set(local.key, [...this.#takeReplaced(local.key), leaseOf(former)]);
+      this.#replaced.set(local.key, [
+        ...this.#takeReplaced(local.key),
+        leaseOfRegistration(former),
+      ]);
     this.#entries.set(local.key, newLocalRegistration(local, this.#options.newId()));
     this.#connect();
     this.#registerAway();
@@ -144,7 +147,7 @@ export class RegistrationClient {
   async remove(key: string): Promise<void> {
     const entry = this.#entries.get(key);
     this.#entries.delete(key);
-    const own = entry !== undefined && isKnownToServers(entry) ? [leaseOf(entry)] : [];
+    const own = entry !== undefined && isKnownToServers(entry) ? [leaseOfRegistration(entry)] : [];
     const leases = [...this.#takeReplaced(key), ...own];
     if (leases.length > 0) await this.#deregister(leases);
   }
@@ -166,7 +169,7 @@ export class RegistrationClient {
       this.#become(entry, "away");
       this.#registerAway();
     } else if (entry.status === "registered" || entry.status === "sent") {
-      this.#session?.health([{ lease: leaseOf(entry), health }]);
+      this.#session?.health([{ lease: leaseOfRegistration(entry), health }]);
       if (isNews && health === "healthy") this.#announcements.expect(entry);
     }
     if (wasAnnounced && isNews) this.#become(entry, entry.status);
@@ -180,14 +183,14 @@ export class RegistrationClient {
     this.#isStopping = true;
     this.#cancelRetry?.();
     this.#cancelAsking?.();
-    const own = [...this.#entries.values()].filter(isKnownToServers).map(leaseOf);
+    const own = [...this.#entries.values()].filter(isKnownToServers).map(leaseOfRegistration);
     await this.#deregister([...[...this.#replaced.values()].flat(), ...own]);
     const isConfirmed = this.#pending.isEmpty;
     this.#loop.stop();
     return isConfirmed;
   }
 
-  #takeReplaced(key: string): LeaseName[] {
+  #takeReplaced(key: string): LeaseIdentifier[] {
     const leases = this.#replaced.get(key) ?? [];
     this.#replaced.delete(key);
     return leases;
@@ -199,7 +202,7 @@ export class RegistrationClient {
     this.#loop.start();
   }
 
-  #deregister(leases: readonly LeaseName[]): Promise<void> {
+  #deregister(leases: readonly LeaseIdentifier[]): Promise<void> {
     const answer = this.#pending.add(leases);
     this.#sendPending();
     return answer;
@@ -260,7 +263,7 @@ export class RegistrationClient {
   #scheduleBeat(): void {
     this.#cancelBeat();
     const everyMs = Math.max(MIN_BEAT_MS, this.#beatEveryMs);
-    this.#cancelBeat = repeat(this.#options.clock, everyMs, () => this.#beat());
+    this.#cancelBeat = repeatEvery(this.#options.clock, everyMs, () => this.#beat());
   }
 
   #beat(): void {
@@ -308,7 +311,7 @@ export class RegistrationClient {
       this.#batches.set(++this.#requests, batch);
       session.register(
         this.#requests,
-        batch.map((entry) => registrationOf(entry, nowMs)),
+        batch.map((entry) => toRegistrationRequest(entry, nowMs)),
       );
     }
   }
@@ -336,7 +339,7 @@ export class RegistrationClient {
     const isWanted = this.#entries.get(entry.local.key) === entry && !this.#isStopping;
     if (entry.status === "superseded" && !isWanted) {
       // The instance was removed while its retry was in flight, so it has not been deregistered yet.
-      void this.#deregister([leaseOf(entry)]);
+      void this.#deregister([leaseOfRegistration(entry)]);
       return;
     }
     if (isWanted) this.#replaced.delete(entry.local.key);

@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { FakeLog } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { SAVE_RETRY_MS } from "../shared/timing/retried-save.ts";
-import { endpointSaver } from "./state-saver.ts";
+import { createEndpointSaver } from "./state-saver.ts";
 
 function saving() {
   const clock = new FakeClock();
   const log = new FakeLog();
   const writes: (() => void)[] = [];
   let isBroken = false;
-  const saver = endpointSaver({
+  const saver = createEndpointSaver({
     clock,
     log,
     content: () => ({ services: [], positions: [] }),

@@ -9,15 +9,15 @@ import type { ControlPlaneAccessSettings } from "./control-plane-access.ts";
 import { connectApi } from "./grpc/api-client.ts";
 import { grpcAttachSource } from "./grpc/attach-client.ts";
 import { grpcWatchSource } from "./grpc/watch-client.ts";
-import { controlPlaneAccess } from "./open-control-plane-access.ts";
+import { openControlPlaneAccess } from "./open-control-plane-access.ts";
 
 /** @throws MeshError INVALID_ARGUMENT for unusable credentials */
-export function clientDependencies(
+export function createClientDependencies(
   settings: ControlPlaneAccessSettings,
   softwareVersion: string,
   log: Log,
 ): Required<ClientDependencies> {
-  const access = controlPlaneAccess(settings, systemClock, log);
+  const access = openControlPlaneAccess(settings, systemClock, log);
   return {
     softwareVersion,
     clock: systemClock,

@@ -1,10 +1,15 @@
-import type { InFlightReport, ResourceAck, ResumeToken, Update } from "../discovery/core/update.ts";
+import type {
+  InFlightReport,
+  ResourceAck,
+  ResumeToken,
+  WatchUpdate,
+} from "../discovery/core/update.ts";
 import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
 import type { Locality } from "../shared/core/instance.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { StreamEnd } from "../shared/grpc/stream-end.ts";
-import type { TapAnswer, TapQuestion } from "../telemetry/core/tap/tap.ts";
+import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 
 /** The first message of an agent on a Watch stream. */
@@ -49,11 +54,11 @@ export interface ServiceSubscription {
 /** Receives the messages of one Watch stream, in order. */
 export interface WatchListener {
   welcome(welcome: WatchWelcome): void;
-  update(update: Update): void;
+  update(update: WatchUpdate): void;
   /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
   heartbeat(reportSeconds?: number): void;
   limits?(limits: LimitShares): void;
-  tap?(question: TapQuestion): void;
+  tap?(question: AgentTapRequest): void;
   /** Called when the server rejects some subscriptions. The stream stays open. */
   refused?(services: readonly ServiceName[], reason: string): void;
   /** Called when the server is about to end the stream. @param moveTo the id of the replica to try first, if any */
@@ -77,7 +82,7 @@ export interface WatchStream {
   reportInFlight(reports: readonly InFlightReport[]): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand?(demands: readonly LimitDemand[]): void;
-  answerTap?(answer: TapAnswer): void;
+  answerTap?(answer: AgentTapResponse): void;
   heartbeat(sequence: number): void;
   /** Announces that this agent sends no more requests, so that drains stop waiting for it. The stream then ends. */
   goodbye(): void;

@@ -1,28 +1,28 @@
 import { useEffect, useState } from "preact/hooks";
-import type { Pages } from "./model/mesh.ts";
-import { RequestError, readPage } from "./server.ts";
+import type { AdminPageBodies } from "./model/mesh.ts";
+import { fetchAdminPage, RequestError } from "./server.ts";
 
 /** The latest response of an admin page, and the error if the latest request failed. */
 type Polled<T> = { readonly answer: T | undefined; readonly problem: RequestError | undefined };
 
 /** Polls an admin page every `everyMs` while the browser tab is visible. */
-export function usePolled<Page extends keyof Pages>(
+export function usePolled<Page extends keyof AdminPageBodies>(
   page: Page,
   everyMs: number,
   query = "",
-): Polled<Pages[Page]> {
+): Polled<AdminPageBodies[Page]> {
   const path = query === "" ? page : `${page.replace("?", "")}?${query}`;
-  const [latest, setLatest] = useState<Polled<Pages[Page]> & { path: string }>({
+  const [latest, setLatest] = useState<Polled<AdminPageBodies[Page]> & { path: string }>({
     path,
     answer: undefined,
     problem: undefined,
   });
   useEffect(() => {
     const gone = new AbortController();
-    void poll(path, everyMs, gone.signal, (answer, problem) => {
+    void pollPage(path, everyMs, gone.signal, (answer, problem) => {
       setLatest((former) => {
         const known = former.path === path ? former.answer : undefined;
-        return { path, answer: (answer as Pages[Page] | undefined) ?? known, problem };
+        return { path, answer: (answer as AdminPageBodies[Page] | undefined) ?? known, problem };
       });
     });
     return () => gone.abort();
@@ -30,7 +30,7 @@ export function usePolled<Page extends keyof Pages>(
   return latest.path === path ? latest : { answer: undefined, problem: undefined };
 }
 
-export async function poll(
+export async function pollPage(
   path: string,
   everyMs: number,
   signal: AbortSignal,
@@ -38,7 +38,7 @@ export async function poll(
 ): Promise<void> {
   while (!signal.aborted) {
     try {
-      const answer = await readPage(path, signal);
+      const answer = await fetchAdminPage(path, signal);
       if (!signal.aborted) tell(answer, undefined);
     } catch (error) {
       if (signal.aborted) return;

@@ -20,7 +20,7 @@ export function storeToken(token: string): void {
 }
 
 /** Fetches JSON from the admin port, or rejects with a `RequestError`. `path` has no leading slash. */
-export function readPage(path: string, signal: AbortSignal): Promise<unknown> {
+export function fetchAdminPage(path: string, signal: AbortSignal): Promise<unknown> {
   return fetchJson(path, { signal });
 }
 

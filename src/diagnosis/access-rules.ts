@@ -1,8 +1,8 @@
 import { formatCountOf } from "../shared/core/counted.ts";
 import { openPortsByKind } from "./pods.ts";
-import { abbreviateList, findingIf, type Rule } from "./rule.ts";
+import { abbreviateList, type DiagnosisRule, violationIf } from "./rule.ts";
 
-export const ACCESS_RULES: readonly Rule[] = [
+export const ACCESS_RULES: readonly DiagnosisRule[] = [
   {
     id: "program-port-open",
     severity: "warning",
@@ -14,7 +14,7 @@ export const ACCESS_RULES: readonly Rule[] = [
         const { ofPods, ofMachines } = openPortsByKind(openPorts, listed?.instances);
         // Pods must listen on their own IP for the kubelet, so an open pod port is reported only if access rules exist.
         const open = [...ofMachines, ...(hasRules ? ofPods : [])];
-        return findingIf(open.length > 0, () => ({
+        return violationIf(open.length > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `Other machines can connect to ${abbreviateList(open)}, unless a firewall blocks the connection.`,
           fix:
@@ -31,7 +31,7 @@ export const ACCESS_RULES: readonly Rule[] = [
     why: "Instances without mutual TLS accept every caller, because only an agent or library that has joined the cluster enforces access rules.",
     find: ({ callers }) =>
       callers?.flatMap(({ namespace, service, hasRules, mode, unguardedCount }) =>
-        findingIf((hasRules || mode === "strict") && unguardedCount > 0, () => ({
+        violationIf((hasRules || mode === "strict") && unguardedCount > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `The service has ${formatCountOf(unguardedCount, "instance")} without mutual TLS.`,
           fix: `weir token create --service ${namespace}/${service}    # then register the instances with weir agent --join TOKEN`,
@@ -45,7 +45,7 @@ export const ACCESS_RULES: readonly Rule[] = [
     why: "Agents and gateways skip the plaintext instances, and respond with 503 if the service has no other instances.",
     find: ({ callers }) =>
       callers?.flatMap(({ namespace, service, isStrict, plaintextCount, plaintextInstances }) =>
-        findingIf(isStrict && plaintextCount > 0, () => ({
+        violationIf(isStrict && plaintextCount > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `The service has ${formatCountOf(plaintextCount, "instance")} in plaintext: ${abbreviateList(plaintextInstances)}.`,
           fix: `weir apply -f FILE    # set mode: permissive in the Access resource ${namespace}/${service}, or add an agent to the instances with weir agent --join or weir inject`,

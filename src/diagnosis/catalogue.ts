@@ -9,7 +9,7 @@ import { OWN_NATS_RULES, withOwnNatsAdvice } from "./own-nats-rules.ts";
 import { POLICY_STORE_RULES } from "./policy-store-rules.ts";
 import { REGISTRY_RULES } from "./registry-rules.ts";
 import { ROLLOUT_RULES } from "./rollout-rules.ts";
-import { type Rule, toSentence } from "./rule.ts";
+import { type DiagnosisRule, toSentence } from "./rule.ts";
 import { SERVER_RULES } from "./server-rules.ts";
 import { SERVICE_RULES } from "./service-rules.ts";
 import { TCP_RULES } from "./tcp-rules.ts";
@@ -18,7 +18,7 @@ import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
 import { XDS_RULES } from "./xds-rules.ts";
 
 /** The rules that need only data from the API, so that `weir check` can run them even against an older server. */
-const OF_SHARED_FACTS: readonly Rule[] = [
+const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...CERTIFICATE_RULES,
   ...SERVER_RULES,
   ...[...NATS_RULES, ...POLICY_STORE_RULES, ...CLUSTER_RULES].map(withOwnNatsAdvice),
@@ -47,20 +47,23 @@ const OF_SHARED_FACTS: readonly Rule[] = [
 ];
 
 /** Rules that only a replica's alarms can evaluate, because they need its measurements and configured limits. */
-const OF_ALARMS_ONLY: readonly Rule[] = [
+const OF_ALARMS_ONLY: readonly DiagnosisRule[] = [
   ...TRAFFIC_RULES,
   ...IDENTITY_RULES,
   ...ROLLOUT_RULES,
   ...GATEWAY_RULES,
 ];
 
-export const CATALOGUE: readonly Rule[] = [...OF_SHARED_FACTS, ...OF_ALARMS_ONLY];
+export const ALL_DIAGNOSIS_RULES: readonly DiagnosisRule[] = [
+  ...OF_SHARED_FACTS,
+  ...OF_ALARMS_ONLY,
+];
 
 /** The rules for `weir check` and the dashboard. Rules that only replicas can run show their alarms, firing or not. */
-export const FINDING_RULES: readonly Rule[] = [
+export const FINDING_RULES: readonly DiagnosisRule[] = [
   ...OF_SHARED_FACTS,
   ...OF_ALARMS_ONLY.map(
-    (rule): Rule => ({
+    (rule): DiagnosisRule => ({
       ...rule,
       find: ({ alarms }) =>
         alarms?.alarms

@@ -1,7 +1,7 @@
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { CONTROL_PLANE_NAME } from "../shared/core/trust.ts";
 import type { MeshFacts } from "./facts.ts";
-import { findingIf, type Rule, replicaSubject } from "./rule.ts";
+import { type DiagnosisRule, replicaSubject, violationIf } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -23,7 +23,7 @@ function subjectOf(facts: MeshFacts): string {
     : replicaSubject(facts);
 }
 
-export const CERTIFICATE_RULES: readonly Rule[] = [
+export const CERTIFICATE_RULES: readonly DiagnosisRule[] = [
   {
     id: "certificate-expired",
     severity: "error",
@@ -33,7 +33,7 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
     find: (facts) => {
       if (facts.target.certificate === undefined) return undefined;
       const { subject, validUntilMs, names } = facts.target.certificate;
-      return findingIf(validUntilMs <= facts.wallMs, () => ({
+      return violationIf(validUntilMs <= facts.wallMs, () => ({
         subject: subjectOf(facts),
         what: `The certificate of ${subject} expired ${formatDuration(facts.wallMs - validUntilMs)} ago, at ${formatUtcMinute(validUntilMs)} UTC.`,
         fix: names.includes(CONTROL_PLANE_NAME) ? COMPARE_CLOCKS : RENEW,
@@ -53,7 +53,7 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
       const leftMs = validUntilMs - facts.wallMs;
       // Skips certificates from the cluster's CA. Replicas renew those, and the rule certificate-not-renewed covers
       // them.
-      return findingIf(
+      return violationIf(
         !names.includes(CONTROL_PLANE_NAME) && leftMs > 0 && leftMs < days * DAY_MS,
         () => ({
           subject: subjectOf(facts),

@@ -1,9 +1,9 @@
 /** Inspects ports from outside, without the API. No method rejects. */
-export interface CheckProbe {
+export interface PortInspector {
   /** Detects the protocol at `host:port` from the first bytes of its response. */
-  port(address: string): Promise<PortAnswer>;
+  port(address: string): Promise<PortProbeResult>;
   /** Fetches the certificate of a TLS port; `undefined` if the server presents none. */
-  certificate(address: string, trust: ProbeTrust): Promise<CertificateFacts | undefined>;
+  certificate(address: string, trust: TlsTrustOptions): Promise<CertificateFacts | undefined>;
   /** Fetches an HTTP page; `undefined` without a response. */
   page(address: string, path: string): Promise<{ status: number; body: string } | undefined>;
   /** Lists the admin ports that the agents on this machine have announced, without connecting to them. */
@@ -11,7 +11,7 @@ export interface CheckProbe {
 }
 
 /** How to verify a certificate; by default with the system's CAs and the host in the address. */
-export interface ProbeTrust {
+export interface TlsTrustOptions {
   readonly caFile: string | undefined;
   readonly serverName: string | undefined;
 }
@@ -20,7 +20,7 @@ export interface ProbeTrust {
  * The result of probing a port. `closed`: connection refused. `no-host`, `unroutable`, `timeout`: the host was not
  * reached. `http1`, `http2`, `tls`, `other`: the detected protocol. `silent`: accepts connections but does not respond.
  */
-export interface PortAnswer {
+export interface PortProbeResult {
   readonly kind:
     | "closed"
     | "no-host"

@@ -5,10 +5,10 @@ import { isThisMachine } from "../shared/core/loopback.ts";
 import type { MeshFacts } from "./facts.ts";
 import {
   abbreviateList,
-  findingIf,
+  type DiagnosisRule,
   isWithoutNats,
-  type Rule,
   type RuleViolation,
+  violationIf,
   weirCommand,
 } from "./rule.ts";
 
@@ -24,14 +24,14 @@ const FAR_BEHIND = 1_000;
 type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
 /** Builds a rule check that applies only to clusters, and finds nothing for a standalone server. */
-function ofCluster(find: ClusterCheck): Rule["find"] {
+function ofCluster(find: ClusterCheck): DiagnosisRule["find"] {
   return (facts) =>
     facts.cluster && (facts.cluster.members.length === 0 ? [] : find(facts.cluster, facts));
 }
 
 function ofOthers(
   find: (member: ClusterMember, facts: MeshFacts) => Omit<RuleViolation, "subject"> | undefined,
-): Rule["find"] {
+): DiagnosisRule["find"] {
   return ofCluster(({ members }, facts) =>
     members.flatMap((member) => {
       const found = member.isSelf ? undefined : find(member, facts);
@@ -42,7 +42,7 @@ function ofOthers(
 
 const isLive = ({ state }: ClusterMember): boolean => state === "alive" || state === "suspect";
 
-export const CLUSTER_RULES: readonly Rule[] = [
+export const CLUSTER_RULES: readonly DiagnosisRule[] = [
   {
     id: "replica-id-twice",
     severity: "error",
@@ -50,7 +50,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     why: "Each process mistakes the other's changes for its own. The older process stops, and the newer process keeps the id.",
     find: ofCluster(({ identity, members }) => {
       const id = members.find(({ isSelf }) => isSelf)?.id ?? "";
-      return findingIf(identity !== "sole", () => ({
+      return violationIf(identity !== "sole", () => ({
         subject: `replica ${id}`,
         what: `Another process uses the replica id ${id} and is ${identity === "fenced" ? "newer" : "older"}.`,
         fix: `weir server --replica-id ${id}-2    # give each process its own id; the default is the host name`,
@@ -104,7 +104,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     title: "The control plane uses NATS, but has only one replica",
     why: "If the only replica fails, no instance can register, drain or deregister until the replica is back.",
     find: ofCluster(({ members, name, bus }) =>
-      findingIf(bus?.isConnected === true && members.filter(isLive).length === 1, () => ({
+      violationIf(bus?.isConnected === true && members.filter(isLive).length === 1, () => ({
         subject: `cluster ${name}`,
         what: "No other replica is running or reachable.",
         fix: `weir server --cluster ${name} --nats ${bus?.server ?? ""} --replica-id ID --advertise HOST:PORT    # on two more machines; with the Helm chart, set server.replicas=3`,
@@ -173,7 +173,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         -slow.clockOffsetMs > fast.clockOffsetMs
           ? ([slow, "behind", fast] as const)
           : ([fast, "ahead of", slow] as const);
-      return findingIf(apartMs > CLOCK_WARNING_MS, () => ({
+      return violationIf(apartMs > CLOCK_WARNING_MS, () => ({
         subject: "clocks",
         severity: apartMs > CLOCK_ERROR_MS ? "error" : "warning",
         what: `The clock of server ${odd.id} is ${formatDuration(apartMs)} ${side} the clock of ${other.id}.`,

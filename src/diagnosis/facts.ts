@@ -3,14 +3,14 @@ import type { ServiceCallers } from "../api/callers.ts";
 import type {
   AgentSummary,
   InstanceListing,
-  ServerState,
+  ServerStatusResponse,
   ServiceSummary,
 } from "../api/control-plane-api.ts";
 import type { ClusterSummary } from "../replication/cluster-status.ts";
 import type { CertificateState } from "../shared/core/gateway-report.ts";
 import type { CaExpiryStatus } from "../shared/core/trust.ts";
 import type { BrokenConnections } from "../telemetry/core/recent-connections.ts";
-import type { BadRequests } from "../telemetry/core/service-traffic-stats.ts";
+import type { FailedRequestSummary } from "../telemetry/core/service-traffic-stats.ts";
 import type { CertificateFacts } from "./check-probe.ts";
 
 /**
@@ -23,7 +23,7 @@ export interface MeshFacts {
   /** The evaluating program's wall clock, in Unix milliseconds. */
   readonly wallMs: number;
   readonly target: CheckedReplica;
-  readonly server: ServerState | undefined;
+  readonly server: ServerStatusResponse | undefined;
   /** The cluster's state. For a standalone server, it has no members or is `undefined`. */
   readonly cluster: ClusterSummary | undefined;
   /** NATS servers whose monitoring endpoints responded. Only `weir check` queries them. */
@@ -46,7 +46,9 @@ export interface MeshFacts {
     readonly problems: readonly string[];
   }[];
   /** Services that only a Route defines, named as on the command line. */
-  readonly routedOnly?: readonly (Pick<ServiceMeasures, "refused"> & { readonly name: string })[];
+  readonly routedOnly?: readonly (Pick<ServiceMeasurements, "refused"> & {
+    readonly name: string;
+  })[];
   /** Calls to unregistered service names in the last two minutes, each with one caller's name or `""`. */
   readonly unknownServices?: readonly {
     readonly name: string;
@@ -78,18 +80,18 @@ export interface ServiceFacts extends ServiceSummary {
   /** The policy that an operator set. It overrides the `policy` that the instances registered. */
   readonly operatorPolicy?: string | undefined;
   /** Traffic measurements, available only to a replica's alarms. */
-  readonly measured?: ServiceMeasures | undefined;
+  readonly measured?: ServiceMeasurements | undefined;
 }
 
-export interface ServiceMeasures {
+export interface ServiceMeasurements {
   /** The number of healthy instances that send heartbeats. While expiry is frozen, silent instances also count. */
   readonly usableCount: number;
   /** Whether an operator is draining one of the service's instances. */
   readonly isMuted: boolean;
   /** Server errors and missing responses in the last two minutes; `undefined` once the failures have stopped. */
-  readonly failed?: BadRequests | undefined;
-  readonly refused?: BadRequests | undefined;
-  readonly abandoned?: BadRequests | undefined;
+  readonly failed?: FailedRequestSummary | undefined;
+  readonly refused?: FailedRequestSummary | undefined;
+  readonly abandoned?: FailedRequestSummary | undefined;
   readonly brokenConnections?: BrokenConnections | undefined;
   /** Successful requests per second over the last 10 to 20 seconds. */
   readonly perSecond: number;

@@ -1,12 +1,12 @@
 import { formatDuration } from "../shared/core/duration-text.ts";
 import type { AgentFacts, MeshFacts } from "./facts.ts";
-import { instancesOfPods, kubectlFor } from "./pods.ts";
+import { instancesOfPods, kubectlCommandFor } from "./pods.ts";
 import {
   abbreviateList,
-  findingIf,
+  type DiagnosisRule,
   isWithoutNats,
-  type Rule,
   type RuleViolation,
+  violationIf,
   weirCommand,
 } from "./rule.ts";
 
@@ -15,7 +15,7 @@ const STALE_AFTER_MS = 5_000;
 
 function ofAgents(
   find: (agents: readonly AgentFacts[], facts: MeshFacts) => readonly RuleViolation[],
-): Rule["find"] {
+): DiagnosisRule["find"] {
   return (facts) => facts.agents && find(facts.agents, facts);
 }
 
@@ -40,7 +40,7 @@ function stale(agents: readonly AgentFacts[], facts: MeshFacts): RuleViolation[]
     subject: nameOf(agent),
     what: `The agent is ${formatDuration(agent.lagMs)} behind on updates. After 30 s, the control plane closes the agent's stream.`,
     fix:
-      kubectlFor(pods.get(agent.id), "logs -c weir-agent") ??
+      kubectlCommandFor(pods.get(agent.id), "logs -c weir-agent") ??
       `top -H    # on ${agent.peer}; if the agent hangs, restart it: systemctl restart weir-agent`,
   }));
 }
@@ -48,7 +48,7 @@ function stale(agents: readonly AgentFacts[], facts: MeshFacts): RuleViolation[]
 /** A program that does not know its version reports a word instead of a number. */
 const isKnown = (version: string): boolean => /^\d/.test(version);
 
-export const FLEET_RULES: readonly Rule[] = [
+export const FLEET_RULES: readonly DiagnosisRule[] = [
   {
     id: "agent-rejects",
     severity: "error",
@@ -151,7 +151,7 @@ export const FLEET_RULES: readonly Rule[] = [
     title: "No agent or library is connected",
     why: "Registered instances receive no requests through the mesh.",
     find: ofAgents((agents, facts) =>
-      findingIf(
+      violationIf(
         // `agents` lists only this replica's agents, so the rule applies only if there are no other replicas.
         agents.every(({ isDataPlane }) => !isDataPlane) && !hasOthers(facts),
         () => ({

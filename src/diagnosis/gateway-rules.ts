@@ -1,8 +1,8 @@
-import { isOverdue } from "../shared/core/gateway-report.ts";
-import { NEEDS_FILE_PHRASE } from "../shared/core/problem-phrases.ts";
+import { isRenewalOverdue } from "../shared/core/gateway-report.ts";
+import { NEEDS_CERT_FILE_PHRASE } from "../shared/core/problem-phrases.ts";
 import { formatUtcMinute } from "./certificate-rules.ts";
 import type { GatewayCertificateFacts } from "./facts.ts";
-import { type Rule, type RuleViolation, toSentence, weirCommand } from "./rule.ts";
+import { type DiagnosisRule, type RuleViolation, toSentence, weirCommand } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -27,7 +27,7 @@ export function describeCertificateExpiry(expiresAtMs: number, wallMs: number): 
 }
 
 function fixOf(one: GatewayCertificateFacts): string {
-  if (one.problem.endsWith(NEEDS_FILE_PHRASE))
+  if (one.problem.endsWith(NEEDS_CERT_FILE_PHRASE))
     return "certbot certonly    # or use another tool, because the gateway cannot order this certificate. A wildcard needs a DNS challenge. Add the files to the gateway's certificates setting, and reload the gateway";
   return isOrdered(one)
     ? "kill -HUP PID    # makes a gateway order the certificate again immediately. The host name must point to the gateways, and port 80 must be reachable"
@@ -52,7 +52,7 @@ function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): RuleV
   });
 }
 
-export const GATEWAY_RULES: readonly Rule[] = [
+export const GATEWAY_RULES: readonly DiagnosisRule[] = [
   {
     id: "gateway-certificate-expires",
     severity: "warning",
@@ -64,7 +64,7 @@ export const GATEWAY_RULES: readonly Rule[] = [
         gatewayCertificates
           .filter(({ expiresAtMs }) => expiresAtMs !== 0 && expiresAtMs - wallMs < days * DAY_MS)
           // Report ACME certificates only if renewal is overdue, because some are valid for just six days.
-          .filter((one) => !isOrdered(one) || isOverdue(one, wallMs)),
+          .filter((one) => !isOrdered(one) || isRenewalOverdue(one, wallMs)),
         wallMs,
       ),
   },

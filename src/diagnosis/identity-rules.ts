@@ -1,4 +1,4 @@
-import type { Rule } from "./rule.ts";
+import type { DiagnosisRule } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -8,7 +8,7 @@ function left(ms: number): string {
   return `expires in ${days < 2 ? `${Math.ceil(ms / 3_600_000)} h` : `${days} days`}`;
 }
 
-export const IDENTITY_RULES: readonly Rule[] = [
+export const IDENTITY_RULES: readonly DiagnosisRule[] = [
   {
     id: "ca-expires-soon",
     severity: "error",

@@ -5,11 +5,11 @@ import { natsDefectsOf, RECOMMENDED_NATS_VERSION } from "../shared/core/nats-ver
 import type { MeshFacts } from "./facts.ts";
 import {
   abbreviateList,
-  findingIf,
-  type Rule,
+  type DiagnosisRule,
   type RuleViolation,
   replicaSubject,
   toSentence,
+  violationIf,
 } from "./rule.ts";
 
 /** Below this NATS payload limit, even ordinary batches must be split, as replicas fetch up to 256 KiB at a time. */
@@ -34,7 +34,7 @@ const OVERLOAD_KEPT_MS = 10 * 60_000;
 type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => RuleViolation[];
 
 /** Builds a check of the NATS connection. The check finds nothing for a standalone server. */
-function ofBus(find: BusCheck): Rule["find"] {
+function ofBus(find: BusCheck): DiagnosisRule["find"] {
   return (facts) => {
     const { cluster } = facts;
     return cluster && (cluster.bus === undefined ? [] : find(cluster.bus, cluster, facts));
@@ -44,9 +44,9 @@ function ofBus(find: BusCheck): Rule["find"] {
 function lostBy(
   kinds: readonly BusSummary["lastProblemKind"][],
   fix: (bus: BusSummary) => string,
-): Rule["find"] {
+): DiagnosisRule["find"] {
   return ofBus((bus, _cluster, facts) =>
-    findingIf(!bus.isConnected && kinds.includes(bus.lastProblemKind), () => ({
+    violationIf(!bus.isConnected && kinds.includes(bus.lastProblemKind), () => ({
       subject: replicaSubject(facts),
       what: toSentence(
         `the replica has not been connected to ${bus.server || "NATS"} for ${formatDuration(bus.forMs)}: ${bus.lastProblem || "NATS has not responded yet"}`,
@@ -72,7 +72,7 @@ function outdatedServers({ cluster, natsServers = [] }: MeshFacts): RuleViolatio
   if (servers.length === 0) return undefined;
   return [...Map.groupBy(servers, ({ version }) => version)].flatMap(([version, group]) => {
     const defects = natsDefectsOf(version);
-    return findingIf(defects.length > 0, () => ({
+    return violationIf(defects.length > 0, () => ({
       subject: `NATS ${abbreviateList(group.map(({ address }) => address))}`,
       what: `Version ${version} has known defects. ${defects.join(" ")}`,
       fix: `nats-server -v    # upgrade the servers to ${RECOMMENDED_NATS_VERSION} or newer, one at a time; see docs/reference/nats-versions.md`,
@@ -80,7 +80,7 @@ function outdatedServers({ cluster, natsServers = [] }: MeshFacts): RuleViolatio
   });
 }
 
-export const NATS_RULES: readonly Rule[] = [
+export const NATS_RULES: readonly DiagnosisRule[] = [
   {
     id: "nats-unreachable",
     severity: "error",
@@ -138,7 +138,7 @@ export const NATS_RULES: readonly Rule[] = [
     find: ofBus(({ denied }, { name }, facts) =>
       (["publish", "subscribe"] as const).flatMap((operation) => {
         const subjects = denied.filter((one) => one.operation === operation);
-        return findingIf(subjects.length > 0, () => ({
+        return violationIf(subjects.length > 0, () => ({
           subject: replicaSubject(facts),
           what: `The replica lacks the ${operation} permission for ${formatCountOf(subjects.length, "subject")}: ${abbreviateList(subjects.map(({ subject }) => subject))}.`,
           fix: `permissions { publish: { allow: ["weir.${name}.>"] }, subscribe: { allow: ["weir.${name}.>"] } }    # for this user in nats-server.conf; then: nats-server --signal reload`,
@@ -152,7 +152,7 @@ export const NATS_RULES: readonly Rule[] = [
     title: "The NATS message size limit is below 64 KiB (error: below 16 KiB)",
     why: "Updates are split into many small messages. A registration that exceeds the message size limit never reaches the other replicas.",
     find: ofBus(({ maxPayloadBytes, server }) =>
-      findingIf(maxPayloadBytes > 0 && maxPayloadBytes < SMALL_PAYLOAD_BYTES, () => ({
+      violationIf(maxPayloadBytes > 0 && maxPayloadBytes < SMALL_PAYLOAD_BYTES, () => ({
         subject: `NATS ${server}`,
         severity: maxPayloadBytes < TINY_PAYLOAD_BYTES ? "error" : "warning",
         what: `The NATS server's max_payload is ${maxPayloadBytes} bytes.`,
@@ -190,7 +190,7 @@ export const NATS_RULES: readonly Rule[] = [
     title: "The connection to NATS drops repeatedly",
     why: "Messages sent during a disconnection are lost, so the replicas must resynchronize each time.",
     find: ofBus(({ isConnected, reconnectCount, forMs, lastProblem, server }) =>
-      findingIf(isConnected && reconnectCount >= FLAPS && forMs < A_MOMENT_MS, () => ({
+      violationIf(isConnected && reconnectCount >= FLAPS && forMs < A_MOMENT_MS, () => ({
         subject: `NATS ${server}`,
         what: toSentence(
           `the replica reconnected ${reconnectCount} times, most recently ${formatDuration(forMs)} ago: ${lastProblem}`,
@@ -205,13 +205,16 @@ export const NATS_RULES: readonly Rule[] = [
     title: "NATS disconnected the control plane as a slow consumer",
     why: "Messages in transit are lost and have to be fetched again, which adds to the load.",
     find: ofBus(({ isConnected, lastProblemKind, lastProblem, forMs, server }) =>
-      findingIf(isConnected && lastProblemKind === "overload" && forMs < OVERLOAD_KEPT_MS, () => ({
-        subject: `NATS ${server}`,
-        what: toSentence(
-          `NATS disconnected the replica ${formatDuration(forMs)} ago: ${lastProblem}`,
-        ),
-        fix: 'write_deadline: "10s"    # set this in nats-server.conf, and give the control plane a dedicated CPU core',
-      })),
+      violationIf(
+        isConnected && lastProblemKind === "overload" && forMs < OVERLOAD_KEPT_MS,
+        () => ({
+          subject: `NATS ${server}`,
+          what: toSentence(
+            `NATS disconnected the replica ${formatDuration(forMs)} ago: ${lastProblem}`,
+          ),
+          fix: 'write_deadline: "10s"    # set this in nats-server.conf, and give the control plane a dedicated CPU core',
+        }),
+      ),
     ),
   },
   {
@@ -220,7 +223,7 @@ export const NATS_RULES: readonly Rule[] = [
     title: "Replicas receive unreadable messages on the cluster's NATS subjects",
     why: "Another program publishes on Weir's NATS subjects, or a replica runs an incompatible version.",
     find: ofBus((_bus, { garbageCount, name }) =>
-      findingIf(garbageCount > 0, () => ({
+      violationIf(garbageCount > 0, () => ({
         subject: `cluster ${name}`,
         what: `${formatCountOf(garbageCount, "message")} could not be read since the replica started.`,
         fix: `nats sub 'weir.${name}.>' --headers-only    # shows the messages. Weir clusters that share NATS servers need different names: weir server --cluster NAME`,

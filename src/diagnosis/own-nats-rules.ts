@@ -1,6 +1,6 @@
 import type { MeshFacts } from "./facts.ts";
 import { NATS_RULES } from "./nats-rules.ts";
-import { findingIf, type Rule, toSentence, weirCommand } from "./rule.ts";
+import { type DiagnosisRule, toSentence, violationIf, weirCommand } from "./rule.ts";
 
 /** Rules whose default advice refers to NATS flags and files, which do not apply if replicas run NATS themselves. */
 const ABOUT_NATS = new Set([
@@ -25,7 +25,7 @@ function ownFix(id: string, facts: MeshFacts): string | undefined {
   return `${weirCommand(facts, "members")}    # names unreachable ports, and reports the errors of each replica's NATS server`;
 }
 
-export function withOwnNatsAdvice(rule: Rule): Rule {
+export function withOwnNatsAdvice(rule: DiagnosisRule): DiagnosisRule {
   return {
     ...rule,
     find: (facts, limit) => {
@@ -36,7 +36,7 @@ export function withOwnNatsAdvice(rule: Rule): Rule {
   };
 }
 
-export const OWN_NATS_RULES: readonly Rule[] = [
+export const OWN_NATS_RULES: readonly DiagnosisRule[] = [
   {
     id: "replica-check-failed",
     severity: "warning",
@@ -61,7 +61,7 @@ export const OWN_NATS_RULES: readonly Rule[] = [
       const { name, members, redundancy } = facts.cluster;
       const [fault] = redundancy?.faults ?? [];
       // Skips a cluster with only one replica, because the `cluster-alone` rule reports that case.
-      return findingIf(members.length > 1 && redundancy?.survivesLoss === false, () => ({
+      return violationIf(members.length > 1 && redundancy?.survivesLoss === false, () => ({
         subject: `cluster ${name}`,
         what: toSentence(fault?.description ?? redundancy?.reason ?? ""),
         fix:

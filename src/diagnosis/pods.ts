@@ -1,9 +1,12 @@
-import { POD_KEY } from "../shared/core/kubernetes-metadata.ts";
+import { KUBE_POD_KEY } from "../shared/core/kubernetes-metadata.ts";
 import type { InstanceFacts, MeshFacts } from "./facts.ts";
 
 /** Builds a kubectl command for an instance's pod; `undefined` if it is not a pod. @param verb such as `describe pod` */
-export function kubectlFor(listing: InstanceFacts | undefined, verb: string): string | undefined {
-  const pod = listing?.instance.metadata.get(POD_KEY);
+export function kubectlCommandFor(
+  listing: InstanceFacts | undefined,
+  verb: string,
+): string | undefined {
+  const pod = listing?.instance.metadata.get(KUBE_POD_KEY);
   return pod && `kubectl -n ${listing?.instance.namespace} ${verb} ${pod}`;
 }
 
@@ -12,7 +15,7 @@ export function instancesOfPods({ services = [] }: MeshFacts): Map<string, Insta
   const byAgent = new Map<string, InstanceFacts>();
   for (const { instances = [] } of services) {
     for (const one of instances) {
-      const pod = one.instance.metadata.get(POD_KEY);
+      const pod = one.instance.metadata.get(KUBE_POD_KEY);
       if (pod !== undefined) byAgent.set(`${pod}.${one.instance.namespace}`, one);
     }
   }
@@ -25,7 +28,7 @@ export function openPortsByKind(
   instances: readonly InstanceFacts[] = [],
 ): { readonly ofPods: readonly string[]; readonly ofMachines: readonly string[] } {
   const isPod = new Map<string, boolean>(
-    instances.map(({ instance }) => [instance.id, instance.metadata.has(POD_KEY)]),
+    instances.map(({ instance }) => [instance.id, instance.metadata.has(KUBE_POD_KEY)]),
   );
   if (![...isPod.values()].includes(true)) return { ofPods: [], ofMachines: openPorts };
   const where = (wanted: boolean): string[] =>

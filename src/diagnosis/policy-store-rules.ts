@@ -1,7 +1,13 @@
 import { formatDuration } from "../shared/core/duration-text.ts";
 import type { PolicyProblemKind, PolicyStoreState } from "../shared/nats/policy-store.ts";
 import type { MeshFacts } from "./facts.ts";
-import { findingIf, isWithoutNats, type Rule, type RuleViolation, toSentence } from "./rule.ts";
+import {
+  type DiagnosisRule,
+  isWithoutNats,
+  type RuleViolation,
+  toSentence,
+  violationIf,
+} from "./rule.ts";
 
 /** With three JetStream replicas, a majority survives the loss of one. */
 const COPIES = 3;
@@ -15,7 +21,7 @@ const MORE_STORAGE =
 /** Builds a check of the NATS policy store. The check finds nothing for other stores. */
 function ofStore(
   find: (store: PolicyStoreState, facts: MeshFacts) => RuleViolation[] | undefined,
-): Rule["find"] {
+): DiagnosisRule["find"] {
   return (facts) => {
     const store = facts.server?.policyStore;
     return store && (store.kind === "nats" ? find(store, facts) : []);
@@ -28,10 +34,10 @@ function troubled(
   fix: string,
 ): RuleViolation[] {
   const isIt = problem !== "" && kinds.some((kind) => kind === problemKind);
-  return findingIf(isIt, () => ({ subject: "policies", what: toSentence(problem), fix }));
+  return violationIf(isIt, () => ({ subject: "policies", what: toSentence(problem), fix }));
 }
 
-function troubledBy(kind: PolicyProblemKind, fix: string): Rule["find"] {
+function troubledBy(kind: PolicyProblemKind, fix: string): DiagnosisRule["find"] {
   return ofStore((store) => troubled(store, [kind], fix));
 }
 
@@ -43,7 +49,7 @@ function permissionsFor(where: string): string {
   return `permissions { publish: { allow: ["$JS.API.>", "$KV.${where}.>", "$KV.${leaderOf(where)}.>", "$JS.FC.KV_${where}.>", "$JS.FC.*.*.KV_${where}.>"] } }    # in addition to weir.CLUSTER.>, for this user in nats-server.conf; then: nats-server --signal reload`;
 }
 
-export const POLICY_STORE_RULES: readonly Rule[] = [
+export const POLICY_STORE_RULES: readonly DiagnosisRule[] = [
   {
     id: "jetstream-off",
     severity: "error",
@@ -128,7 +134,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     find: ofStore(({ copies, where }) => {
       if (copies === undefined) return undefined;
       const { wanted, serverCount } = copies;
-      return findingIf(wanted < COPIES && serverCount >= COPIES, () => ({
+      return violationIf(wanted < COPIES && serverCount >= COPIES, () => ({
         subject: `policies in ${where}`,
         what: `${wanted} of ${serverCount} NATS servers ${wanted === 1 ? "keeps" : "keep"} a copy of the policies.`,
         fix: `nats stream edit KV_${where} --replicas=3    # and remove --policy-copies 1 from the control plane's flags`,
@@ -143,7 +149,7 @@ export const POLICY_STORE_RULES: readonly Rule[] = [
     find: ofStore(({ copies, where, problem }) => {
       if (copies === undefined) return undefined;
       const { wanted, current } = copies;
-      return findingIf(problem === "" && current < wanted, () => ({
+      return violationIf(problem === "" && current < wanted, () => ({
         subject: `policies in ${where}`,
         what: `${current} of ${wanted} copies of the policy store are up to date.`,
         fix: `nats stream info KV_${where}    # shows which NATS server is behind. Start that server or read its log`,

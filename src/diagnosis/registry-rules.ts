@@ -2,14 +2,14 @@ import { formatDuration } from "../shared/core/duration-text.ts";
 import { withoutPort } from "../shared/core/host-port.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
 import type { InstanceFacts, MeshFacts } from "./facts.ts";
-import { abbreviateList, findingIf, type Rule, weirCommand } from "./rule.ts";
-import { cliServiceName, idsOf, isLeaseOverdue } from "./service-rules.ts";
+import { abbreviateList, type DiagnosisRule, violationIf, weirCommand } from "./rule.ts";
+import { cliServiceName, instanceIdsOf, isLeaseOverdue } from "./service-rules.ts";
 
 /** The maximum number of commands in one suggested fix, so that the line stays readable. */
 const MAX_COMMANDS = 3;
 
 /** Faults that concern several services, or services and agents together. */
-export const REGISTRY_RULES: readonly Rule[] = [
+export const REGISTRY_RULES: readonly DiagnosisRule[] = [
   {
     id: "expiry-frozen",
     severity: "error",
@@ -36,9 +36,9 @@ export const REGISTRY_RULES: readonly Rule[] = [
       if (elsewhere.length === 0) return [];
       return facts.services.flatMap((service) => {
         const local = (service.instances ?? []).filter(isOnLoopback);
-        return findingIf(local.length > 0, () => ({
+        return violationIf(local.length > 0, () => ({
           subject: cliServiceName(service),
-          what: `The service lists ${abbreviateList(idsOf(local))} at ${local[0]?.instance.address.value}, but agent ${elsewhere[0]?.id} connects from ${elsewhere[0]?.peer}.`,
+          what: `The service lists ${abbreviateList(instanceIdsOf(local))} at ${local[0]?.instance.address.value}, but agent ${elsewhere[0]?.id} connects from ${elsewhere[0]?.peer}.`,
           fix: weirCommand(
             facts,
             `register ${cliServiceName(service)} ADDRESS-OF-ITS-MACHINE:PORT`,
@@ -54,7 +54,7 @@ export const REGISTRY_RULES: readonly Rule[] = [
     why: "Agents respond to every request with 503 or 404.",
     find: (facts) =>
       facts.services &&
-      findingIf(facts.services.length === 0, () => ({
+      violationIf(facts.services.length === 0, () => ({
         subject: "services",
         what: "No instance has registered.",
         fix: weirCommand(facts, "register orders 127.0.0.1:8081"),
@@ -75,7 +75,9 @@ function evictions(facts: MeshFacts, scope: string): string {
       .filter(isLeaseOverdue)
       .slice(0, MAX_COMMANDS - silent.length);
     silent.push(
-      ...idsOf(first).map((id) => weirCommand(facts, `evict ${cliServiceName(service)} ${id}`)),
+      ...instanceIdsOf(first).map((id) =>
+        weirCommand(facts, `evict ${cliServiceName(service)} ${id}`),
+      ),
     );
   }
   return silent.join("; ") || weirCommand(facts, "evict SERVICE INSTANCE");

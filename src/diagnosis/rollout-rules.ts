@@ -1,9 +1,9 @@
-import type { Rule } from "./rule.ts";
+import type { DiagnosisRule } from "./rule.ts";
 
 /** How long the alarm for a rollback lasts: long enough to notify every channel, even during a leader change. */
 const ROLLBACK_SHOWN_MS = 600_000;
 
-export const ROLLOUT_RULES: readonly Rule[] = [
+export const ROLLOUT_RULES: readonly DiagnosisRule[] = [
   {
     id: "rollout-rolled-back",
     severity: "error",

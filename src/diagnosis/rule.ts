@@ -7,7 +7,7 @@ export const SEVERITIES = ["error", "warning", "info"] as const;
 export type Severity = (typeof SEVERITIES)[number];
 
 /** The share of a capacity limit that triggers a warning. The remainder leaves headroom for a spike. */
-export const NEAR_LIMIT = 0.8;
+export const NEAR_LIMIT_SHARE = 0.8;
 
 export interface RuleViolation {
   /** The thing that is wrong, for example `default/orders` or `agent web-1`. */
@@ -23,7 +23,7 @@ export interface RuleViolation {
 }
 
 /** A check for one kind of fault. Rule ids never change, because users' scripts refer to them. */
-export interface Rule<Facts = MeshFacts> {
+export interface DiagnosisRule<Facts = MeshFacts> {
   readonly id: string;
   readonly severity: Severity;
   /** The kind of fault in a few words, for the tables in the docs. */
@@ -59,7 +59,7 @@ export interface DiagnosisResults {
 }
 
 export function applyRule<Facts>(
-  rule: Rule<Facts>,
+  rule: DiagnosisRule<Facts>,
   facts: Facts,
 ): readonly RuleViolation[] | undefined {
   return rule.find(facts, rule.alarm?.limit ?? 0);
@@ -67,7 +67,7 @@ export function applyRule<Facts>(
 
 /** @param resultOf lets a caller supply precomputed results */
 export function evaluateDiagnosisRules<Facts extends MeshFacts>(
-  rules: readonly Rule<Facts>[],
+  rules: readonly DiagnosisRule<Facts>[],
   facts: Facts,
   resultOf: typeof applyRule<Facts> = applyRule,
 ): DiagnosisResults {
@@ -111,7 +111,7 @@ export function toSentence(text: string): string {
   return /[.!?]$/.test(capital) ? capital : `${capital}.`;
 }
 
-export function findingIf(isWrong: boolean, found: () => RuleViolation): RuleViolation[] {
+export function violationIf(isWrong: boolean, found: () => RuleViolation): RuleViolation[] {
   return isWrong ? [found()] : [];
 }
 

@@ -1,11 +1,17 @@
-import type { ServerState } from "../api/control-plane-api.ts";
-import type { ProcessState } from "../api/server.ts";
+import type { ServerStatusResponse } from "../api/control-plane-api.ts";
+import type { ServerProcessState } from "../api/server.ts";
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { withoutPort } from "../shared/core/host-port.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
-import { SET_ASIDE_PHRASE } from "../shared/core/problem-phrases.ts";
+import { CORRUPT_FILE_PHRASE } from "../shared/core/problem-phrases.ts";
 import type { MeshFacts } from "./facts.ts";
-import { findingIf, NEAR_LIMIT, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
+import {
+  type DiagnosisRule,
+  NEAR_LIMIT_SHARE,
+  type RuleViolation,
+  violationIf,
+  weirCommand,
+} from "./rule.ts";
 
 const HEAP_ERROR = 0.95;
 
@@ -28,15 +34,15 @@ const DISK_ERROR_BYTES = 64 * MIB;
 /** An open file limit that suffices for a medium fleet (1 or 2 streams per agent). Node raises its own soft limit. */
 const LOW_OPEN_FILES = 8_192;
 
-type ServerCheck = (server: ServerState, facts: MeshFacts) => RuleViolation[] | undefined;
+type ServerCheck = (server: ServerStatusResponse, facts: MeshFacts) => RuleViolation[] | undefined;
 
-function ofServer(find: ServerCheck): Rule["find"] {
+function ofServer(find: ServerCheck): DiagnosisRule["find"] {
   return (facts) => facts.server && find(facts.server, facts);
 }
 
 function ofProcess(
-  find: (process: ProcessState, server: ServerState) => RuleViolation[],
-): Rule["find"] {
+  find: (process: ServerProcessState, server: ServerStatusResponse) => RuleViolation[],
+): DiagnosisRule["find"] {
   return ofServer((server) => server.process && find(server.process, server));
 }
 
@@ -46,7 +52,7 @@ const inMib = (bytes: number): string =>
 const inPercent = (part: number, whole: number): string =>
   `${Math.round((part / Math.max(1, whole)) * 100)} %`;
 
-export const SERVER_RULES: readonly Rule[] = [
+export const SERVER_RULES: readonly DiagnosisRule[] = [
   {
     id: "server-unsettled",
     severity: "warning",
@@ -54,7 +60,7 @@ export const SERVER_RULES: readonly Rule[] = [
     why: "Until the replica has settled (has a complete registry), agents drop only explicitly removed endpoints, and drains cannot report SAFE.",
     alarm: { forMs: 300_000, isOwn: true },
     find: ofServer(({ isSettled, uptimeMs, replicaId }, facts) =>
-      findingIf(!isSettled, () => ({
+      violationIf(!isSettled, () => ({
         subject: `server ${replicaId}`,
         what: `The replica has been up for ${formatDuration(uptimeMs)} and has not settled yet, so its registry may be incomplete.`,
         fix: `${weirCommand(facts, "check --wait 60s")}    # a replica settles automatically after --settle-after or its longest restored lease. Otherwise weir members shows which replica's records are missing`,
@@ -67,7 +73,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "The control plane is shutting down",
     why: "The replica disconnects its agents and clients and refuses new connections. Without another replica, no instance can register.",
     find: ofServer(({ isDraining, replicaId }, { target }) =>
-      findingIf(isDraining, () => ({
+      violationIf(isDraining, () => ({
         subject: `server ${replicaId}`,
         what: "The replica is shutting down.",
         fix: `weir server --listen ${target.address}    # start the replica again after it has stopped`,
@@ -87,7 +93,7 @@ export const SERVER_RULES: readonly Rule[] = [
           subject: `server ${server.replicaId}`,
           what: `Degraded: ${what}.`,
           fix:
-            what.includes(SET_ASIDE_PHRASE) || what === server.policyStore?.problem
+            what.includes(CORRUPT_FILE_PHRASE) || what === server.policyStore?.problem
               ? "weir apply -f FILES    # or use weir restore to recover the missing data (docs/tasks/backup.md). Then restart the replica to clear this finding"
               : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make the directory writable for the server's user, or free disk space`,
         })),
@@ -101,7 +107,7 @@ export const SERVER_RULES: readonly Rule[] = [
     find: ofServer(({ usage }, facts) => {
       if (usage.length === 0) return undefined;
       return usage
-        .filter(({ used, limit }) => used >= limit * NEAR_LIMIT)
+        .filter(({ used, limit }) => used >= limit * NEAR_LIMIT_SHARE)
         .map(({ name, used, limit }) => ({
           subject: name,
           // A full table of recently removed instances (`fences`) only drops an entry, so it is just a warning.
@@ -118,7 +124,7 @@ export const SERVER_RULES: readonly Rule[] = [
     why: "After a restart, the registry is empty until the instances register again, and drains and evictions are lost.",
     find: ofServer(({ stateDirectory, replicaId }) => {
       if (stateDirectory === undefined) return undefined;
-      return findingIf(stateDirectory.path === "", () => ({
+      return violationIf(stateDirectory.path === "", () => ({
         subject: `server ${replicaId}`,
         what: "The replica runs without a state directory.",
         fix: "weir server --state-dir /var/lib/weir",
@@ -133,7 +139,7 @@ export const SERVER_RULES: readonly Rule[] = [
     find: ofServer(({ stateDirectory }) => {
       if (stateDirectory === undefined || stateDirectory.path === "") return undefined;
       const { path, problem } = stateDirectory;
-      return findingIf(problem !== "", () => ({
+      return violationIf(problem !== "", () => ({
         subject: path,
         what: `The state directory ${path} cannot be used: ${problem}.`,
         fix: `mkdir -p ${path} && chmod 700 ${path}    # make the server's user the owner of the directory, then restart the server`,
@@ -149,7 +155,7 @@ export const SERVER_RULES: readonly Rule[] = [
       if (stateDirectory === undefined || stateDirectory.totalBytes === 0) return undefined;
       const { path, freeBytes, totalBytes } = stateDirectory;
       const isLow = freeBytes < totalBytes * DISK_WARNING_SHARE && freeBytes < DISK_WARNING_BYTES;
-      return findingIf(isLow || freeBytes < DISK_ERROR_BYTES, () => ({
+      return violationIf(isLow || freeBytes < DISK_ERROR_BYTES, () => ({
         subject: path,
         severity: freeBytes < DISK_ERROR_BYTES ? "error" : "warning",
         what: `${inMib(freeBytes)} of ${inMib(totalBytes)} are free on the disk of ${path}.`,
@@ -163,8 +169,8 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "The control plane's open file limit is low or nearly reached",
     why: "Each agent and client needs a socket. At the open file limit, connections are refused, typically when all agents reconnect after a restart.",
     find: ofProcess(({ openFiles, openFilesLimit }) => {
-      const isNear = openFiles > openFilesLimit * NEAR_LIMIT;
-      return findingIf(openFilesLimit > 0 && (isNear || openFilesLimit < LOW_OPEN_FILES), () => ({
+      const isNear = openFiles > openFilesLimit * NEAR_LIMIT_SHARE;
+      return violationIf(openFilesLimit > 0 && (isNear || openFilesLimit < LOW_OPEN_FILES), () => ({
         subject: "open files",
         severity: isNear ? "error" : "warning",
         what: `${openFiles} of at most ${openFilesLimit} files and sockets are open.`,
@@ -178,7 +184,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "The control plane's event loop was blocked for more than 200 ms (error: 1 s)",
     why: "A blocked event loop delays updates to agents and the heartbeats that renew leases.",
     find: ofProcess(({ eventLoopLagMs }, { replicaId }) =>
-      findingIf(eventLoopLagMs > LAG_WARNING_MS, () => ({
+      violationIf(eventLoopLagMs > LAG_WARNING_MS, () => ({
         subject: `server ${replicaId}`,
         severity: eventLoopLagMs > LAG_ERROR_MS ? "error" : "warning",
         what: `Within the last 20 s, the replica's event loop was blocked for ${formatDuration(eventLoopLagMs)}.`,
@@ -192,7 +198,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "A replica receives more work than its CPU can handle",
     why: "New connections and calls wait, and are rejected if they wait too long. Open streams and lease renewals go first.",
     find: ofProcess(({ isOverloaded }, { replicaId }) =>
-      findingIf(isOverloaded, () => ({
+      violationIf(isOverloaded, () => ({
         subject: `server ${replicaId}`,
         what: "Within the last 20 s, connections or requests arrived faster than the replica could start them.",
         fix: "top -H    # on the replica's machine. Raise its CPU limit, or add a replica. The metric weir_grpc_server_handled_total shows the busiest method",
@@ -205,7 +211,7 @@ export const SERVER_RULES: readonly Rule[] = [
     title: "The control plane's heap is nearly full (80 %, error: 95 %)",
     why: "When the heap is full, the replica crashes, and all its agents and clients reconnect at once.",
     find: ofProcess(({ heapUsedBytes, heapLimitBytes }, { replicaId }) =>
-      findingIf(heapLimitBytes > 0 && heapUsedBytes > heapLimitBytes * NEAR_LIMIT, () => ({
+      violationIf(heapLimitBytes > 0 && heapUsedBytes > heapLimitBytes * NEAR_LIMIT_SHARE, () => ({
         subject: `server ${replicaId}`,
         severity: heapUsedBytes > heapLimitBytes * HEAP_ERROR ? "error" : "warning",
         what: `The replica uses ${inMib(heapUsedBytes)} of ${inMib(heapLimitBytes)} of heap memory.`,
@@ -235,7 +241,7 @@ export const SERVER_RULES: readonly Rule[] = [
 ];
 
 /** Whether a problem is that the NATS resource store is unwritable or was replaced. Other rules report both. */
-function isOfNats(what: string, store: ServerState["policyStore"]): boolean {
+function isOfNats(what: string, store: ServerStatusResponse["policyStore"]): boolean {
   return (
     store?.kind === "nats" &&
     what === store.problem &&

@@ -3,11 +3,11 @@ import { POLICY_NAMES } from "../balancing/core/policy.ts";
 import { closestWord } from "../shared/config/closest.ts";
 import { formatCountOf } from "../shared/core/counted.ts";
 import type { ServiceDefaults } from "../shared/core/instance.ts";
-import { POD_KEY } from "../shared/core/kubernetes-metadata.ts";
+import { KUBE_POD_KEY } from "../shared/core/kubernetes-metadata.ts";
 import { DEFAULT_NAMESPACE } from "../shared/core/names.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
-import { kubectlFor } from "./pods.ts";
-import { abbreviateList, type Rule, type RuleViolation, weirCommand } from "./rule.ts";
+import { kubectlCommandFor } from "./pods.ts";
+import { abbreviateList, type DiagnosisRule, type RuleViolation, weirCommand } from "./rule.ts";
 
 /** Formats a service name for the command line, omitting the default namespace. */
 export function cliServiceName({ namespace, name }: { namespace: string; name: string }): string {
@@ -17,7 +17,7 @@ export function cliServiceName({ namespace, name }: { namespace: string; name: s
 /** Whether agents may send requests to the instance, at least as a last resort. */
 const isUsable = ({ state }: InstanceFacts): boolean => state !== "unhealthy";
 
-export const idsOf = (instances: readonly InstanceFacts[]): string[] =>
+export const instanceIdsOf = (instances: readonly InstanceFacts[]): string[] =>
   instances.map(({ instance }) => instance.id);
 
 type OfService = (
@@ -26,7 +26,7 @@ type OfService = (
   limit: number,
 ) => readonly Omit<RuleViolation, "subject">[];
 
-export function perServiceCheck(find: OfService): Rule["find"] {
+export function perServiceCheck(find: OfService): DiagnosisRule["find"] {
   return (facts, limit) =>
     facts.services?.flatMap((service) =>
       find(service, facts, limit).map((found) => ({
@@ -42,7 +42,7 @@ type Listed = ServiceFacts & { readonly instances: readonly InstanceFacts[] };
 /** Builds a check of each service's instances. Skips services whose instances were not listed. */
 function ofInstances(
   find: (service: Listed, facts: MeshFacts) => readonly Omit<RuleViolation, "subject">[],
-): Rule["find"] {
+): DiagnosisRule["find"] {
   const isListed = (service: ServiceFacts): service is Listed => service.instances !== undefined;
   return perServiceCheck((service, facts) => (isListed(service) ? find(service, facts) : []));
 }
@@ -54,7 +54,7 @@ function when(
   return isWrong ? [found()] : [];
 }
 
-export const SERVICE_RULES: readonly Rule[] = [
+export const SERVICE_RULES: readonly DiagnosisRule[] = [
   {
     id: "service-without-endpoints",
     severity: "error",
@@ -69,7 +69,7 @@ export const SERVICE_RULES: readonly Rule[] = [
         return [
           { what: "The service has no instance left, but clients still send requests.", fix: list },
         ];
-      const what = `The service has ${formatCountOf(instances.length, "instance")} and none is healthy: ${abbreviateList(idsOf(instances))}.`;
+      const what = `The service has ${formatCountOf(instances.length, "instance")} and none is healthy: ${abbreviateList(instanceIdsOf(instances))}.`;
       return [
         {
           what,
@@ -87,7 +87,7 @@ export const SERVICE_RULES: readonly Rule[] = [
       const { instances } = service;
       const sick = instances.filter((instance) => !isUsable(instance));
       return when(sick.length > 0 && sick.length < instances.length, () => ({
-        what: `The service has unhealthy instances (${sick.length} of ${instances.length}): ${abbreviateList(idsOf(sick))}.`,
+        what: `The service has unhealthy instances (${sick.length} of ${instances.length}): ${abbreviateList(instanceIdsOf(sick))}.`,
         fix: probeAdvice(weirCommand(facts, `endpoints ${cliServiceName(service)}`), sick[0]),
       }));
     }),
@@ -114,7 +114,7 @@ export const SERVICE_RULES: readonly Rule[] = [
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ state }) => state === "suspect");
       return when(isWrong, () => ({
-        what: `The service has ${formatCountOf(usable.length, "instance")} and none is sending heartbeats: ${abbreviateList(idsOf(usable))}.`,
+        what: `The service has ${formatCountOf(usable.length, "instance")} and none is sending heartbeats: ${abbreviateList(instanceIdsOf(usable))}.`,
         fix: `${weirCommand(facts, `evict ${cliServiceName(service)} ${usable[0]?.instance.id}`)}    # for each instance that has really stopped. Otherwise fix the network between the instances and the control plane`,
       }));
     }),
@@ -128,7 +128,7 @@ export const SERVICE_RULES: readonly Rule[] = [
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ isDraining }) => isDraining);
       return when(isWrong, () => ({
-        what: `Every usable instance is draining: ${abbreviateList(idsOf(usable))}.`,
+        what: `Every usable instance is draining: ${abbreviateList(instanceIdsOf(usable))}.`,
         fix: `${weirCommand(facts, `undrain ${cliServiceName(service)} ${usable[0]?.instance.id}`)}    # or start another instance first`,
       }));
     }),
@@ -141,7 +141,7 @@ export const SERVICE_RULES: readonly Rule[] = [
     find: ofInstances((service, facts) => {
       const silent = service.instances.filter(isLeaseOverdue);
       return when(silent.length > 0, () => ({
-        what: `Heartbeats are overdue for ${silent.length} of ${service.instances.length} instances: ${abbreviateList(idsOf(silent))}.`,
+        what: `Heartbeats are overdue for ${silent.length} of ${service.instances.length} instances: ${abbreviateList(instanceIdsOf(silent))}.`,
         fix: `${weirCommand(facts, `evict ${cliServiceName(service)} ${silent[0]?.instance.id}`)}    # if the instance has stopped. Otherwise renew its lease with an agent or with weir register`,
       }));
     }),
@@ -178,7 +178,7 @@ export const SERVICE_RULES: readonly Rule[] = [
     find: perServiceCheck((service, facts) =>
       when(service.instanceCount === 1, () => ({
         what: "The service has only one instance.",
-        fix: service.instances?.[0]?.instance.metadata.has(POD_KEY)
+        fix: service.instances?.[0]?.instance.metadata.has(KUBE_POD_KEY)
           ? `kubectl -n ${service.namespace} scale deployment/NAME --replicas=2`
           : weirCommand(facts, `register ${cliServiceName(service)} HOST:PORT`),
       })),
@@ -208,7 +208,7 @@ export const SERVICE_RULES: readonly Rule[] = [
       const isWrong =
         usable.length > 0 && usable.every(({ effectiveWeight }) => effectiveWeight === 0);
       return when(isWrong, () => ({
-        what: `All usable instances have weight 0: ${abbreviateList(idsOf(usable))}.`,
+        what: `All usable instances have weight 0: ${abbreviateList(instanceIdsOf(usable))}.`,
         fix: weirCommand(facts, `weight ${cliServiceName(service)} ${usable[0]?.instance.id} 100`),
       }));
     }),
@@ -258,7 +258,7 @@ function inWords({
 }
 
 function probeAdvice(list: string, sick: InstanceFacts | undefined): string {
-  const describe = kubectlFor(sick, "describe pod");
+  const describe = kubectlCommandFor(sick, "describe pod");
   if (describe !== undefined)
     return `${describe}    # the pod's events show the result of the probe`;
   return `${list}    # then test the path or port of the health check: curl -v http://${addressOf(sick)}/`;

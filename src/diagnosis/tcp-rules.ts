@@ -1,11 +1,15 @@
-import { NOT_HTTP_LABEL, SOURCE_LABEL, SOURCE_LOOPBACK } from "../shared/core/agent-labels.ts";
+import {
+  NOT_HTTP_LABEL,
+  SOURCE_ADDRESS_LABEL,
+  SOURCE_LOOPBACK,
+} from "../shared/core/agent-labels.ts";
 import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
 import { quoteUntrusted } from "../shared/core/text.ts";
 import type { InstanceFacts } from "./facts.ts";
-import { abbreviateList, type Rule } from "./rule.ts";
-import { idsOf, perServiceCheck } from "./service-rules.ts";
+import { abbreviateList, type DiagnosisRule } from "./rule.ts";
+import { instanceIdsOf, perServiceCheck } from "./service-rules.ts";
 
-export const TCP_RULES: readonly Rule[] = [
+export const TCP_RULES: readonly DiagnosisRule[] = [
   {
     id: "callers-look-local",
     severity: "warning",
@@ -23,7 +27,7 @@ export const TCP_RULES: readonly Rule[] = [
         return [];
       return [
         {
-          what: `All callers arrive from 127.0.0.1 at ${abbreviateList(idsOf(exposed))}.`,
+          what: `All callers arrive from 127.0.0.1 at ${abbreviateList(instanceIdsOf(exposed))}.`,
           fix: "weir agent --source-address IP ...    # use the address of the instance's machine, or limit the callers with an Access resource",
         },
       ];
@@ -40,7 +44,7 @@ export const TCP_RULES: readonly Rule[] = [
       if (evidence === undefined) return [];
       return [
         {
-          what: `The agent of ${abbreviateList(idsOf(wrong))} reports: ${quoteUntrusted(evidence)}.`,
+          what: `The agent of ${abbreviateList(instanceIdsOf(wrong))} reports: ${quoteUntrusted(evidence)}.`,
           fix: "weir agent --protocol tcp ...    # or set protocol: tcp in the instance's ports",
         },
       ];
@@ -50,7 +54,7 @@ export const TCP_RULES: readonly Rule[] = [
 
 /** Whether callers appear to come from loopback. Older agents set no label and always connect from loopback. */
 function seesLoopback({ instance }: InstanceFacts): boolean {
-  const source = instance.metadata.get(SOURCE_LABEL);
+  const source = instance.metadata.get(SOURCE_ADDRESS_LABEL);
   if (source !== undefined) return source === SOURCE_LOOPBACK;
   return speaksMeshTls(instance) && instance.ports.some(({ protocol }) => protocol === "tcp");
 }

@@ -1,7 +1,7 @@
-import { resultText } from "../shared/core/request-outcome.ts";
-import type { BadRequests } from "../telemetry/core/service-traffic-stats.ts";
-import type { ServiceMeasures } from "./facts.ts";
-import { abbreviateList, type Rule, weirCommand } from "./rule.ts";
+import { formatRequestResult } from "../shared/core/request-outcome.ts";
+import type { FailedRequestSummary } from "../telemetry/core/service-traffic-stats.ts";
+import type { ServiceMeasurements } from "./facts.ts";
+import { abbreviateList, type DiagnosisRule, weirCommand } from "./rule.ts";
 import { cliServiceName, perServiceCheck } from "./service-rules.ts";
 
 /** Minimum failures for a meaningful rate. */
@@ -11,8 +11,8 @@ const MIN_FAILED = 5;
 const MIN_PER_SECOND = 0.5;
 
 function ofTraffic(
-  find: (measured: ServiceMeasures, limit: number) => string | undefined,
-): Rule["find"] {
+  find: (measured: ServiceMeasurements, limit: number) => string | undefined,
+): DiagnosisRule["find"] {
   return perServiceCheck((service, facts, limit) => {
     const what = service.measured && find(service.measured, limit);
     return what === undefined
@@ -21,7 +21,7 @@ function ofTraffic(
   });
 }
 
-export const TRAFFIC_RULES: readonly Rule[] = [
+export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
   {
     id: "service-errors",
     severity: "error",
@@ -53,7 +53,7 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     why: "An access rule, a limit or a route rule rejects the requests before they reach the service.",
     alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
     find(facts, percent) {
-      const find = ({ refused }: Pick<ServiceMeasures, "refused">) =>
+      const find = ({ refused }: Pick<ServiceMeasurements, "refused">) =>
         tooMany(refused, percent, "were refused by the mesh");
       const routed = (facts.routedOnly ?? []).flatMap((one) => {
         const what = find(one);
@@ -114,12 +114,18 @@ export const TRAFFIC_RULES: readonly Rule[] = [
   },
 ];
 
-function tooMany(bad: BadRequests | undefined, percent: number, how: string): string | undefined {
+function tooMany(
+  bad: FailedRequestSummary | undefined,
+  percent: number,
+  how: string,
+): string | undefined {
   if (bad === undefined) return undefined;
   const { count, ended, worst } = bad;
   const share = (100 * count) / ended;
   if (count < MIN_FAILED || share <= percent) return undefined;
-  const names = [worst.operation, worst.cause && resultText(worst)].filter((one) => one !== "");
+  const names = [worst.operation, worst.cause && formatRequestResult(worst)].filter(
+    (one) => one !== "",
+  );
   const mostly = names.length === 0 ? "" : `; most frequent: ${names.join(", ")}`;
   return `${rounded(share)} % of requests ${how}: ${count} of ${ended} within two minutes${mostly}.`;
 }

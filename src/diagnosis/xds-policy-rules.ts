@@ -3,7 +3,7 @@ import { clientKindOf } from "../discovery/core/xds/client-kind.ts";
 import { parseResourceName } from "../routing/core/xds-resource-name.ts";
 import { serviceKey } from "../shared/core/names.ts";
 import type { AgentFacts, ServiceFacts } from "./facts.ts";
-import { abbreviateList, type Rule, type RuleViolation } from "./rule.ts";
+import { abbreviateList, type DiagnosisRule, type RuleViolation } from "./rule.ts";
 import { cliServiceName } from "./service-rules.ts";
 
 const policyOf = ({ operatorPolicy, policy }: ServiceFacts): string => operatorPolicy ?? policy;
@@ -46,7 +46,7 @@ function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Rul
   }));
 }
 
-export const XDS_POLICY_RULES: readonly Rule[] = [
+export const XDS_POLICY_RULES: readonly DiagnosisRule[] = [
   {
     id: "xds-policy-unsupported",
     severity: "warning",

@@ -1,9 +1,9 @@
 import { parseResourceName } from "../routing/core/xds-resource-name.ts";
 import { serviceKey, splitServiceKey } from "../shared/core/names.ts";
 import type { AgentFacts, InstanceFacts, MeshFacts } from "./facts.ts";
-import type { Rule, RuleViolation } from "./rule.ts";
+import type { DiagnosisRule, RuleViolation } from "./rule.ts";
 import { abbreviateList, weirCommand } from "./rule.ts";
-import { cliServiceName, idsOf } from "./service-rules.ts";
+import { cliServiceName, instanceIdsOf } from "./service-rules.ts";
 
 /** Maps each xDS cluster name to the names of the clients that request it. */
 function clientsOf(agents: readonly AgentFacts[]): Map<string, string[]> {
@@ -24,7 +24,7 @@ function ofCalled(
     name: string,
     facts: MeshFacts,
   ) => Omit<RuleViolation, "subject"> | undefined,
-): Rule["find"] {
+): DiagnosisRule["find"] {
   return (facts) => {
     const { agents, services } = facts;
     if (agents === undefined || services === undefined) return undefined;
@@ -50,7 +50,7 @@ function idAt(place: string | undefined, instances: readonly InstanceFacts[]): s
   return there.at(-1)?.instance.id ?? "INSTANCE";
 }
 
-export const XDS_RULES: readonly Rule[] = [
+export const XDS_RULES: readonly DiagnosisRule[] = [
   {
     id: "xds-bad-name",
     severity: "error",
@@ -100,7 +100,7 @@ export const XDS_RULES: readonly Rule[] = [
       const local = instances.filter(({ instance }) => instance.address.kind === "unix");
       if (local.length === 0) return undefined;
       return {
-        what: `These instances are not sent to gRPC clients: ${abbreviateList(idsOf(local))}.`,
+        what: `These instances are not sent to gRPC clients: ${abbreviateList(instanceIdsOf(local))}.`,
         fix: weirCommand(facts, `register ${name} HOST:PORT`),
       };
     }),
@@ -117,7 +117,7 @@ export const XDS_RULES: readonly Rule[] = [
       );
       if (old.length === 0) return undefined;
       return {
-        what: `These instances are registered as http1: ${abbreviateList(idsOf(old))}.`,
+        what: `These instances are registered as http1: ${abbreviateList(instanceIdsOf(old))}.`,
         fix: `--protocol grpc    # add this flag to the weir agent or weir register command that registers ${name}`,
       };
     }),

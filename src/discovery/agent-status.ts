@@ -35,14 +35,14 @@ const COMMON = message<Omit<wire.Agent, "xds">>()({
 });
 
 /** A watcher or an xDS client. Many processes may share the id of one xDS client. */
-export interface Agent extends ValueOf<typeof COMMON> {
+export interface AgentStatus extends ValueOf<typeof COMMON> {
   /** Some of the clusters that an xDS client requested. Absent for a watcher. */
   readonly xdsClusters?: readonly string[] | undefined;
   /** Whether an xDS client requested Envoy's session affinity filters. */
   readonly hasSessionFilters?: boolean | undefined;
 }
 
-export const AGENT_CONVERTER = convert<wire.Agent, Agent>(
+export const AGENT_CONVERTER = convert<wire.Agent, AgentStatus>(
   ({ xds, ...common }) => ({
     ...COMMON.read(common),
     xdsClusters: xds?.clusters,

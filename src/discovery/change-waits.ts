@@ -1,18 +1,18 @@
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { ServiceView } from "./core/service-view.ts";
-import type { FollowedServices, Follower } from "./follower.ts";
+import type { DiscoveryForFollowers, Follower } from "./follower.ts";
 
 /** The key under which requests wait for a change to any service. No real service has this key. */
 const ANY = "" as ServiceKey;
 
 /** Implements long polling: lets requests wait for a service's next version. */
-export class ChangeWaits implements Follower {
-  readonly #discovery: FollowedServices;
+export class ServiceLongPolls implements Follower {
+  readonly #discovery: DiscoveryForFollowers;
   readonly #waits = new Map<ServiceKey, Set<() => void>>();
 
   #isFollowing = false;
 
-  constructor(discovery: FollowedServices) {
+  constructor(discovery: DiscoveryForFollowers) {
     this.#discovery = discovery;
   }
 

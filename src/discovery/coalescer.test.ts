@@ -1,20 +1,20 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { Coalescer, MAX_COALESCE_MS, MIN_COALESCE_MS } from "./coalescer.ts";
+import { ChangeBatcher, MAX_COALESCE_MS, MIN_COALESCE_MS } from "./coalescer.ts";
 
 let clock: FakeClock;
 /** The times at which the coalescer sent a batch of changes. */
 let toldAtMs: number[];
 let costMs: number;
 let isHeard: boolean;
-let coalescer: Coalescer;
+let coalescer: ChangeBatcher;
 
 beforeEach(() => {
   clock = new FakeClock();
   toldAtMs = [];
   costMs = 0;
   isHeard = true;
-  coalescer = new Coalescer(clock, () => {
+  coalescer = new ChangeBatcher(clock, () => {
     toldAtMs.push(clock.nowMs());
     clock.advance(costMs);
     return isHeard;

@@ -12,7 +12,7 @@ const REST_FACTOR = 5;
  * Batches changes: the first change after a pause is sent immediately, and later changes together. The pause grows with
  * the cost of sending, so a single watcher gets low latency and thousands of watchers get batching.
  */
-export class Coalescer {
+export class ChangeBatcher {
   readonly #clock: Clock;
   readonly #tell: () => boolean;
   #readyAtMs = Number.NEGATIVE_INFINITY;

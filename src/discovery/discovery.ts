@@ -1,26 +1,26 @@
 import type { InstanceRecord, RegisteredService } from "../registry/core/record.ts";
 import type { RegistryObserver } from "../registry/core/registry-listener.ts";
 import { type PolicyOverrides, withOverrides } from "../routing/core/service-policy.ts";
-import type { Endpoint, Removal, RemovalReason } from "../shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval, RemovalReason } from "../shared/core/endpoint.ts";
 import type { ServiceDefaults } from "../shared/core/instance.ts";
 import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
-import type { DeliveredResource, ResourcesPosition } from "../shared/core/resource.ts";
+import type { DeliveredResource, ResourcesRevision } from "../shared/core/resource.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import { Coalescer } from "./coalescer.ts";
+import { ChangeBatcher } from "./coalescer.ts";
 import type { ServiceAgent } from "./core/drain-state/drain-barrier.ts";
 import { ServiceView } from "./core/service-view.ts";
-import { asRegistered, withWeight } from "./core/weighted-endpoint.ts";
-import type { FollowedServices, Follower } from "./follower.ts";
+import { withRegisteredWeight, withWeight } from "./core/weighted-endpoint.ts";
+import type { DiscoveryForFollowers, Follower } from "./follower.ts";
 
 type Weigh = (key: ServiceKey, registered: Endpoint) => number;
 
 interface AttachedResources {
   readonly list: readonly DeliveredResource[] | undefined;
-  readonly position: ResourcesPosition | undefined;
+  readonly position: ResourcesRevision | undefined;
 }
 
 /** Turns the registry's changes into versions of services, and sends each to its followers. */
-export class Discovery implements RegistryObserver, FollowedServices {
+export class Discovery implements RegistryObserver, DiscoveryForFollowers {
   readonly epoch: number;
   version = 0;
   isSettled = false;
@@ -39,7 +39,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
   readonly #virtual = new Set<ServiceKey>();
   readonly #followers: Follower[] = [];
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
-  readonly #coalescer: Coalescer;
+  readonly #coalescer: ChangeBatcher;
   #isUrgent = false;
   #weightOf: Weigh = (_key, { weight }) => weight;
   #isWithheld: (key: ServiceKey, registered: Endpoint) => boolean = () => false;
@@ -48,7 +48,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
 
   constructor(clock: Clock, epoch: number) {
     this.epoch = epoch;
-    this.#coalescer = new Coalescer(clock, () => this.#flush());
+    this.#coalescer = new ChangeBatcher(clock, () => this.#flush());
   }
 
   follow(follower: Follower): void {
@@ -129,7 +129,7 @@ export class Discovery implements RegistryObserver, FollowedServices {
     key: ServiceKey,
     resources: readonly DeliveredResource[],
     isVirtual = false,
-    position?: ResourcesPosition,
+    position?: ResourcesRevision,
   ): void {
     if (resources.length === 0 && position === undefined) this.#resources.delete(key);
     else
@@ -258,7 +258,7 @@ class PublishedService {
   holders = 0;
   /** Whether an instance has registered since the registry last removed the service. */
   isRegistered = false;
-  #changes: (Endpoint | Removal)[] = [];
+  #changes: (Endpoint | EndpointRemoval)[] = [];
   #hasNewDefaults = false;
   #isEnding = false;
   /** Defaults that instances registered, and the operator's overrides, which take precedence. */
@@ -271,7 +271,7 @@ class PublishedService {
     this.#overrides = overrides;
   }
 
-  stage(change: Endpoint | Removal): void {
+  stage(change: Endpoint | EndpointRemoval): void {
     this.#changes.push(change);
   }
 
@@ -295,9 +295,9 @@ class PublishedService {
     const { view } = this;
     const outdated = view
       .endpoints()
-      .filter((endpoint) => weigh(view.key, asRegistered(endpoint)) !== endpoint.weight);
+      .filter((endpoint) => weigh(view.key, withRegisteredWeight(endpoint)) !== endpoint.weight);
     // Prepended, so that the newer changes that are already staged take precedence.
-    this.#changes = [...outdated.map(asRegistered), ...this.#changes];
+    this.#changes = [...outdated.map(withRegisteredWeight), ...this.#changes];
     return outdated.length > 0;
   }
 

@@ -4,15 +4,15 @@ import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import type { ServiceAgent } from "./core/drain-state/drain-barrier.ts";
 import type { ServiceView } from "./core/service-view.ts";
-import type { FollowedServices, Follower } from "./follower.ts";
+import type { DiscoveryForFollowers, Follower } from "./follower.ts";
 
 /** A minimal follower with one agent, which records every change and reports its requests in flight. */
 class OneAgent implements Follower {
   readonly told: string[] = [];
-  readonly #discovery: FollowedServices;
+  readonly #discovery: DiscoveryForFollowers;
   #agent: ServiceAgent = { agentId: "envoy", ackedVersion: -1, inFlightTo: () => undefined };
 
-  constructor(discovery: FollowedServices) {
+  constructor(discovery: DiscoveryForFollowers) {
     this.#discovery = discovery;
     discovery.follow(this);
   }

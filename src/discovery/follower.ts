@@ -17,11 +17,11 @@ export interface Follower {
   completed?(): void;
   /** Called before `completed`, once instances are restored from disk or from peers and can be served. */
   restored?(): void;
-  /** Lists the agents that may call the service. Report their progress with `FollowedServices.progressed`. */
+  /** Lists the agents that may call the service. Report their progress with `DiscoveryForFollowers.progressed`. */
   agentsOf(service: ServiceKey): Iterable<ServiceAgent>;
 }
 
-export interface FollowedServices {
+export interface DiscoveryForFollowers {
   /** Identifies one run of one replica. Versions are comparable only within an epoch. */
   readonly epoch: number;
   /** Whether the replica knows all services, so that an unlisted service does not exist. */

@@ -1,7 +1,7 @@
 import { withoutGuards } from "../routing/core/guarded-route.ts";
 import { compileRules, type ServiceRules } from "../routing/core/service-rules.ts";
 import { readRules, routingResources } from "../routing/schema/route-documents.ts";
-import { SPEC_READERS } from "../routing/schema/route-schema.ts";
+import { SPEC_VALUE_PARSERS } from "../routing/schema/route-schema.ts";
 import type { ServiceView } from "./core/service-view.ts";
 
 interface Compiled {
@@ -27,12 +27,12 @@ export function compiledRulesOf(view: ServiceView): Compiled {
 const guardless = new WeakMap<ServiceRules, ServiceRules>();
 
 /** Returns a service's routing rules for clients that cannot run route filters. */
-export function filterlessRulesOf(view: ServiceView): ServiceRules | undefined {
+export function rulesWithoutFilters(view: ServiceView): ServiceRules | undefined {
   const { rules } = compiledRulesOf(view);
   if (rules?.isGuarded !== true) return rules;
   const closed =
     guardless.get(rules) ??
-    compileRules(rules.service, withoutGuards(rules.spec), rules.rollout, SPEC_READERS);
+    compileRules(rules.service, withoutGuards(rules.spec), rules.rollout, SPEC_VALUE_PARSERS);
   guardless.set(rules, closed);
   return closed;
 }

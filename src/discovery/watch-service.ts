@@ -4,7 +4,7 @@ import type { MeshError } from "../shared/core/mesh-error.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { Principal } from "../shared/listener/authorizer.ts";
-import type { TapAnswer, TapQuestion } from "../telemetry/core/tap/tap.ts";
+import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { EndpointList } from "./core/endpoint-list.ts";
 import type { EndpointListAck, InFlightReport, ResourceAck, ResumeToken } from "./core/update.ts";
@@ -36,7 +36,7 @@ export interface WatchSink {
   /** Asks the agent to move to another replica. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
   limits?(limits: LimitShares): void;
-  tap?(question: TapQuestion): void;
+  tap?(question: AgentTapRequest): void;
   /** Notifies the agent of rejected subscriptions. Without this method, a rejection fails the stream. */
   refuse?(requests: readonly SubscriptionRequest[], reason: string): void;
   /** Ends the stream, with status OK unless `error` is given. */
@@ -88,7 +88,7 @@ export interface WatchSession {
   applied(applied: EndpointListAck): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand(demands: readonly LimitDemand[]): void;
-  answerTap(answer: TapAnswer): void;
+  answerTap(answer: AgentTapResponse): void;
   /** Called when the stream can accept messages again after back-pressure. */
   writable(): void;
   /** Called when the stream has closed. `isGoodbye`: the agent closed it deliberately and sends no more requests. */

@@ -4,7 +4,7 @@ import type { PendingAgentsAnswer } from "../discovery/core/drain-state/drain-qu
 import type { MemberView } from "../replication/core/member.ts";
 import { NO_PEERS } from "../replication/peers.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../shared/core/names.ts";
-import { DrainPolls, MAX_ANSWER_AGE_MS } from "./drain-polls.ts";
+import { MAX_PEER_ANSWER_AGE_MS, PeerDrainPoller } from "./drain-polls.ts";
 
 const QUESTION = {
   service: "default/orders" as ServiceKey,
@@ -37,13 +37,17 @@ const OTHER: MemberView = {
 test("a drain ignores another replica's answer that is 2 s old", async () => {
   const clock = new FakeClock();
   const pending = () => Promise.resolve(NO_AGENTS);
-  const polls = new DrainPolls({ ...NO_PEERS, members: () => [OTHER], pending }, "self", clock);
+  const polls = new PeerDrainPoller(
+    { ...NO_PEERS, members: () => [OTHER], pending },
+    "self",
+    clock,
+  );
   const answers = () => polls.reports().map(({ answer }) => answer);
   expect(answers()).toEqual(["it has not answered yet"]);
   polls.ask(QUESTION, () => undefined);
   await null;
   expect(answers()).toEqual([NO_AGENTS]);
-  clock.advance(MAX_ANSWER_AGE_MS);
+  clock.advance(MAX_PEER_ANSWER_AGE_MS);
   expect(answers()).toEqual(["it has not answered for 2 s"]);
   polls.ask(QUESTION, () => undefined);
   await null;
@@ -52,6 +56,6 @@ test("a drain ignores another replica's answer that is 2 s old", async () => {
 
 test("a drain counts a known replica that was never heard from as dead, instead of ignoring that replica", () => {
   const unmet = () => [{ replicaId: "other", silentMs: 9_000 }];
-  const polls = new DrainPolls({ ...NO_PEERS, unmet }, "self", new FakeClock());
+  const polls = new PeerDrainPoller({ ...NO_PEERS, unmet }, "self", new FakeClock());
   expect(polls.reports()).toMatchObject([{ replicaId: "other", state: "dead", silentMs: 9_000 }]);
 });

@@ -15,7 +15,7 @@ const NOT_YET = "it has not answered yet";
  * The maximum age of a peer's answer: an older answer may omit agents that have connected since. Live replicas are
  * polled four times a second with a 1 s timeout, so answers only get this old while this process is paused.
  */
-export const MAX_ANSWER_AGE_MS = 2_000;
+export const MAX_PEER_ANSWER_AGE_MS = 2_000;
 
 interface PeerAnswer {
   readonly answer: PendingAgentsAnswer | string;
@@ -23,7 +23,7 @@ interface PeerAnswer {
 }
 
 /** Polls the other replicas about one drain, with at most one request in flight per replica. */
-export class DrainPolls {
+export class PeerDrainPoller {
   readonly #peers: Peers;
   readonly #replicaId: string;
   readonly #clock: Clock;
@@ -72,7 +72,7 @@ export class DrainPolls {
     const last = this.#answers.get(replicaId);
     if (last === undefined) return NOT_YET;
     const ageMs = this.#clock.nowMs() - last.askedAtMs;
-    if (typeof last.answer === "string" || ageMs < MAX_ANSWER_AGE_MS) return last.answer;
+    if (typeof last.answer === "string" || ageMs < MAX_PEER_ANSWER_AGE_MS) return last.answer;
     return `it has not answered for ${Math.floor(ageMs / 1_000)} s`;
   }
 

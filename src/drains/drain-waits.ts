@@ -2,8 +2,8 @@ import {
   isDrainSafe,
   type PendingAgent,
   pendingAgents,
-  pendingWhileUnsettled,
   type ServiceAgent,
+  unsettledReplicaBlocker,
 } from "../discovery/core/drain-state/drain-barrier.ts";
 import type {
   DeliveryQuestion,
@@ -17,7 +17,7 @@ import type { Peers } from "../replication/peers.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { drainVerdict } from "./core/drain-verdict.ts";
-import { DrainPolls } from "./drain-polls.ts";
+import { PeerDrainPoller } from "./drain-polls.ts";
 
 export interface DrainResult {
   readonly outcome: "safe" | "deadline";
@@ -36,7 +36,7 @@ interface Wait {
   readonly check: () => void;
 }
 
-export interface DrainWaitsOptions {
+export interface DrainWaiterOptions {
   readonly clock: Clock;
   readonly discovery: Discovery;
   readonly registry: Registry;
@@ -54,11 +54,11 @@ export interface DrainWaitsOptions {
 }
 
 /** Waits until the agents of all replicas have completed a drain or received a resource. */
-export class DrainWaits {
-  readonly #options: DrainWaitsOptions;
+export class DrainWaiter {
+  readonly #options: DrainWaiterOptions;
   readonly #waits = new Map<ServiceKey, Set<Wait>>();
 
-  constructor(options: DrainWaitsOptions) {
+  constructor(options: DrainWaiterOptions) {
     this.#options = options;
     options.discovery.onProgress((key) => {
       for (const wait of this.#waits.get(key) ?? []) wait.check();
@@ -86,7 +86,7 @@ export class DrainWaits {
   ): Promise<DrainResult> {
     const { clock, peers, replicaId } = this.#options;
     const startedMs = clock.nowMs();
-    const polls = new DrainPolls(peers, replicaId, clock);
+    const polls = new PeerDrainPoller(peers, replicaId, clock);
     let lostAgentIds: readonly string[] = [];
     let waitMs = FIRST_RECHECK_MS;
     return new Promise((resolve) => {
@@ -150,7 +150,7 @@ export class DrainWaits {
   #undelivered({ resource }: DeliveryQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
     const { delivery, replicaId } = this.#options;
     const pending = delivery.pending(resource, agents, replicaId);
-    return [...pending, ...pendingWhileUnsettled(replicaId, this.#settlesInMs())];
+    return [...pending, ...unsettledReplicaBlocker(replicaId, this.#settlesInMs())];
   }
 
   #settlesInMs(): number {
@@ -158,7 +158,7 @@ export class DrainWaits {
     return discovery.isSettled ? 0 : Math.max(1, settlesAtMs - clock.nowMs());
   }
 
-  #verdict(question: PendingAgentsQuery, polls: DrainPolls): ReturnType<typeof drainVerdict> {
+  #verdict(question: PendingAgentsQuery, polls: PeerDrainPoller): ReturnType<typeof drainVerdict> {
     const own = this.answer(question);
     const { peers, replicaId } = this.#options;
     const isolated: PendingAgent = {

@@ -5,7 +5,7 @@ import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 import type { Peers } from "../replication/peers.ts";
 
 /** Records an operator's drain or undrain. Any replica can do so for any registration. */
-export class OperatorDrains {
+export class DrainRecorder {
   readonly #registry: JournaledRegistry;
   readonly #peers: Peers;
 

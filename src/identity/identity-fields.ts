@@ -1,21 +1,21 @@
 import { z } from "zod";
-import { filePath } from "../shared/config/security-fields.ts";
+import { filePathField } from "../shared/config/security-fields.ts";
 import { setting } from "../shared/config/setting.ts";
-import { NOT_A_JOIN_TOKEN, parseJoinToken } from "./core/token-text.ts";
+import { INVALID_JOIN_TOKEN_TEXT, parseJoinToken } from "./core/token-text.ts";
 
 /** A token from `weir token create`. It is needed only once; later starts use the stored credentials. */
-export const joinToken = z
+export const joinTokenSchema = z
   .string()
-  .refine((text) => parseJoinToken(text) !== undefined, { error: NOT_A_JOIN_TOKEN });
+  .refine((text) => parseJoinToken(text) !== undefined, { error: INVALID_JOIN_TOKEN_TEXT });
 
 /** The fingerprint of a root certificate of the cluster's CA. It is not secret. */
-export const pinField = z.string().regex(/^[\w-]{43}$/, {
+export const pinSchema = z.string().regex(/^[\w-]{43}$/, {
   error: "is not a pin of 43 characters; `weir ca status -o json` shows it",
 });
 
 export const identityFields = {
   join: setting(
-    joinToken.optional(),
+    joinTokenSchema.optional(),
     "<token> join a secured cluster with this token from `weir token create`; needed only at the first start (env: WEIR_JOIN)",
   ),
   /** An alternative to `join`: a Kubernetes service account token, which is re-read for each renewal. */
@@ -25,7 +25,7 @@ export const identityFields = {
   ),
   /** The service account token is sent only to replicas whose CA matches this pin. */
   joinPin: setting(
-    pinField.optional(),
+    pinSchema.optional(),
     "<pin> fingerprint (pin) of the cluster's CA, which verifies the control plane when --join-token-file is used",
   ),
   identity: setting(
@@ -43,14 +43,14 @@ export const controlPlaneAccessFields = {
   controlPlaneTls: z
     .strictObject({
       ca: setting(
-        filePath.optional(),
+        filePathField.optional(),
         "<file> connect to the control plane with TLS and trust this CA certificate; `system` trusts the system's CAs",
       ),
       cert: setting(
-        filePath.optional(),
+        filePathField.optional(),
         "<file> client certificate for connections to the control plane",
       ),
-      key: setting(filePath.optional(), "<file> private key for --control-plane-tls-cert"),
+      key: setting(filePathField.optional(), "<file> private key for --control-plane-tls-cert"),
       serverName: setting(
         z.string().min(1).optional(),
         "<name> name to expect in the control plane's certificate, if different from the control plane's address",
@@ -58,12 +58,12 @@ export const controlPlaneAccessFields = {
     })
     .prefault({}),
   controlPlaneTokenFile: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> file with the bearer token to send to the control plane (or set the token in WEIR_TOKEN)",
   ),
 };
 
-export interface ControlPlaneOrigin {
+export interface ControlPlaneDefaultFlag {
   /** True if no setting specifies the control plane. The addresses in a saved identity are then used too. */
   readonly isControlPlaneDefault?: boolean;
 }
@@ -71,7 +71,7 @@ export interface ControlPlaneOrigin {
 /** Uses the control plane addresses in the join token if the settings specify none. */
 export function withTokenAddresses<
   Settings extends { readonly join?: string | undefined; readonly controlPlane: string[] },
->(settings: Settings, isDefault: boolean): Settings & ControlPlaneOrigin {
+>(settings: Settings, isDefault: boolean): Settings & ControlPlaneDefaultFlag {
   if (!isDefault) return settings;
   const { addresses = [] } = parseJoinToken(settings.join ?? "") ?? {};
   const controlPlane = addresses.length > 0 ? [...addresses] : settings.controlPlane;

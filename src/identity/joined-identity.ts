@@ -6,7 +6,7 @@ import type { Log } from "../shared/log/log.ts";
 import { systemClock as clock } from "../shared/timing/system-clock.ts";
 import { parseJoinToken } from "./core/token-text.ts";
 import type { JoinSettings } from "./member/join-credential.ts";
-import type { OpenIdentity } from "./member/open-identity.ts";
+import type { IdentityHandle } from "./member/open-identity.ts";
 
 export interface IdentitySettings extends JoinSettings {
   readonly identity?: string | undefined;
@@ -16,7 +16,7 @@ export interface IdentitySettings extends JoinSettings {
   readonly isControlPlaneDefault?: boolean;
 }
 
-export interface JoinedIdentity extends OpenIdentity {
+export interface JoinedIdentity extends IdentityHandle {
   /** The control plane addresses to use instead of the `controlPlane` setting. */
   readonly controlPlane: string[];
 }

@@ -1,7 +1,7 @@
-import type { Trust } from "../shared/core/trust.ts";
+import type { ClusterTrust } from "../shared/core/trust.ts";
 
 /** A client of an inbound port with mutual TLS. */
-export interface Caller {
+export interface InboundCaller {
   /** The caller's verified SPIFFE ID; `""` without a valid certificate. */
   readonly id: string;
   /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
@@ -29,7 +29,7 @@ export interface Svid {
 export interface MeshIdentity {
   /** Returns one SVID for each identity that the program joined for. Outgoing calls use the first. */
   svids(): readonly [Svid, ...Svid[]];
-  trust(): Trust;
+  trust(): ClusterTrust;
   /** Returns why peers reject this identity, if the reason is known locally. */
   whyUnusable?(): string | undefined;
   /** Calls `listener` after the SVIDs or the trust bundle are replaced. @returns a function that unsubscribes. */

@@ -4,7 +4,7 @@ import type { AgentHello } from "../client/watch-source.ts";
 import type { PathRoute } from "../routing/core/match.ts";
 import type { Upstream } from "../routing/core/upstream.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
-import type { TapAnswer, TapQuestion } from "../telemetry/core/tap/tap.ts";
+import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { DataPlaneConfig } from "./settings.ts";
 import type { AccessLog } from "./telemetry/access-log.ts";
@@ -39,7 +39,7 @@ export interface DataPlaneOptions {
   readonly taps?: {
     /** Returns the services behind this process's inbound listeners. */
     readonly served: () => readonly string[];
-    readonly answer: (question: TapQuestion) => Promise<TapAnswer>;
+    readonly answer: (question: AgentTapRequest) => Promise<AgentTapResponse>;
   };
   readonly onRegistration?: (instance: RegistrationView) => void;
   /** Called when the Watch stream was opened or lost, or could not be opened. */

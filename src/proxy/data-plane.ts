@@ -1,17 +1,17 @@
-import type { LeaseName } from "../client/attach-source.ts";
+import type { LeaseIdentifier } from "../client/attach-source.ts";
 import type { StreamDependencies } from "../client/client-dependencies.ts";
 import type { ConnectionState } from "../client/connection-loop.ts";
 import { ControlPlaneClient } from "../client/control-plane-client.ts";
 import type { EndpointWatch } from "../client/endpoint-watch.ts";
 import { HealthMonitor, type ProbePlan } from "../client/health-monitor.ts";
-import { InstanceLocator } from "../client/instance-locator.ts";
-import type { LastKnownGood } from "../client/last-known-good.ts";
+import { InstanceAddressFinder } from "../client/instance-locator.ts";
+import type { AgentSnapshotStore } from "../client/last-known-good.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
 import { machineAddress } from "../client/own-address.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
-import { endpointSaver } from "../client/state-saver.ts";
+import { createEndpointSaver } from "../client/state-saver.ts";
 import type { AgentHello } from "../client/watch-source.ts";
 import type { MeshIdentity } from "../identity/mesh-identity.ts";
 import { routeTable } from "../routing/core/match.ts";
@@ -20,31 +20,31 @@ import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
 import {
   HEALTHY_PROBE_STATE,
   type ProbeState,
-  UNPROVEN_PROBE_STATE,
+  STARTING_PROBE_STATE,
 } from "../shared/core/probe-state.ts";
 import { parseSpiffeId } from "../shared/core/spiffe-id.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
-import type { Prober, TunnelProber } from "../shared/probe/prober.ts";
-import { repeat } from "../shared/timing/repeat.ts";
+import type { Prober, ViaAgentProber } from "../shared/probe/prober.ts";
+import { repeatEvery } from "../shared/timing/repeat.ts";
 import type { RetriedSave } from "../shared/timing/retried-save.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
 import type { FilterDependencies } from "./filters/filter-dependencies.ts";
-import { SharedLimits } from "./limits/shared-limits.ts";
+import { SharedLimitSync } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
 import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
-import { RequestPath, SERVICE_WAIT_MS } from "./request/request-path.ts";
-import { Sessions, type Signer } from "./request/sessions.ts";
-import { serviceLookupsFor, UndeclaredNames } from "./request/undeclared-names.ts";
+import { OutboundRequestHandler, SERVICE_WAIT_MS } from "./request/request-path.ts";
+import { SessionAffinity, type SessionTokenSigner } from "./request/sessions.ts";
+import { createServiceLookups, MeshHostDetector } from "./request/undeclared-names.ts";
 import { settingsFor } from "./settings.ts";
 import { AccessLog } from "./telemetry/access-log.ts";
 import { TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter.ts";
-import { directUplink, type OpenUplink, type Uplink } from "./uplink.ts";
+import { directUplink, type Uplink, type UplinkFactory } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
-import { Ejections } from "./upstream/ejections.ts";
-import { type CutPool, LongConnectionCloser } from "./upstream/long-connections.ts";
+import { UnreachableEjector } from "./upstream/ejections.ts";
+import { type ClosePoolConnections, LongConnectionCloser } from "./upstream/long-connections.ts";
 import { ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
 
@@ -56,19 +56,19 @@ export interface DataPlaneDependencies extends StreamDependencies {
   /** Default: the process has not joined the mesh, and uses no mutual TLS. */
   readonly identity?: MeshIdentity | undefined;
   /** Opens the link to the control plane. Default: this process opens its own Watch stream. */
-  readonly openUplink?: OpenUplink | undefined;
+  readonly openUplink?: UplinkFactory | undefined;
   /** Returns the calling service, for cases in which another process registers the instances. */
   readonly source?: (() => string) | undefined;
   readonly prober: Prober;
-  readonly tunnelProber?: TunnelProber;
-  readonly lastKnownGood: LastKnownGood;
+  readonly tunnelProber?: ViaAgentProber;
+  readonly lastKnownGood: AgentSnapshotStore;
   /** Signs session tokens. Default: sessions are disabled. */
-  readonly signer?: Signer;
+  readonly signer?: SessionTokenSigner;
   /** Without these dependencies, no filters run, and rules that restrict access reject all requests. */
   readonly filters?: FilterDependencies;
   /** Closes the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
-  readonly cutPool: CutPool;
+  readonly cutPool: ClosePoolConnections;
 }
 
 type Hello = Omit<AgentHello, "softwareVersion">;
@@ -81,7 +81,7 @@ const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "
  */
 export class DataPlane {
   readonly table: ServiceTable;
-  readonly path: RequestPath;
+  readonly path: OutboundRequestHandler;
   /** `undefined` if this process has no mesh identity. */
   readonly security: MeshSecurity | undefined;
   #options: DataPlaneOptions;
@@ -95,8 +95,8 @@ export class DataPlane {
   readonly #deps: DataPlaneDependencies;
   readonly #saver: RetriedSave;
   readonly #monitor: HealthMonitor;
-  readonly #locator: InstanceLocator | undefined;
-  readonly #ejections: Ejections;
+  readonly #locator: InstanceAddressFinder | undefined;
+  readonly #ejections: UnreachableEjector;
   readonly #client: ControlPlaneClient;
   readonly #sockets: AllowedSockets;
   readonly #sessionDrains: SessionDrains | undefined;
@@ -127,18 +127,19 @@ export class DataPlane {
     this.#client = new ControlPlaneClient(config.controlPlane, deps);
     this.#sockets = new AllowedSockets(config.unixSockets, deps.network?.machine);
     const locating = { controlPlanes: config.controlPlane, prober, clock, log };
-    this.#locator = deps.network && new InstanceLocator({ ...locating, network: deps.network });
+    this.#locator =
+      deps.network && new InstanceAddressFinder({ ...locating, network: deps.network });
     this.#sessionDrains = deps.signer && new SessionDrains(clock);
     this.#longConnections = new LongConnectionCloser(deps);
     this.table = this.#newTable();
     const { identity, network } = deps;
     this.security = identity && new MeshSecurity(this.table, { clock, log, identity, network });
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
-    this.#saver = endpointSaver({ store: lastKnownGood, clock, log, content });
+    this.#saver = createEndpointSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
     this.#restore();
-    this.#ejections = new Ejections(deps);
-    this.path = new RequestPath({
+    this.#ejections = new UnreachableEjector(deps);
+    this.path = new OutboundRequestHandler({
       clock,
       random,
       table: this.table,
@@ -150,7 +151,7 @@ export class DataPlane {
       trustedProxies: new TrustedProxies(trustForwardedFor),
       outside: passesOutside ? new OutsideHosts() : undefined,
       undeclared: passesOutside ? undeclaredNames(this.table, options, deps) : undefined,
-      sessions: deps.signer && new Sessions(deps.signer),
+      sessions: deps.signer && new SessionAffinity(deps.signer),
       tracing: options.tracing,
       filters: deps.filters && { deps: deps.filters, log, newId: deps.newId },
     });
@@ -182,7 +183,7 @@ export class DataPlane {
     return this.#client.addresses;
   }
 
-  replacedLease(key: string): LeaseName | undefined {
+  replacedLease(key: string): LeaseIdentifier | undefined {
     return this.#registrations?.replacedLease(key);
   }
 
@@ -190,7 +191,7 @@ export class DataPlane {
   start(): void {
     const { id, onConnection, onRegistration, taps } = this.#options;
     const { clock, newId } = this.#deps;
-    const limits = new SharedLimits(this.table, clock);
+    const limits = new SharedLimitSync(this.table, clock);
     const hello = this.#hello(newId());
     this.#watch = (this.#deps.openUplink ?? directUplink)(
       { table: this.table, limits },
@@ -209,7 +210,7 @@ export class DataPlane {
     });
     this.security?.start();
     this.#watch.start();
-    this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
+    this.#cancelTraffic = repeatEvery(clock, TRAFFIC_MS, () => {
       // Reset the counts even while disconnected, because old counts would not match the callers' current reports.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
@@ -236,7 +237,7 @@ export class DataPlane {
       this.#located.set(local.key, local);
       this.allowSocket(local.instance.address);
       this.#registrations?.add(withLabelsOf(local, this.#labels.get(local.key) ?? local));
-      this.#startProbe(local, UNPROVEN_PROBE_STATE);
+      this.#startProbe(local, STARTING_PROBE_STATE);
     };
     this.#forgetInstance(given.key);
     if (this.#locator === undefined) register(given);
@@ -255,7 +256,7 @@ export class DataPlane {
     if (local !== undefined)
       this.#startProbe(
         local,
-        this.#monitor.healthOf(key) === "healthy" ? HEALTHY_PROBE_STATE : UNPROVEN_PROBE_STATE,
+        this.#monitor.healthOf(key) === "healthy" ? HEALTHY_PROBE_STATE : STARTING_PROBE_STATE,
       );
   }
 
@@ -440,7 +441,9 @@ function undeclaredNames(
   table: ServiceTable,
   { config: { namespace }, isInPod = false }: DataPlaneOptions,
   { clock, log, nameResolver: resolver }: DataPlaneDependencies,
-): UndeclaredNames | undefined {
-  const services = serviceLookupsFor(table, SERVICE_WAIT_MS);
-  return resolver && new UndeclaredNames({ ...services, clock, log, resolver, namespace, isInPod });
+): MeshHostDetector | undefined {
+  const services = createServiceLookups(table, SERVICE_WAIT_MS);
+  return (
+    resolver && new MeshHostDetector({ ...services, clock, log, resolver, namespace, isInPod })
+  );
 }

@@ -1,12 +1,12 @@
 import type { LoadReport, ServerLoadReport } from "../balancing/core/load-report.ts";
-import type { Caller } from "../identity/mesh-identity.ts";
+import type { InboundCaller } from "../identity/mesh-identity.ts";
 import type { ErrorPage } from "../routing/core/error-pages.ts";
 import type { HeaderList, MessageChanges } from "../routing/core/message-changes.ts";
 import type { TrafficKind } from "../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../shared/core/attempt-target.ts";
 import type { Protocol } from "../shared/core/instance.ts";
 import type { MeteredConnection } from "../telemetry/core/connection-meter.ts";
-import type { AttemptEnd } from "./core/outcome.ts";
+import type { AttemptEndReason } from "./core/outcome.ts";
 
 export interface AttemptLimits {
   readonly connectTimeoutMs: number;
@@ -78,7 +78,7 @@ export interface AttemptListener {
    * @param status the response status; 0 if there was no response.
    * @param detail a human-readable error; `""` on success.
    */
-  attemptEnded(end: AttemptEnd, status: number, detail: string): void;
+  attemptEnded(end: AttemptEndReason, status: number, detail: string): void;
 }
 
 /** Why a request got no response from a service; appears in access logs and `x-weir-reason`. */
@@ -127,7 +127,7 @@ export interface RoutedPath {
 }
 
 /** A response that a routing rule returns directly, without contacting an endpoint. */
-export interface OwnResponse {
+export interface DirectResponse {
   readonly status: number;
   readonly reason: ReasonFlag;
   readonly message: string;
@@ -154,7 +154,7 @@ export interface Exchange {
   /** The peer's IP address; `""` on a unix socket. */
   readonly clientAddress: string;
   /** Unset if the client has no identity. */
-  readonly caller?: Caller | undefined;
+  readonly caller?: InboundCaller | undefined;
   /** The client uses this agent as `http_proxy`, so the host may be outside the mesh. Defaults to `false`. */
   readonly isForAnyHost?: boolean;
   /** The client's own timeout, Infinity for none. Defaults to the service's timeout. */
@@ -228,7 +228,7 @@ export interface Exchange {
   /** Aborts a request whose access was revoked, ending its attempt as `client-gone`. Only inbound traffic needs this. */
   revoke?(message: string): void;
   /** Ends the exchange with a response that appears to come from the service. */
-  respond(response: OwnResponse): void;
+  respond(response: DirectResponse): void;
 
   /**
    * Calls `use` with a copy of the request once the body is complete, unless the body is too large to buffer or the

@@ -1,7 +1,7 @@
 import type { CertificateState } from "../shared/core/gateway-report.ts";
 import type { ExchangeHandler } from "./exchange.ts";
 
-export interface ExposedRouteRef {
+export interface GatewayRouteRef {
   readonly namespace: string;
   readonly service: string;
 }
@@ -16,7 +16,7 @@ export interface PublicCertificateFiles {
 
 export interface PublicPort {
   readonly listen: string;
-  readonly route: ExposedRouteRef;
+  readonly route: GatewayRouteRef;
   readonly scheme: "http" | "https";
   readonly certificates: readonly PublicCertificateFiles[];
   /** Whether the port obtains certificates for its Route's hosts through ACME. */
@@ -51,14 +51,14 @@ export interface AcmeSettings {
 }
 
 /** The ACME certificates and challenge responses that every process of a gateway serves. */
-export interface AcmeIssuedState {
+export interface AcmeCertificateState {
   /** The certificates and keys in PEM format. */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
   readonly challenges: readonly { readonly token: string; readonly answer: string }[];
 }
 
 export interface PublicCertificates {
-  useIssued(issued: AcmeIssuedState): void;
+  useIssued(issued: AcmeCertificateState): void;
   /** Whether the ACME port has a certificate file for `host` (a name or wildcard) that does not expire soon. */
   hasFileFor(host: string, wallMs: number): boolean;
   /** Returns the states of the certificates that are loaded from files. */
@@ -66,9 +66,9 @@ export interface PublicCertificates {
 }
 
 /** Provides the request handlers and proxy trust rules for a gateway's public ports. */
-export interface GatewayEdge {
+export interface GatewayPortHandlers {
   /** @param httpsPort if set, plaintext requests are redirected to this port instead of being served. */
-  handler(route: ExposedRouteRef, httpsPort?: number): ExchangeHandler;
+  handler(route: GatewayRouteRef, httpsPort?: number): ExchangeHandler;
   /** Whether to trust a peer's forwarding headers, such as X-Forwarded-For. */
   trusts(address: string): boolean;
   /** Whether a peer starts its connections with a PROXY header. Defaults to `false` for all peers. */

@@ -1,9 +1,9 @@
 import { isIP } from "node:net";
 import type { LocalInstance } from "../client/local-instance.ts";
-import { AUTO, chooseOwnAddress, LOOPBACK } from "../client/own-address.ts";
+import { AUTO_ADDRESS, chooseOwnAddress, LOOPBACK } from "../client/own-address.ts";
 import {
-  PORTS_LABEL,
-  SOURCE_LABEL,
+  APP_PORTS_LABEL,
+  SOURCE_ADDRESS_LABEL,
   SOURCE_LOOPBACK,
   withAgentLabels,
 } from "../shared/core/agent-labels.ts";
@@ -48,7 +48,7 @@ export async function withInboundAddress(
   // An application that sets the mesh TLS label in its own metadata terminates mutual TLS itself.
   const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
   let placed = local;
-  if (inbound === AUTO) placed = await atOwnAddress(local, context);
+  if (inbound === AUTO_ADDRESS) placed = await atOwnAddress(local, context);
   else if (inbound === undefined && context.isJoined && !staysDirect)
     placed = await withDefaultInbound(local, context);
   checkSourceAddress(placed, context.network);
@@ -68,8 +68,8 @@ export function inboundLabels({
   if (inbound === undefined) return {};
   const source = sourceAddress ?? (isThisMachine(programHost) ? SOURCE_LOOPBACK : "machine");
   return {
-    [PORTS_LABEL]: ports.length > 1 ? ports.map(({ port }) => port).join() : undefined,
-    [SOURCE_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
+    [APP_PORTS_LABEL]: ports.length > 1 ? ports.map(({ port }) => port).join() : undefined,
+    [SOURCE_ADDRESS_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
   };
 }
 

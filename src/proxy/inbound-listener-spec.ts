@@ -15,7 +15,7 @@ export interface InboundListenerSpec {
   isStrict(): boolean;
 }
 
-export interface OpenInboundListeners {
+export interface RunningInboundListeners {
   /** The bound addresses, in the order of the listeners. */
   readonly addresses: readonly string[];
   stop(graceMs: number): Promise<void>;

@@ -7,7 +7,7 @@ import type { InboundInstance } from "./inbound-address.ts";
 import type { InboundListenerSpec } from "./inbound-listener-spec.ts";
 import type { MeshSecurity } from "./mesh-security.ts";
 import { type InboundPathOptions, InboundRequestHandler } from "./request/inbound-path.ts";
-import { servedTraffic } from "./telemetry/traffic-reporter.ts";
+import { takeServedTraffic } from "./telemetry/traffic-reporter.ts";
 
 /** The inbound listeners of one local instance: one per application port, or none without `inbound`. */
 export class InboundPorts {
@@ -64,7 +64,9 @@ export class InboundPorts {
 
   /** Returns the traffic that the instance served since the last call. */
   takeServed(): ServiceTraffic[] {
-    return this.listeners.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter));
+    return this.listeners.flatMap(({ handler }) =>
+      takeServedTraffic(handler.program, handler.counter),
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { z } from "zod";
 import type { LocalInstance } from "../client/local-instance.ts";
-import { AUTO, LOOPBACK } from "../client/own-address.ts";
+import { AUTO_ADDRESS, LOOPBACK } from "../client/own-address.ts";
 import { addressField } from "../shared/config/fields.ts";
 import type { SettingViolation } from "../shared/config/parse-settings.ts";
 import { withoutPort } from "../shared/core/host-port.ts";
@@ -10,10 +10,13 @@ import { instanceSchema } from "./settings-schema.ts";
 
 export const inboundSettingSchema = z
   .string()
-  .refine((text) => text === AUTO || text === NO_INBOUND || addressField.safeParse(text).success, {
-    error: ({ input }) =>
-      `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
-  });
+  .refine(
+    (text) => text === AUTO_ADDRESS || text === NO_INBOUND || addressField.safeParse(text).success,
+    {
+      error: ({ input }) =>
+        `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
+    },
+  );
 
 export const sourceAddressSchema = z
   .string()
@@ -33,8 +36,8 @@ export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
 /** Sets the instance's advertised address to that of its inbound listener, unless the settings name another address. */
 export function withAdvertisedAddress(entry: InboundInstanceSettings): InboundInstanceSettings {
   const { inbound, address = LOOPBACK } = entry;
-  if (inbound === undefined || inbound === AUTO || inbound === NO_INBOUND) return entry;
-  const isOpen = address === LOOPBACK || (address === AUTO && !isAnyAddress(inbound));
+  if (inbound === undefined || inbound === AUTO_ADDRESS || inbound === NO_INBOUND) return entry;
+  const isOpen = address === LOOPBACK || (address === AUTO_ADDRESS && !isAnyAddress(inbound));
   return isOpen ? { ...entry, address: withoutPort(inbound) } : entry;
 }
 
@@ -68,7 +71,7 @@ export function inboundViolations(entries: readonly InboundInstanceSettings[]): 
 function problemOf(entry: InboundInstanceSettings, inbound: string): string | undefined {
   const { address = LOOPBACK, ports = [] } = entry;
   if (inbound === NO_INBOUND) return undefined;
-  if (ports.length > 1 && inbound !== AUTO && !inbound.endsWith(":0"))
+  if (ports.length > 1 && inbound !== AUTO_ADDRESS && !inbound.endsWith(":0"))
     return "takes requests for one port: write auto, or register each port as an instance";
   if (/^(?:unix:|\/)/.test(address)) return "takes requests for a port, and not for a unix socket";
   if (address !== LOOPBACK || !isAnyAddress(inbound)) return undefined;

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import type { ProbePlan } from "../client/health-monitor.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
-import { AUTO, LOOPBACK } from "../client/own-address.ts";
+import { AUTO_ADDRESS, LOOPBACK } from "../client/own-address.ts";
 import { MESH_DOMAIN } from "../routing/core/match.ts";
 import type { SettingViolation } from "../shared/config/parse-settings.ts";
 import { withoutBrackets, withoutPort } from "../shared/core/host-port.ts";
@@ -48,7 +48,7 @@ function localInstance(
   const slash = entry.service.indexOf("/");
   const namespace = slash === -1 ? agentNamespace : entry.service.slice(0, slash);
   const service = entry.service.slice(slash + 1);
-  const given = entry.address === AUTO ? undefined : entry.address;
+  const given = entry.address === AUTO_ADDRESS ? undefined : entry.address;
   const address = addressOf(given ?? LOOPBACK);
   const ports = portsOf(entry, address);
   const metadata = Object.entries(entry.metadata);
@@ -70,7 +70,9 @@ function localInstance(
     },
     defaults: defaultsOf(entry),
     probe: probeOf(entry, address, ports[0]?.port ?? 0, meshHost),
-    ...(given === undefined && { addressChoice: entry.address === AUTO ? "auto" : "default" }),
+    ...(given === undefined && {
+      addressChoice: entry.address === AUTO_ADDRESS ? "auto" : "default",
+    }),
   };
 }
 

@@ -1,15 +1,15 @@
 import { z } from "zod";
-import { isHashOn, parseBalancing } from "../balancing/core/balancing.ts";
+import { isHashKeySource, parseBalancing } from "../balancing/core/balancing.ts";
 import { DEFAULT_POLICY } from "../balancing/core/policy.ts";
-import { CLOSE_OCCASIONS } from "../balancing/core/unwanted-connections.ts";
+import { CLOSE_CAUSES } from "../balancing/core/unwanted-connections.ts";
 import { addressesField, boundedDuration, flagField, wordsField } from "../shared/config/fields.ts";
 import { RELOADABLE, setting } from "../shared/config/setting.ts";
 import {
+  enumField,
   idField,
   nameField,
-  oneOf,
   serviceField,
-  wholeNumber,
+  wholeNumberField,
 } from "../shared/config/word-fields.ts";
 import { readStatusRanges } from "../shared/core/status-ranges.ts";
 
@@ -28,11 +28,11 @@ const policy = z.string().superRefine((text, { addIssue }) => {
 const timeout = boundedDuration({ minMs: 1, maxMs: MAX_TIMER_MS });
 
 /** The request attribute by which `source_hash` identifies clients. */
-const hashOn = z.string().refine(isHashOn, {
+const hashOn = z.string().refine(isHashKeySource, {
   error: ({ input }) => `${input} is not ip, path, header:NAME or cookie:NAME`,
 });
 
-const closeOccasions = wordsField.pipe(z.array(oneOf(CLOSE_OCCASIONS)));
+const closeOccasions = wordsField.pipe(z.array(enumField(CLOSE_CAUSES)));
 
 const socketPath = z.string().regex(/^\//, {
   error: "must be the path of a socket, like /run/app.sock, or of a folder, like /run/apps/",
@@ -69,14 +69,14 @@ export const probeSchema = z.strictObject({
   // The statuses that pass an `http` probe. Default: 200-399.
   statuses: statusesField.optional(),
   // Default: the instance's first port.
-  port: wholeNumber(1, 65_535).optional(),
+  port: wholeNumberField(1, 65_535).optional(),
   interval: timeout.default(2_000),
   timeout: timeout.default(1_000),
-  rise: wholeNumber(1, 100).default(2),
-  fall: wholeNumber(1, 100).default(3),
+  rise: wholeNumberField(1, 100).default(2),
+  fall: wholeNumberField(1, 100).default(3),
 });
 
-const port = wholeNumber(1, 65_535);
+const port = wholeNumberField(1, 65_535);
 
 /** A local instance in an agent's configuration file or in a program's options. */
 export const instanceSchema = z.strictObject({
@@ -86,18 +86,20 @@ export const instanceSchema = z.strictObject({
   address: z.string().min(1).optional(),
   port: port.optional(),
   ports: z
-    .array(z.strictObject({ name: nameField, port, protocol: oneOf(PROTOCOLS).default("http1") }))
+    .array(
+      z.strictObject({ name: nameField, port, protocol: enumField(PROTOCOLS).default("http1") }),
+    )
     .min(1)
     .optional(),
-  weight: wholeNumber(0, 10_000).default(100),
-  priority: wholeNumber(0, 127).default(0),
+  weight: wholeNumberField(0, 10_000).default(100),
+  priority: wholeNumberField(0, 127).default(0),
   // The lease is renewed after each third of its duration, so two heartbeats may be lost.
   lease: boundedDuration({ minMs: 3_000, maxMs: 300_000 }).default(15_000),
   metadata: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
     .default({}),
   defaults: z
-    .strictObject({ protocol: oneOf(PROTOCOLS).default("http1"), policy: policy.optional() })
+    .strictObject({ protocol: enumField(PROTOCOLS).default("http1"), policy: policy.optional() })
     .optional(),
   probe: probeSchema.optional(),
 });
@@ -174,15 +176,15 @@ export const dataPlaneShape = {
     z
       .strictObject({
         attempts: setting(
-          wholeNumber(0, 10).default(2),
+          wholeNumberField(0, 10).default(2),
           "<n> maximum number of retries per request; 0 disables retries",
         ),
         budgetPercent: setting(
-          wholeNumber(0, 1_000).default(20),
+          wholeNumberField(0, 1_000).default(20),
           "<n> retry budget: maximum number of retries as a percentage of all requests",
         ),
         minPerSecond: setting(
-          wholeNumber(0, 100_000).default(10),
+          wholeNumberField(0, 100_000).default(10),
           "<n> number of retries per second that are allowed in addition to --retries-budget-percent",
         ),
       })
@@ -197,13 +199,13 @@ export const dataPlaneShape = {
       .strictObject({
         // The default equals the in-flight limit, so requests wait for a connection only if an operator lowers it.
         maxConnectionsPerEndpoint: setting(
-          wholeNumber(1, 65_535).default(10_000),
+          wholeNumberField(1, 65_535).default(10_000),
           "<n> maximum number of connections to each instance; further requests wait",
         ),
         // The limit applies to each priority. Below 12, one failure has too much impact. Source: Finagle's minimum
         // aperture.
         maxEndpoints: setting(
-          wholeNumber(12, 65_535).optional(),
+          wholeNumberField(12, 65_535).optional(),
           "<n> maximum number of instances per service to which this proxy connects",
           { default: "no limit" },
         ),
@@ -230,7 +232,7 @@ export const dataPlaneShape = {
           name: serviceField,
           policy: policy.optional(),
           hashOn: hashOn.optional(),
-          retries: wholeNumber(0, 10).optional(),
+          retries: wholeNumberField(0, 10).optional(),
           timeout: timeout.optional(),
           port: nameField.optional(),
           closeConnectionsOn: closeOccasions.optional(),

@@ -23,7 +23,7 @@ export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> 
     readonly poolSharers?: number;
   };
 
-export function watchPlan({ namespace, subscribe, services }: DataPlaneSettings): WatchPlan {
+export function toWatchPlan({ namespace, subscribe, services }: DataPlaneSettings): WatchPlan {
   const merged = new Map<ServiceKey, DataPlaneSettings["services"][number]>();
   for (const entry of services) {
     const key = keyOf(entry.name, namespace);

@@ -1,5 +1,5 @@
 import type { EndpointWatch, EndpointWatchOptions } from "../client/endpoint-watch.ts";
-import type { SharedLimits } from "./limits/shared-limits.ts";
+import type { SharedLimitSync } from "./limits/shared-limits.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
 
 /** A data plane's source of services and target for reports: a Watch stream, or a worker's primary process. */
@@ -18,16 +18,16 @@ export type Uplink = Pick<
 
 export interface UplinkOptions {
   readonly table: ServiceTable;
-  readonly limits: SharedLimits;
+  readonly limits: SharedLimitSync;
 }
 
 export type UplinkWatchOptions = Pick<EndpointWatchOptions, "services" | "requests" | "onLimits">;
 
 /** @param openWatch creates the data plane's Watch stream, if the uplink needs one */
-export type OpenUplink = (
+export type UplinkFactory = (
   options: UplinkOptions,
   openWatch: (parts: UplinkWatchOptions) => EndpointWatch,
 ) => Uplink;
 
-export const directUplink: OpenUplink = ({ table, limits }, openWatch) =>
+export const directUplink: UplinkFactory = ({ table, limits }, openWatch) =>
   openWatch({ services: table, requests: table, onLimits: (shares) => limits.apply(shares) });

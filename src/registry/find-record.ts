@@ -18,7 +18,7 @@ export function findRecord(registry: Registry, lease: LeaseKey, isSynced: boolea
       `registration ${lease.registrationId} of ${name} ended; ${holder === undefined ? "no registration" : `registration ${holder.instance.registrationId}`} holds the id now`,
     );
   }
-  if (!isSynced) throw notSynced(name);
+  if (!isSynced) throw notSyncedError(name);
   throw new MeshError(
     "INSTANCE_NOT_FOUND",
     `there is no instance ${name}; \`weir endpoints ${splitServiceKey(lease.service).service}\` lists those that exist`,
@@ -26,7 +26,7 @@ export function findRecord(registry: Registry, lease: LeaseKey, isSynced: boolea
 }
 
 /** Replaces "not found" while this replica may lack records. */
-export function notSynced(name: string): MeshError {
+export function notSyncedError(name: string): MeshError {
   return new MeshError(
     "NOT_SYNCED",
     `this replica does not know ${name}, but has just started or is cut off from the others; ask again, or ask another replica`,

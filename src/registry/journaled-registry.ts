@@ -9,7 +9,7 @@ import type { InstanceRecord, RecordLeases } from "./core/record.ts";
 import { type LeaseGroupProvider, type LeaseKey, Registry } from "./core/registry.ts";
 import type { RegistryListener, RegistryObserver } from "./core/registry-listener.ts";
 import type { RegistryOptions } from "./core/registry-options.ts";
-import { drainingError, refusalError } from "./registry-errors.ts";
+import { drainingError, registerRefusalToError } from "./registry-errors.ts";
 import { toSavedTombstone, toSnapshotRecord } from "./saved-states.ts";
 import type { JournalEntry, RegistryStore } from "./store/registry-store.ts";
 
@@ -52,7 +52,7 @@ export class JournaledRegistry {
     if (this.#isClosed) throw drainingError();
     const result = this.records.register(input, groupFor, this.#time);
     if (result.kind === "registered") return result.record;
-    throw refusalError(result);
+    throw registerRefusalToError(result);
   }
 
   /** Registers one instance without a session, and publishes it. @throws MeshError when it is refused */

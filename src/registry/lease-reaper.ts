@@ -1,4 +1,4 @@
-import { Tally } from "../shared/core/tally.ts";
+import { EventCounter } from "../shared/core/tally.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { AttachSessions } from "./attach-sessions.ts";
@@ -7,9 +7,9 @@ import {
   EXPIRY_INTERVAL_MS,
   EXPIRY_REASONS,
   type ExpiryReason,
+  type ExpiryRoundTime,
   type ExpirySuspension,
-  expireDue,
-  type RoundTime,
+  expireRegistrations,
   restartAllLeases,
   wasPaused,
 } from "./core/expiry.ts";
@@ -32,9 +32,9 @@ export interface LeaseReaperOptions {
  * it.
  */
 export class LeaseReaper {
-  readonly expired = new Tally<ExpiryReason>(EXPIRY_REASONS);
+  readonly expired = new EventCounter<ExpiryReason>(EXPIRY_REASONS);
   readonly #options: LeaseReaperOptions;
-  #last: RoundTime;
+  #last: ExpiryRoundTime;
   #forgotAtMs = 0;
   #frozenScopes = "";
   #cancel: () => void;
@@ -49,7 +49,7 @@ export class LeaseReaper {
     this.#cancel();
   }
 
-  #time(): RoundTime {
+  #time(): ExpiryRoundTime {
     const { clock } = this.#options;
     return { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
   }
@@ -70,7 +70,7 @@ export class LeaseReaper {
       log.warn({ pausedMs }, "this process was paused; all leases were restarted");
       restartAllLeases(records, time.nowMs);
     } else {
-      const ended = expireDue(records, preservation, time, this.#expiryHold());
+      const ended = expireRegistrations(records, preservation, time, this.#expiryHold());
       for (const reason of EXPIRY_REASONS) this.expired.add(reason, ended[reason]);
       const expired = EXPIRY_REASONS.reduce((sum, reason) => sum + ended[reason], 0);
       if (expired > 0) log.info({ expired }, "leases expired");

@@ -31,7 +31,7 @@ export function instancesOf(
   page: PageRequest,
 ): Page<InstanceRecord> {
   const service = registry.services.get(key);
-  if (service === undefined) throw unknownService(key);
+  if (service === undefined) throw unknownServiceError(key);
   const wanted = [...metadata];
   function* ordered(records: Iterable<InstanceRecord>): Generator<InstanceRecord> {
     for (const record of records) {
@@ -42,7 +42,7 @@ export function instancesOf(
   return firstPageOf(ordered(service.records.after(page.token)), ({ id }) => id, page.size);
 }
 
-export function unknownService(key: ServiceKey): MeshError {
+export function unknownServiceError(key: ServiceKey): MeshError {
   return new MeshError(
     "SERVICE_NOT_FOUND",
     `no instance has ever registered for ${key}; \`weir services\` lists the services that exist`,

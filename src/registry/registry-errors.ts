@@ -1,5 +1,5 @@
 import { MeshError, type MeshErrorCode } from "../shared/core/mesh-error.ts";
-import { Tally } from "../shared/core/tally.ts";
+import { EventCounter } from "../shared/core/tally.ts";
 import type { RegisterResult } from "./core/admission.ts";
 
 export function drainingError(): MeshError {
@@ -8,7 +8,9 @@ export function drainingError(): MeshError {
   });
 }
 
-export function refusalError(result: Exclude<RegisterResult, { kind: "registered" }>): MeshError {
+export function registerRefusalToError(
+  result: Exclude<RegisterResult, { kind: "registered" }>,
+): MeshError {
   if (result.kind === "superseded") return new MeshError("SUPERSEDED", result.message);
   if (result.kind === "ended") return new MeshError("EVICTED", result.message);
   if (result.kind === "undated")
@@ -23,8 +25,8 @@ export function refusalError(result: Exclude<RegisterResult, { kind: "registered
   });
 }
 
-export function newRefusalTally(): Tally<MeshErrorCode> {
-  return new Tally([
+export function newRefusalTally(): EventCounter<MeshErrorCode> {
+  return new EventCounter([
     ...(["INVALID_ARGUMENT", "PERMISSION_DENIED", "SUPERSEDED", "EVICTED"] as const),
     ...(["LEASE_NOT_FOUND", "LIMIT_REACHED", "DRAINING"] as const),
   ]);

@@ -1,18 +1,18 @@
-import type { Origin } from "../shared/core/origin.ts";
+import type { ReplicaRun } from "../shared/core/origin.ts";
 import type { ReplicaState } from "../shared/core/replica-state.ts";
 import { isLive } from "../shared/core/replica-state.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { LeaseOutcome } from "./core/lease.ts";
 import type { InstanceRecord } from "./core/record.ts";
 import type { LeaseKey, LeaseResult, Registry } from "./core/registry.ts";
-import { notSynced } from "./find-record.ts";
+import { notSyncedError } from "./find-record.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 
 /** The other replicas, which own the leases that this replica does not own. */
 export interface LeaseOwners {
   /** Whether this replica has all records of the replicas that it can reach. */
   readonly isSynced: boolean;
-  members(): readonly { readonly origin: Origin; readonly state: ReplicaState }[];
+  members(): readonly { readonly origin: ReplicaRun; readonly state: ReplicaState }[];
   /** @returns one outcome for each lease, or `undefined` when the owner does not respond */
   renew(
     replicaId: string,
@@ -74,7 +74,7 @@ export class Renewals {
     const { records } = this.#registry;
     const outcomes = leases.map((lease): LeaseOutcome => {
       const record = records.find(lease);
-      if (record === undefined) return whyMissing(records, lease);
+      if (record === undefined) return missingLeaseOutcome(records, lease);
       if (!record.isOwn) return "not-owner";
       records.renew(lease, this.#clock.nowMs());
       return "done";
@@ -146,7 +146,7 @@ export class Renewals {
       if (outcomes.includes("done")) results[at] = "renewed";
       else if (outcomes.includes("superseded")) results[at] = "superseded";
       else if (outcomes.includes("not-found")) results[at] = "not-found";
-      else throw notSynced(`${lease.service}/${lease.instanceId}`);
+      else throw notSyncedError(`${lease.service}/${lease.instanceId}`);
     }
   }
 
@@ -160,7 +160,7 @@ export class Renewals {
 }
 
 /** Returns the outcome for a missing lease: `not-owner` if there is no tombstone, because a peer may have the lease. */
-export function whyMissing(registry: Registry, lease: LeaseKey): LeaseOutcome {
+export function missingLeaseOutcome(registry: Registry, lease: LeaseKey): LeaseOutcome {
   const why = registry.whyMissing(lease);
   if (why === "superseded") return why;
   const { service, instanceId, registrationId } = lease;

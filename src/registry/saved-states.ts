@@ -1,11 +1,11 @@
 import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
-import type { Origin } from "../shared/core/origin.ts";
+import type { ReplicaRun } from "../shared/core/origin.ts";
 import { isGuess } from "./core/guesses.ts";
 import {
   FINAL_GENERATION,
   type InstanceState,
+  NO_DRAIN_DECISION,
   type ProcessState,
-  UNDECIDED,
 } from "./core/instance-state.ts";
 import type { InstanceRecord } from "./core/record.ts";
 import type { Registry } from "./core/registry.ts";
@@ -32,7 +32,7 @@ export function toSnapshotRecord(
 }
 
 /** @param self this run's origin, which owns records that were saved without an epoch and revision */
-export function processFromSnapshotRecord(self: Origin, saved: SnapshotRecord): ProcessState {
+export function processFromSnapshotRecord(self: ReplicaRun, saved: SnapshotRecord): ProcessState {
   const { instance, defaults, adoption = 0, written, operatorRevision, isDraining } = saved;
   const { epoch, revision } = written ?? { epoch: self.epoch, revision: 0 };
   const owner = { replicaId: self.replicaId, epoch };
@@ -103,7 +103,7 @@ export function processFromSavedEnd(saved: SavedTombstone): ProcessState {
     registrationId,
     firstHlc,
     attachment: undefined,
-    decision: saved.operator ?? UNDECIDED,
+    decision: saved.operator ?? NO_DRAIN_DECISION,
     end: { generation, adoption, reason, hlc },
   };
 }

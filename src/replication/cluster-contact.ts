@@ -1,4 +1,4 @@
-import { LOST_AGENT_MS } from "../discovery/core/drain-state/drain-barrier.ts";
+import { DISCONNECT_GRACE_MS } from "../discovery/core/drain-state/drain-barrier.ts";
 import type { PeerContact } from "../registry/contact.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { ClusterMembers } from "./cluster-members.ts";
@@ -6,7 +6,7 @@ import type { MemberView } from "./core/member.ts";
 import { SUSPECT_AFTER_MS } from "./core/membership.ts";
 import type { ReceivedPosition } from "./core/messages.ts";
 import type { MissingReplica, MissingReplicas } from "./missing-replicas.ts";
-import type { OwnChanges } from "./own-changes.ts";
+import type { OwnChangePublisher } from "./own-changes.ts";
 
 /**
  * How long a replica is partitioned before it redirects its clients. Detection adds 5 s, and closing the streams 10 s.
@@ -23,7 +23,7 @@ const MAX_DELAY_MS = 60_000;
 export interface ClusterContactOptions {
   readonly clock: Clock;
   readonly members: ClusterMembers;
-  readonly own: OwnChanges;
+  readonly own: OwnChangePublisher;
   /** Whether this replica has all records of the reachable replicas. */
   readonly isSynced: () => boolean;
   readonly missing: MissingReplicas;
@@ -59,7 +59,7 @@ export class ClusterContact implements PeerContact {
 
   get mayBeApart(): boolean {
     const { clock, members, hasWitness } = this.#options;
-    const isNew = clock.nowMs() - this.#startedAtMs < LOST_AGENT_MS;
+    const isNew = clock.nowMs() - this.#startedAtMs < DISCONNECT_GRACE_MS;
     return hasWitness && isNew && !members.hearsAny && members.membership.witness !== "here";
   }
 
@@ -146,7 +146,8 @@ export class ClusterContact implements PeerContact {
     const nowMs = clock.nowMs();
     if (this.isCutOff || !isSynced() || members.membership.isUnheard(nowMs)) return false;
     const others = members.membership.members(nowMs);
-    if (nowMs - this.#startedAtMs < LOST_AGENT_MS && this.#mayNotKnowAll(others)) return false;
+    if (nowMs - this.#startedAtMs < DISCONNECT_GRACE_MS && this.#mayNotKnowAll(others))
+      return false;
     const seq = Math.min(...others.map((member) => this.#receivedBy(member)));
     const isAll = seq >= own.lastSeq;
     if (isAll || seq >= (this.#awaited?.seq ?? Number.POSITIVE_INFINITY)) {
@@ -163,7 +164,7 @@ export class ClusterContact implements PeerContact {
     if (others.length === 0 && members.membership.witness !== "here") return true;
     // A replica known only through peers has no address to probe, and may be paused with its clients still connected.
     const mayHaveClients = ({ mayServe, address, silentMs }: MissingReplica): boolean =>
-      mayServe || (address === "" && silentMs < LOST_AGENT_MS);
+      mayServe || (address === "" && silentMs < DISCONNECT_GRACE_MS);
     return missing.list().some((one) => one.isUnmet && mayHaveClients(one));
   }
 
@@ -176,7 +177,7 @@ export class ClusterContact implements PeerContact {
     const ours = this.#positionAt(member);
     // How long the peer has not heard this replica. If the peer is silent too, use the length of that silence.
     const apartMs = silentMs < SUSPECT_AFTER_MS ? (ours?.silentMs ?? 0) : silentMs;
-    const isApart = apartMs >= LOST_AGENT_MS && !this.#wasWithTheOthers(origin.replicaId);
+    const isApart = apartMs >= DISCONNECT_GRACE_MS && !this.#wasWithTheOthers(origin.replicaId);
     if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;
     return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;
   }
@@ -187,10 +188,11 @@ export class ClusterContact implements PeerContact {
     const nowMs = clock.nowMs();
     const hearsIt = ({ received, silentMs }: MemberView): boolean =>
       received.some(
-        (one) => one.replicaId === replicaId && one.silentMs + silentMs < LOST_AGENT_MS,
+        (one) => one.replicaId === replicaId && one.silentMs + silentMs < DISCONNECT_GRACE_MS,
       );
     return (
-      nowMs - this.#cutOffAtMs < LOST_AGENT_MS && members.membership.members(nowMs).some(hearsIt)
+      nowMs - this.#cutOffAtMs < DISCONNECT_GRACE_MS &&
+      members.membership.members(nowMs).some(hearsIt)
     );
   }
 }

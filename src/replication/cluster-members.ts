@@ -1,4 +1,4 @@
-import type { Origin } from "../shared/core/origin.ts";
+import type { ReplicaRun } from "../shared/core/origin.ts";
 import { isLive, type ReplicaState } from "../shared/core/replica-state.ts";
 import type { ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { Log } from "../shared/log/log.ts";
@@ -34,7 +34,7 @@ export class ClusterMembers {
   /** The epoch of each replica that was settled at its last heartbeat, by replica id. */
   readonly #ready = new Map<string, number>();
 
-  constructor(self: Origin, clock: Clock, log: Log, retentionMs?: number) {
+  constructor(self: ReplicaRun, clock: Clock, log: Log, retentionMs?: number) {
     this.membership = new Membership(self, clock.nowMs(), retentionMs);
     this.#clock = clock;
     this.#log = log;

@@ -62,7 +62,7 @@ export type ClusterMember = ValueOf<typeof MEMBER>;
 export type BusSummary = ValueOf<typeof BUS>;
 
 /** Whether a cluster would survive the loss of any one machine. */
-export type Redundancy = ValueOf<typeof REDUNDANCY>;
+export type RedundancyStatus = ValueOf<typeof REDUNDANCY>;
 
 /** The responding replica is first in `members`. */
 export type ClusterSummary = ValueOf<typeof CLUSTER_MESSAGE>;

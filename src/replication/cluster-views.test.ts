@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aControlPlane, aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
-import { serverMetrics } from "../apps/control-plane/admin/metrics.ts";
+import { renderServerMetrics } from "../apps/control-plane/admin/metrics.ts";
 
 test("replicas report each other's state and lag, and whether their records agree", async () => {
   const pair = new ReplicaPair();
@@ -49,7 +49,7 @@ test("a silent replica is marked suspect, and a partitioned replica reports itse
   expect(three.admin.cluster()?.members[0]?.isIsolated).toBe(true);
   expect(two.admin.cluster()?.members[0]?.isIsolated).toBe(false);
   expect([two, three].map(({ admin }) => admin.cluster()?.isSynced)).toEqual([true, false]);
-  expect(serverMetrics(three, three.admin.status())).toContain("weir_cluster_synced 0");
+  expect(renderServerMetrics(three, three.admin.status())).toContain("weir_cluster_synced 0");
 });
 
 test("each replica reports the leader that it knows", async () => {
@@ -62,8 +62,8 @@ test("each replica reports the leader that it knows", async () => {
   const other = pair.start("two");
   expect(led.admin.cluster()?.leader).toBe("one");
   expect(other.admin.cluster()?.leader).toBe("");
-  expect(serverMetrics(led, led.admin.status())).toContain("weir_cluster_leader 1");
-  expect(serverMetrics(other, other.admin.status())).toContain("weir_cluster_leader 0");
+  expect(renderServerMetrics(led, led.admin.status())).toContain("weir_cluster_leader 1");
+  expect(renderServerMetrics(other, other.admin.status())).toContain("weir_cluster_leader 0");
 });
 
 test("a standalone server reports no cluster status", () => {

@@ -1,6 +1,6 @@
 import { REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
 import type { Bus, BusState } from "../shared/nats/bus.ts";
-import type { Leadership } from "../shared/nats/leadership.ts";
+import type { LeaderElection } from "../shared/nats/leadership.ts";
 import type { ClusterMember } from "./cluster-status.ts";
 import type {
   ClusterView,
@@ -11,7 +11,7 @@ import type {
 import type { MemberView } from "./core/member.ts";
 import type { MemberFlags } from "./core/messages.ts";
 import type { MixedReleases } from "./mixed-releases.ts";
-import type { Peer } from "./peer.ts";
+import type { PeerSyncState } from "./peer.ts";
 import type { Replicator } from "./replicator.ts";
 
 interface ClusterParts {
@@ -30,7 +30,7 @@ interface ClusterParts {
   readonly orphans: () => OrphanCounts | undefined;
   readonly releases: Pick<MixedReleases, "waiting" | "strays">;
   /** Omitted if the cluster elects no leader. */
-  readonly leadership?: Pick<Leadership, "leader">;
+  readonly leadership?: Pick<LeaderElection, "leader">;
 }
 
 export class ClusterViews implements ClusterView {
@@ -96,7 +96,7 @@ export class ClusterViews implements ClusterView {
     ];
   }
 
-  #member(view: ShownMember, peer?: Peer): ReplicatedMember {
+  #member(view: ShownMember, peer?: PeerSyncState): ReplicatedMember {
     const {
       origin,
       seq,
@@ -138,7 +138,7 @@ type ShownMember = Pick<
   "origin" | "seq" | "flags" | (keyof MemberView & keyof ClusterMember)
 >;
 
-function agreementWith(peer: Peer | undefined): ClusterMember["digest"] {
+function agreementWith(peer: PeerSyncState | undefined): ClusterMember["digest"] {
   if (peer === undefined) return "unknown";
   return peer.isSynced ? "agrees" : "behind";
 }

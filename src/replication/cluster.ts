@@ -14,11 +14,11 @@ import type { ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Bus } from "../shared/nats/bus.ts";
 import type { ClusterSubjects } from "../shared/nats/core/subjects.ts";
-import type { Leadership } from "../shared/nats/leadership.ts";
+import type { LeaderElection } from "../shared/nats/leadership.ts";
 import type { Prober, TcpProbeTarget } from "../shared/probe/prober.ts";
 import type { StreamCounts } from "../shared/streams/core/stream-shares.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import { repeat } from "../shared/timing/repeat.ts";
+import { repeatEvery } from "../shared/timing/repeat.ts";
 import type { TrafficCodec } from "../telemetry/wire/traffic-codec.ts";
 import { ClusterContact } from "./cluster-contact.ts";
 import type { ClusterMembers, MemberEvents } from "./cluster-members.ts";
@@ -33,7 +33,7 @@ import { MonotonicReads } from "./monotonic-reads.ts";
 import { NewerEpochTracker } from "./newer-epoch.ts";
 import { OrphanManager } from "./orphan-manager.ts";
 import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
-import { PeerCopies } from "./peer-copies.ts";
+import { PeerInstanceBackup } from "./peer-copies.ts";
 import { HEARTBEAT_MS, Replicator } from "./replicator.ts";
 import type { ReplicationCodec } from "./wire/replication-codec.ts";
 
@@ -64,7 +64,7 @@ export interface ClusterOptions {
   /** Probes a dead replica's instances. Without a prober, they stay until their clients reconnect. */
   readonly prober?: Prober<TcpProbeTarget>;
   /** Omitted if the cluster elects no leader. */
-  readonly leadership?: Leadership;
+  readonly leadership?: LeaderElection;
   /** Startup does not wait for revoked replicas. */
   readonly isRevoked?: ((replicaId: string) => boolean) | undefined;
 }
@@ -114,7 +114,7 @@ export class Cluster {
   readonly #context: ClusterContext;
   readonly #caughtUp: MonotonicReads;
   readonly #orphans: OrphanManager | undefined;
-  readonly #copies: PeerCopies | undefined;
+  readonly #copies: PeerInstanceBackup | undefined;
   readonly #formerPeers: readonly ReplicaAddress[] | undefined;
   readonly #newerEpoch = new NewerEpochTracker(TWIN_HEARD_WITHIN_MS);
   readonly #ends: (() => void)[] = [];
@@ -234,7 +234,7 @@ export class Cluster {
       () => this.#orphans?.stop(),
       () => this.missing.stop(),
       () => this.#copies?.write(),
-      repeat(clock, MEMBERSHIP_TICK_MS, () => {
+      repeatEvery(clock, MEMBERSHIP_TICK_MS, () => {
         this.#askWitness();
         this.members.tick();
         this.missing.probe();
@@ -398,10 +398,14 @@ export class Cluster {
     this.replicator.raise(epoch);
   }
 
-  #peerCopies(store: PeerCopyStore): PeerCopies {
+  #peerCopies(store: PeerCopyStore): PeerInstanceBackup {
     const { registry, clusterClock: clock, log, loaded } = this.#context;
     const parts = { store, registry, clock, log, replicator: this.replicator };
-    return new PeerCopies({ ...parts, codec: this.#options.codec, saved: loaded.peerCopies });
+    return new PeerInstanceBackup({
+      ...parts,
+      codec: this.#options.codec,
+      saved: loaded.peerCopies,
+    });
   }
 
   #orphanManager(prober: Prober<TcpProbeTarget>): OrphanManager {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { aControlPlane, TestAgent } from "../../test/support/control-plane/control-plane.ts";
 import { policyChange } from "../../test/support/control-plane/policy-changes.ts";
 import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
-import { serverProbes } from "../apps/control-plane/admin/admin-pages.ts";
+import { createProbeRoutes } from "../apps/control-plane/admin/admin-pages.ts";
 import { memoryStore } from "../apps/control-plane/resources/io/local-store.ts";
 import { NO_LOCALITY } from "../shared/core/instance.ts";
 import { serviceKey } from "../shared/core/names.ts";
@@ -18,7 +18,7 @@ function replica(pair: ReplicaPair, replicaId: string, leadership?: object) {
   const cluster = { ...pair.join(replicaId), leadership };
   const options = { replicaId, cluster, resourceStore: store, settleAfterMs: 30_000 };
   const plane = aControlPlane(pair.clock, options as never);
-  const pages = serverProbes(plane, () => false).pages;
+  const pages = createProbeRoutes(plane, () => false).pages;
   const ready = () => pages["/readyz"]?.({ path: "/readyz", query: new Map() });
   const hello = { agentId: "a", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
   const watch = () =>
@@ -71,18 +71,21 @@ test("a new replica serves agents although a resource change has not reached it 
 test.each([
   { what: "the first leader gives lists at once", term: 1, isWaiting: false },
   { what: "a later leader waits 30 s for others", term: 7, isWaiting: true },
-])("when a replica starts with an empty disk and reaches no peer, $what", async ({ term, isWaiting }) => {
-  const pair = new ReplicaPair();
-  const { plane, ready } = replica(pair, "new", {
-    term: () => term,
-    leader: "new",
-    close: async () => {},
-  });
-  await pair.pass(4_000);
-  expect([plane.discovery.awaitsPeers, ready()?.status]).toEqual([
-    isWaiting,
-    isWaiting ? 503 : 200,
-  ]);
-  await pair.pass(27_000);
-  expect([plane.discovery.awaitsPeers, ready()?.status]).toEqual([false, 200]);
-});
+])(
+  "when a replica starts with an empty disk and reaches no peer, $what",
+  async ({ term, isWaiting }) => {
+    const pair = new ReplicaPair();
+    const { plane, ready } = replica(pair, "new", {
+      term: () => term,
+      leader: "new",
+      close: async () => {},
+    });
+    await pair.pass(4_000);
+    expect([plane.discovery.awaitsPeers, ready()?.status]).toEqual([
+      isWaiting,
+      isWaiting ? 503 : 200,
+    ]);
+    await pair.pass(27_000);
+    expect([plane.discovery.awaitsPeers, ready()?.status]).toEqual([false, 200]);
+  },
+);

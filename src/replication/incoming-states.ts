@@ -1,4 +1,4 @@
-import { withoutGuess } from "../registry/core/guesses.ts";
+import { withoutPeerGuess } from "../registry/core/guesses.ts";
 import { hlcWallMs } from "../registry/core/hlc.ts";
 import { joinStates, type ProcessState } from "../registry/core/instance-state.ts";
 import type { Registry } from "../registry/core/registry.ts";
@@ -21,7 +21,7 @@ type FutureDatedEntry = StateEntry & {
 
 const NOTHING = { isNews: false, isOutdated: false };
 
-export class IncomingStates {
+export class IncomingStateMerger {
   readonly #registry: Registry;
   readonly #clock: Clock;
   readonly #isHeard: (replicaId: string) => boolean;
@@ -84,7 +84,7 @@ export class IncomingStates {
   #believed({ service, id, state }: StateEntry, from: string): StateEntry["state"] {
     const record = this.#registry.services.get(service)?.records.get(id);
     if (record === undefined || record.group.ownerId === from) return state;
-    return this.#isHeard(record.group.ownerId) ? withoutGuess(record, state) : state;
+    return this.#isHeard(record.group.ownerId) ? withoutPeerGuess(record, state) : state;
   }
 
   /** Whether an entry is dated too far in the future. A known process and its direct successor are always trusted. */

@@ -8,7 +8,7 @@ const HEARD_WITHIN_MS = 3_000;
  * Handles recovery after over half an hour without contact, when peers may have dropped tombstones. Until all peers
  * have sent their full lists, this replica shares only its own instances. It then drops the instances that no peer has.
  */
-export class LongAbsence {
+export class LongAbsenceRecovery {
   readonly #registry: Registry;
   #sinceMs: number | undefined;
   readonly #answered = new Set<string>();

@@ -1,13 +1,13 @@
 import { parseHostPort } from "../shared/core/host-port.ts";
 import { isLoopback } from "../shared/core/loopback.ts";
 import type { ReplicaAddress } from "../shared/grpc/client/destination.ts";
-import type { Leadership } from "../shared/nats/leadership.ts";
+import type { LeaderElection } from "../shared/nats/leadership.ts";
 import type { Prober, TcpProbeTarget } from "../shared/probe/prober.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { type ClusterMembers, isLongSilent, isSilent } from "./cluster-members.ts";
 import { knownReplicas } from "./core/known-replicas.ts";
 import type { MemberView } from "./core/member.ts";
-import { DEAD_AFTER_MS, FORGET_AFTER_MS, SUSPECT_AFTER_MS } from "./core/membership.ts";
+import { DEAD_AFTER_MS, FORGET_REPLICA_AFTER_MS, SUSPECT_AFTER_MS } from "./core/membership.ts";
 import { ReplicaPorts } from "./replica-ports.ts";
 
 /** A revoked replica cannot sign a leave message, so the replica counts as left after one missed heartbeat. */
@@ -166,7 +166,8 @@ export class MissingReplicas {
       .filter(({ replicaId }) => members.membership.stateOf(replicaId) === undefined)
       .map(({ replicaId, address }) => this.#missing(replicaId, address, silentMs, true))
       .filter(
-        ({ mayServe }) => silentMs < FORGET_AFTER_MS && (mayServe || !isLongSilent({ silentMs })),
+        ({ mayServe }) =>
+          silentMs < FORGET_REPLICA_AFTER_MS && (mayServe || !isLongSilent({ silentMs })),
       );
   }
 
@@ -193,7 +194,7 @@ export class MissingReplicas {
  */
 export function hasNoPeersToAwait(
   formerPeers: readonly unknown[] | undefined,
-  leadership: Leadership | undefined,
+  leadership: LeaderElection | undefined,
 ): boolean {
   if (formerPeers !== undefined) return formerPeers.length === 0;
   return leadership === undefined || leadership.term() === 1;

@@ -6,8 +6,8 @@ import {
 } from "../../test/support/control-plane/control-plane.ts";
 import { sendOtherReleaseHeartbeats } from "../../test/support/replication/other-release.ts";
 import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
-import { serverMetrics } from "../apps/control-plane/admin/metrics.ts";
-import { SendingReplica } from "../apps/control-plane/alarms/sending-replica.ts";
+import { renderServerMetrics } from "../apps/control-plane/admin/metrics.ts";
+import { AlarmSenderElection } from "../apps/control-plane/alarms/sending-replica.ts";
 import { REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
 import { RETIRED_AFTER_MS } from "./core/feature-gate.ts";
 
@@ -98,7 +98,7 @@ test.each([1, 3])(
       expect(plane.admin.cluster()?.strays).toEqual([{ replicaId: "stray", protocolVersion }]);
       expect(waitsFor()).toEqual([]);
       expect(lines.filter((line) => line.includes('"stray" speaks version'))).toHaveLength(1);
-      expect(serverMetrics(plane, plane.admin.status())).toContain("weir_cluster_strays 1\n");
+      expect(renderServerMetrics(plane, plane.admin.status())).toContain("weir_cluster_strays 1\n");
     }
   },
 );
@@ -121,7 +121,7 @@ test("alarms are still sent while an incompatible replica holds the leader lease
   const pair = new ReplicaPair();
   const { plane } = start(pair, "one");
   sendOtherReleaseHeartbeats(pair, "stray", { protocolVersion: 1 });
-  const sender = new SendingReplica(pair.clock, { leader: "stray", term: () => undefined });
+  const sender = new AlarmSenderElection(pair.clock, { leader: "stray", term: () => undefined });
   await pair.pass(61_000);
   expect(sender.shouldSend(plane.admin.cluster())).toBe(true);
 });

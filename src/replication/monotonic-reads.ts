@@ -1,4 +1,4 @@
-import { type OriginPosition, RESOURCES_ORIGIN } from "../shared/core/version-vector.ts";
+import { type OriginPosition, RESOURCES_REPLICA_ID } from "../shared/core/version-vector.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { Replicator } from "./replicator.ts";
 
@@ -44,7 +44,7 @@ export class MonotonicReads {
   #hasReceived(seen: OriginPosition): boolean {
     const { replicaId, epoch, sequence } = seen;
     const { selfId, replicator, isToldOfAll, hasResources } = this.#options;
-    if (replicaId === RESOURCES_ORIGIN) return hasResources(seen);
+    if (replicaId === RESOURCES_REPLICA_ID) return hasResources(seen);
     // This replica already has all of its own changes, and its earlier runs will send no more.
     if (replicaId === selfId) return true;
     if (replicator.incoming.earlyCount > 0) return false;

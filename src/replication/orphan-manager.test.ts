@@ -7,7 +7,7 @@ import {
   aRegistry,
   mergeInstanceState,
 } from "../../test/support/registry/registry.ts";
-import { expireDue } from "../registry/core/expiry.ts";
+import { expireRegistrations } from "../registry/core/expiry.ts";
 import { LeaseGroup } from "../registry/core/lease.ts";
 import type { InstanceRecord } from "../registry/core/record.ts";
 import type { Registry } from "../registry/core/registry.ts";
@@ -261,7 +261,7 @@ test.each([
     ownerState = "dead";
     await pass(40_000);
     expect(manager.counts.unowned).toBe(1);
-    expireDue(registry, new SelfPreservation(), now());
+    expireRegistrations(registry, new SelfPreservation(), now());
     expect(ended).toEqual(expected);
   },
 );

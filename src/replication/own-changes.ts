@@ -1,20 +1,20 @@
-import { Coalescer } from "../discovery/coalescer.ts";
+import { ChangeBatcher } from "../discovery/coalescer.ts";
 import type { Registry } from "../registry/core/registry.ts";
 import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
-import type { Origin } from "../shared/core/origin.ts";
+import type { ReplicaRun } from "../shared/core/origin.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { ChangeLog } from "./core/change-log.ts";
 import type { ChangeBatch, StateEntry } from "./core/messages.ts";
 
-export class OwnChanges {
+export class OwnChangePublisher {
   #log: ChangeLog;
   readonly #registry: Registry;
   readonly #send: (batch: ChangeBatch) => void;
   readonly #pending = new Map<string, readonly [ServiceKey, InstanceId]>();
-  readonly #coalescer: Coalescer;
+  readonly #coalescer: ChangeBatcher;
 
   constructor(
-    origin: Origin,
+    origin: ReplicaRun,
     clock: Clock,
     registry: Registry,
     send: (batch: ChangeBatch) => void,
@@ -22,7 +22,7 @@ export class OwnChanges {
     this.#log = new ChangeLog(origin);
     this.#registry = registry;
     this.#send = send;
-    this.#coalescer = new Coalescer(clock, () => this.#flush());
+    this.#coalescer = new ChangeBatcher(clock, () => this.#flush());
   }
 
   get log(): ChangeLog {

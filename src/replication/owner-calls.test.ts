@@ -9,7 +9,7 @@ import { aHeartbeat } from "../../test/support/replication/replication.ts";
 import type { PendingAgentsAnswer } from "../discovery/core/drain-state/drain-question.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
 import { ClusterSubjects } from "../shared/nats/core/subjects.ts";
-import { Member } from "./core/member.ts";
+import { TrackedReplica } from "./core/member.ts";
 import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
 import { ReplicationWire } from "./wire/replication.ts";
 
@@ -52,7 +52,7 @@ async function during<T>(promise: Promise<T>): Promise<T> {
 }
 
 function aMember() {
-  const member = new Member(aHeartbeat("two"), clock.nowMs(), clock.wallMs());
+  const member = new TrackedReplica(aHeartbeat("two"), clock.nowMs(), clock.wallMs());
   member.state = state;
   return member.view(clock.nowMs());
 }

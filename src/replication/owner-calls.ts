@@ -1,12 +1,12 @@
 import {
-  MAX_NAMED_AGENTS,
+  MAX_LISTED_AGENTS,
   type PendingAgentsAnswer,
   type PendingAgentsQuery,
 } from "../discovery/core/drain-state/drain-question.ts";
 import type { LeaseOutcome } from "../registry/core/lease.ts";
 import type { LeaseKey } from "../registry/core/registry.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
-import type { Origin } from "../shared/core/origin.ts";
+import type { ReplicaRun } from "../shared/core/origin.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Bus, BusMessage } from "../shared/nats/bus.ts";
 import type { ClusterSubjects } from "../shared/nats/core/subjects.ts";
@@ -38,7 +38,7 @@ export interface OwnerCallsOptions {
   readonly bus: Bus;
   readonly codec: ReplicationCodec;
   readonly subjects: ClusterSubjects;
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly log: Log;
   readonly members: () => readonly MemberView[];
   readonly unmet: Peers["unmet"];
@@ -153,7 +153,7 @@ export class OwnerCalls implements Peers {
   #tellPending(message: BusMessage, answer: PendingAgentsAnswer): void {
     const isSent = this.#reply(message, {
       kind: "pending",
-      ...shortened(answer, MAX_NAMED_AGENTS),
+      ...shortened(answer, MAX_LISTED_AGENTS),
     });
     if (!isSent) this.#reply(message, { kind: "pending", ...shortened(answer, FEW_AGENTS) });
   }

@@ -19,7 +19,7 @@ const REWRITE_MS = 300_000;
 /** The number of entries encoded at once, which takes 1 to 3 ms. */
 const ENTRIES_PER_MESSAGE = 250;
 
-export interface PeerCopiesOptions {
+export interface PeerBackupOptions {
   readonly store: PeerCopyStore;
   /** The copies that the previous run saved. */
   readonly saved: SavedPeerCopies | undefined;
@@ -35,8 +35,8 @@ export interface PeerCopiesOptions {
  * Saves other replicas' instances on the local disk, in case their owner is missing or has lost its data after a
  * restart. The saved instances are merged only after the reachable replicas have sent their newer removals.
  */
-export class PeerCopies {
-  readonly #options: PeerCopiesOptions;
+export class PeerInstanceBackup {
+  readonly #options: PeerBackupOptions;
   /** The previous run's copies, until they are merged or dropped. The file is not overwritten until then. */
   #saved: SavedPeerCopies | undefined;
   #isChanged = false;
@@ -44,7 +44,7 @@ export class PeerCopies {
   #dueAtMs = 0;
   #hasFailed = false;
 
-  constructor(options: PeerCopiesOptions) {
+  constructor(options: PeerBackupOptions) {
     this.#options = options;
     this.#saved = options.saved;
     options.registry.observe(this);

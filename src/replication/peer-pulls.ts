@@ -8,9 +8,9 @@ import type { Clock } from "../shared/timing/clock.ts";
 import { BusRequestError } from "./core/bus-request-error.ts";
 import type { ChangeBatch, PullChunk, PullRequest, PullSelection } from "./core/messages.ts";
 import type { PullSession } from "./core/pull-session.ts";
-import type { IncomingStates } from "./incoming-states.ts";
-import type { LongAbsence } from "./long-absence.ts";
-import type { Peer } from "./peer.ts";
+import type { IncomingStateMerger } from "./incoming-states.ts";
+import type { LongAbsenceRecovery } from "./long-absence.ts";
+import type { PeerSyncState } from "./peer.ts";
 import type { ReplicationCodec } from "./wire/replication-codec.ts";
 
 /** The timeout for one chunk, which exceeds a round trip. The pull session retries by itself. */
@@ -24,10 +24,10 @@ export interface PeerPullsOptions {
   readonly log: Log;
   readonly registry: Registry;
   readonly selfId: string;
-  readonly absence: LongAbsence;
-  readonly incoming: IncomingStates;
-  readonly peerOf: (replicaId: string) => Peer | undefined;
-  readonly heardPeers: () => readonly Peer[];
+  readonly absence: LongAbsenceRecovery;
+  readonly incoming: IncomingStateMerger;
+  readonly peerOf: (replicaId: string) => PeerSyncState | undefined;
+  readonly heardPeers: () => readonly PeerSyncState[];
   /** Applies change batches that were buffered until a pull completed. */
   readonly apply: (batches: readonly ChangeBatch[]) => void;
   /** Sends applied changes to agents. */
@@ -41,7 +41,7 @@ export class PeerPulls {
     this.#options = options;
   }
 
-  send(peer: Peer): void {
+  send(peer: PeerSyncState): void {
     const { bus, codec, subjects, clock } = this.#options;
     const subject = subjects.of("pull", peer.received.replicaId);
     const requests = peer.catchUp.tick(clock.nowMs(), (kind, session) =>
@@ -59,7 +59,11 @@ export class PeerPulls {
     }
   }
 
-  #requestOf(peer: Peer, kind: PullSelection["kind"], session: number): PullRequest | undefined {
+  #requestOf(
+    peer: PeerSyncState,
+    kind: PullSelection["kind"],
+    session: number,
+  ): PullRequest | undefined {
     const { registry, selfId: requester, absence } = this.#options;
     const { received } = peer;
     // The missing changes have arrived in the meantime.
@@ -70,7 +74,7 @@ export class PeerPulls {
     return { type: "pull-request", origin, requester, session, want, chunk: 0 };
   }
 
-  #answered(peer: Peer, chunk: PullChunk): void {
+  #answered(peer: PeerSyncState, chunk: PullChunk): void {
     const { clock, publish } = this.#options;
     const session = peer.catchUp.accept(chunk, clock.nowMs());
     if (session !== undefined) {
@@ -82,7 +86,7 @@ export class PeerPulls {
   }
 
   /** Applies the result of a full comparison with a peer. The result includes changes that came from third replicas. */
-  #compared(peer: Peer, session: PullSession): void {
+  #compared(peer: PeerSyncState, session: PullSession): void {
     const { clock, absence, heardPeers } = this.#options;
     const { replicaId, isLoaded } = peer.received;
     const isSpreading = this.#merge(session, peer);
@@ -98,7 +102,7 @@ export class PeerPulls {
   }
 
   /** @returns whether the pull updated known instances that the peer does not own */
-  #merge(session: PullSession, peer: Peer): boolean {
+  #merge(session: PullSession, peer: PeerSyncState): boolean {
     const { registry, incoming } = this.#options;
     const { replicaId } = peer.received;
     let isSpreading = false;
@@ -117,7 +121,7 @@ export class PeerPulls {
     if (peer !== undefined) this.#options.apply(peer.received.markMergedUpTo(position));
   }
 
-  #failed(peer: Peer, error: unknown): void {
+  #failed(peer: PeerSyncState, error: unknown): void {
     const { log, clock } = this.#options;
     // A timed-out chunk is requested again. Any other error fails the pull immediately.
     if (error instanceof BusRequestError && error.reason === "timeout") return;

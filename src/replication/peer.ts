@@ -16,7 +16,7 @@ const COMPARE_EVERY_MS = 60_000;
 /** The minimum pause between two comparisons with a peer, because each comparison reads all instances. */
 const COMPARE_AGAIN_MS = 5_000;
 
-export class Peer {
+export class PeerSyncState {
   readonly received: ReceivedChanges;
   readonly catchUp: PullScheduler;
   /** The monotonic time of the peer's last message or, before any message, of its first mention by another replica. */

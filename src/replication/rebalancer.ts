@@ -1,13 +1,13 @@
 import type { Log } from "../shared/log/log.ts";
 import {
-  isUneven,
+  clientsMissingAtPeers,
+  isClientLoadUneven,
   meanClientCount,
   type PeerClientCount,
   planShutdownMoves,
   planSurplusMoves,
   STREAM_KINDS,
   type StreamKind,
-  totalPeerDeficit,
 } from "../shared/streams/core/stream-shares.ts";
 import type { StreamTurnover } from "../shared/streams/stream-turnover.ts";
 import type { Clock } from "../shared/timing/clock.ts";
@@ -108,9 +108,9 @@ export class Rebalancer {
   #round(kind: StreamKind, effort: RebalanceProgress, others: readonly PeerClientCount[]): boolean {
     const { clock, log, turnover } = this.#options;
     const own = turnover.counts[kind];
-    if (!isUneven(own, others)) return false;
+    if (!isClientLoadUneven(own, others)) return false;
     const { last } = effort;
-    const lacking = totalPeerDeficit(own, others);
+    const lacking = clientsMissingAtPeers(own, others);
     const hasHelped =
       last !== undefined && last.shortfall - lacking >= MIN_ARRIVED_SHARE * last.asked;
     if (last !== undefined) effort.failedRounds = hasHelped ? 0 : effort.failedRounds + 1;

@@ -1,15 +1,15 @@
 import type { Registry } from "../registry/core/registry.ts";
 import { REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
 import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
-import { isPlausibleEpoch, type Origin } from "../shared/core/origin.ts";
+import { isPlausibleEpoch, type ReplicaRun } from "../shared/core/origin.ts";
 import type { Random } from "../shared/core/random.ts";
-import { RepeatedMessages } from "../shared/core/repeated-messages.ts";
+import { RepeatedLogFilter } from "../shared/core/repeated-messages.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Bus, BusMessage } from "../shared/nats/bus.ts";
 import type { ClusterSubjects, SubjectKind } from "../shared/nats/core/subjects.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import { repeat } from "../shared/timing/repeat.ts";
+import { repeatEvery } from "../shared/timing/repeat.ts";
 import { DEFAULT_BATCH_LIMITS } from "./core/change-log.ts";
 import { differencesFrom } from "./core/differences.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "./core/entry-size.ts";
@@ -26,10 +26,10 @@ import type {
 } from "./core/messages.ts";
 import { DEFAULT_CHUNK_BYTES, PullServer } from "./core/pull-server.ts";
 import { PullSlots } from "./core/pull-slots.ts";
-import { IncomingStates } from "./incoming-states.ts";
-import { LongAbsence } from "./long-absence.ts";
-import { OwnChanges } from "./own-changes.ts";
-import { Peer } from "./peer.ts";
+import { IncomingStateMerger } from "./incoming-states.ts";
+import { LongAbsenceRecovery } from "./long-absence.ts";
+import { OwnChangePublisher } from "./own-changes.ts";
+import { PeerSyncState } from "./peer.ts";
 import { PeerPulls } from "./peer-pulls.ts";
 import type { ReplicationCodec } from "./wire/replication-codec.ts";
 
@@ -51,7 +51,7 @@ export interface ReplicatorOptions {
   readonly clusterClock: Clock;
   readonly log: Log;
   readonly random: Random;
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   /** Where agents and clients reach this replica; `""` when no address is configured. */
   readonly address: string;
   readonly softwareVersion: string;
@@ -72,27 +72,29 @@ export interface ReplicatorOptions {
  * receives. Lost changes are pulled, and all records are compared periodically.
  */
 export class Replicator {
-  readonly own: OwnChanges;
-  readonly peers = new Map<string, Peer>();
+  readonly own: OwnChangePublisher;
+  readonly peers = new Map<string, PeerSyncState>();
   /** The number of messages that could not be decoded or were invalid. */
   garbageCount = 0;
   readonly #options: ReplicatorOptions;
   readonly #server: PullServer;
-  readonly #warnings = new RepeatedMessages();
+  readonly #warnings = new RepeatedLogFilter();
   readonly #slots = new PullSlots();
-  readonly #absence: LongAbsence;
+  readonly #absence: LongAbsenceRecovery;
   readonly #ends: (() => void)[] = [];
   #wakesAtMs = Number.POSITIVE_INFINITY;
   #cancelWake: () => void = () => undefined;
-  readonly incoming: IncomingStates;
+  readonly incoming: IncomingStateMerger;
   readonly #pulls: PeerPulls;
 
   constructor(options: ReplicatorOptions) {
     this.#options = options;
     const { origin, clock, registry } = options;
-    this.own = new OwnChanges(origin, clock, registry, (batch) => this.#send("delta", batch));
-    this.#absence = new LongAbsence(registry);
-    this.incoming = new IncomingStates(
+    this.own = new OwnChangePublisher(origin, clock, registry, (batch) =>
+      this.#send("delta", batch),
+    );
+    this.#absence = new LongAbsenceRecovery(registry);
+    this.incoming = new IncomingStateMerger(
       registry,
       options.clusterClock,
       (replicaId) => this.peers.get(replicaId)?.isHeard(clock.nowMs()) === true,
@@ -131,7 +133,7 @@ export class Replicator {
       this.#beat();
       this.#review();
     };
-    this.#ends.push(repeat(clock, HEARTBEAT_MS, second), () => this.#cancelWake());
+    this.#ends.push(repeatEvery(clock, HEARTBEAT_MS, second), () => this.#cancelWake());
   }
 
   /** Announces a clean shutdown, so that other replicas do not wait for this replica. */
@@ -261,7 +263,7 @@ export class Replicator {
     publish();
   }
 
-  #heard(): Peer[] {
+  #heard(): PeerSyncState[] {
     const nowMs = this.#options.clock.nowMs();
     return [...this.peers.values()].filter((peer) => peer.isHeard(nowMs));
   }
@@ -306,12 +308,12 @@ export class Replicator {
     });
   }
 
-  #peer(replicaId: string): Peer | undefined {
+  #peer(replicaId: string): PeerSyncState | undefined {
     const known = this.peers.get(replicaId);
     const { clock, random, origin } = this.#options;
     const isFull = this.peers.size >= MAX_PEERS;
     if (known !== undefined || isFull || replicaId === origin.replicaId) return known;
-    const peer = new Peer(replicaId, clock.nowMs(), random, this.#slots, (dueMs) =>
+    const peer = new PeerSyncState(replicaId, clock.nowMs(), random, this.#slots, (dueMs) =>
       this.#wake(dueMs),
     );
     this.peers.set(replicaId, peer);

@@ -5,18 +5,18 @@ import { CONSUL_CLIENTS } from "./consul.ts";
 import { DNS_CLIENTS } from "./dns.ts";
 import { EUREKA_CLIENTS } from "./eureka.ts";
 import { HTTP_SD_CLIENT } from "./http-sd.ts";
-import { MIGRATIONS } from "./migrate.ts";
+import { MIGRATION_TESTS } from "./migrate.ts";
 import { MIRROR_CLIENTS } from "./mirror.ts";
 import { NACOS_CLIENTS } from "./nacos.ts";
 
-export const CLIENTS: readonly ClientUnderTest[] = [
+export const THIRD_PARTY_CLIENTS: readonly ClientUnderTest[] = [
   ...CONSUL_CLIENTS,
   ...EUREKA_CLIENTS,
   ...NACOS_CLIENTS,
   ...DNS_CLIENTS,
   HTTP_SD_CLIENT,
   ...MIRROR_CLIENTS,
-  ...MIGRATIONS,
+  ...MIGRATION_TESTS,
 ];
 
 /** Runs a client's test. @returns `ok`, or the error message */

@@ -12,7 +12,7 @@ import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import type { ClientUnderTest } from "./client.ts";
-import { serviceClientTest, springClient } from "./service-client.ts";
+import { serviceClientTest, springClientBuilder } from "./service-client.ts";
 
 const run = promisify(execFile);
 
@@ -42,7 +42,7 @@ export const CONSUL_CLIENTS: readonly ClientUnderTest[] = [
 ];
 
 function spring(cloud: string, boot: string): ClientUnderTest {
-  const install = springClient(FOLDER, "consul-discovery", { boot, cloud });
+  const install = springClientBuilder(FOLDER, "consul-discovery", { boot, cloud });
   return {
     name: `Spring Cloud Consul ${cloud}`,
     isSmall: false,

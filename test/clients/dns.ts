@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import type { ClientUnderTest } from "./client.ts";
-import { aServer, expectClientSeesChanges, ORDERS_PORT } from "./orders.ts";
+import { expectClientSeesChanges, ORDERS_PORT, startServerWithApi } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
 
 const run = promisify(execFile);
@@ -101,7 +101,7 @@ async function startSystemResolver(stage: Stage) {
   if (userInfo().uid !== 0) throw new Error("run it as root: it needs port 53 and a mount");
   // Each run gets its own loopback address.
   const address = `127.53.${(process.pid >> 8) & 255}.${process.pid & 255}`;
-  const api = await aServer(stage, ["--dns", `${address}:53`]);
+  const api = await startServerWithApi(stage, ["--dns", `${address}:53`]);
   const file = join(stage.directory, "resolv.conf");
   await writeFile(file, `nameserver ${address}\n`);
   const mount = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';

@@ -2,15 +2,15 @@ import { mkdir } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { javaProgram } from "../e2e/harness/java-program.ts";
+import { buildJavaProgram } from "../e2e/harness/java-program.ts";
 import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { runProgramIn } from "../support/programs/npm.ts";
 import type { ClientUnderTest } from "./client.ts";
-import { aServer, expectClientSeesChanges } from "./orders.ts";
+import { expectClientSeesChanges, startServerWithApi } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
-import { serviceClientTest, springClient } from "./service-client.ts";
+import { serviceClientTest, springClientBuilder } from "./service-client.ts";
 
 const SOURCES = fileURLToPath(new URL("eureka", import.meta.url));
 
@@ -34,14 +34,14 @@ export const EUREKA_CLIENTS: readonly ClientUnderTest[] = [
   {
     name: "Netflix eureka-client 2.0.6",
     isSmall: false,
-    run: serviceClientTest("eureka", () => javaProgram(join(SOURCES, "netflix"), FOLDER)),
+    run: serviceClientTest("eureka", () => buildJavaProgram(join(SOURCES, "netflix"), FOLDER)),
   },
   {
     name: "Spring Cloud Netflix 5.0.4",
     isSmall: false,
     run: serviceClientTest(
       "eureka",
-      springClient(FOLDER, "netflix-eureka-client", { boot: "4.0.10", cloud: "5.0.4" }),
+      springClientBuilder(FOLDER, "netflix-eureka-client", { boot: "4.0.10", cloud: "5.0.4" }),
     ),
   },
   { name: "Prometheus eureka_sd_configs", isSmall: false, run: prometheus },
@@ -75,7 +75,7 @@ async function nodeClient(): Promise<readonly string[]> {
 /** Tests discovery only, because Prometheus does not register itself. */
 async function prometheus(stage: Stage): Promise<void> {
   const address = `127.0.0.1:${await freePort()}`;
-  const api = await aServer(stage, ["--eureka", address]);
+  const api = await startServerWithApi(stage, ["--eureka", address]);
   const discovery = `
     eureka_sd_configs: [{ server: "http://${address}/eureka/", refresh_interval: 1s }]
     relabel_configs:

@@ -1,13 +1,13 @@
 /** `npm run test:clients [-- NAME...] [--small] [--json]`: tests unmodified clients of other registries. */
 import { parseArgs } from "node:util";
-import { CLIENTS, runClientTest } from "./clients.ts";
+import { runClientTest, THIRD_PARTY_CLIENTS } from "./clients.ts";
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: { json: { type: "boolean" }, small: { type: "boolean" } },
   });
-  const wanted = CLIENTS.filter(({ name, isSmall }) => {
+  const wanted = THIRD_PARTY_CLIENTS.filter(({ name, isSmall }) => {
     if (values.small && !isSmall) return false;
     return positionals.length === 0 || positionals.some((part) => name.includes(part));
   });

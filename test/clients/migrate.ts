@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { connectApi } from "../../src/client/grpc/api-client.ts";
-import { condaProgram } from "../e2e/harness/conda-program.ts";
+import { installCondaProgram } from "../e2e/harness/conda-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
 import { startEureka } from "../e2e/harness/eureka-server.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
@@ -14,7 +14,7 @@ import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
 const run = promisify(execFile);
 
 /** Tests of `weir migrate` between a mesh and real Consul and Eureka servers. */
-export const MIGRATIONS: readonly ClientUnderTest[] = [
+export const MIGRATION_TESTS: readonly ClientUnderTest[] = [
   { name: "migrate: Consul 1.7.3", isSmall: false, run: runConsul },
   {
     name: "migrate: Eureka's server 5.0, with py-eureka-client",
@@ -91,7 +91,7 @@ async function consulProgram(): Promise<string> {
     () => true,
     () => false,
   );
-  return isInstalled ? "consul" : condaProgram("consul", "1.7.3");
+  return isInstalled ? "consul" : installCondaProgram("consul", "1.7.3");
 }
 
 function consulAt(port: number) {

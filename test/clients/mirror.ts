@@ -2,7 +2,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildGo } from "../e2e/harness/grpc-programs.ts";
-import { javaProgram } from "../e2e/harness/java-program.ts";
+import { buildJavaProgram } from "../e2e/harness/java-program.ts";
 import type { SpawnedProgram, Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
@@ -49,7 +49,7 @@ async function runGrpcGo(stage: Stage): Promise<void> {
 
 /** Checks that Weir and ZooKeeper each see the other's instance appear and disappear. */
 async function runCurator(stage: Stage): Promise<void> {
-  const [, , classPath = ""] = await javaProgram(SOURCES, BUILDS, "Services");
+  const [, , classPath = ""] = await buildJavaProgram(SOURCES, BUILDS, "Services");
   const java = ["java", "-Dzookeeper.admin.enableServer=false", "-cp", classPath];
   const [server, port] = [await aControlPlane(stage), await freePort()];
   const main = "org.apache.zookeeper.server.ZooKeeperServerMain";

@@ -2,13 +2,13 @@ import { mkdir } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { javaProgram } from "../e2e/harness/java-program.ts";
+import { buildJavaProgram } from "../e2e/harness/java-program.ts";
 import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { runProgramIn } from "../support/programs/npm.ts";
 import type { ClientUnderTest } from "./client.ts";
-import { aServer, expectSoon } from "./orders.ts";
+import { startServerWithApi, waitForStringList } from "./orders.ts";
 import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
 
 const SOURCES = fileURLToPath(new URL("nacos", import.meta.url));
@@ -26,7 +26,7 @@ export const NACOS_CLIENTS: readonly ClientUnderTest[] = [
   {
     name: "nacos-client 3.2.1",
     isSmall: false,
-    run: serviceClientTest(weirAsNacos, () => javaProgram(join(SOURCES, "java"), FOLDER)),
+    run: serviceClientTest(weirAsNacos, () => buildJavaProgram(join(SOURCES, "java"), FOLDER)),
   },
   { name: "npm nacos 2.6.0", isSmall: false, run: serviceClientTest(weirAsHttp, nodeClient) },
   { name: "Dubbo 3.3.7 with nacos-client", isSmall: false, run: dubbo },
@@ -34,7 +34,7 @@ export const NACOS_CLIENTS: readonly ClientUnderTest[] = [
 
 async function weirAsHttp(stage: Stage): Promise<ClientRegistry> {
   const url = `127.0.0.1:${await freePort()}`;
-  return { api: await aServer(stage, ["--nacos-http", url]), url };
+  return { api: await startServerWithApi(stage, ["--nacos-http", url]), url };
 }
 
 async function nodeClient(): Promise<readonly string[]> {
@@ -54,7 +54,7 @@ async function nodeClient(): Promise<readonly string[]> {
 
 /** Checks that a Dubbo consumer follows providers as they start and stop. */
 async function dubbo(stage: Stage): Promise<void> {
-  const program = await javaProgram(join(SOURCES, "dubbo"), FOLDER);
+  const program = await buildJavaProgram(join(SOURCES, "dubbo"), FOLDER);
   const { url } = await weirAsNacos(stage);
   const ports = [await freePort(), await freePort()].sort((a, b) => a - b).map(String);
   let called: string[] = [];
@@ -67,15 +67,15 @@ async function dubbo(stage: Stage): Promise<void> {
   const [first] = ports.map((port) =>
     stage.spawnCommand(`provider-${port}`, [...program, url, port]),
   );
-  await expectSoon("the providers that respond", ports, () => called);
+  await waitForStringList("the providers that respond", ports, () => called);
   stage.note("the consumer calls both providers");
   first?.child.stdin?.end();
-  await expectSoon("the providers that respond", ports.slice(1), () => called);
+  await waitForStringList("the providers that respond", ports.slice(1), () => called);
 }
 
 async function weirAsNacos(stage: Stage): Promise<ClientRegistry> {
   const port = await freePort();
-  const api = await aServer(stage, ["--nacos", `127.0.0.1:${port}`]);
+  const api = await startServerWithApi(stage, ["--nacos", `127.0.0.1:${port}`]);
   // Nacos clients connect to the configured port plus 1000.
   return { api, url: `127.0.0.1:${port - 1_000}` };
 }

@@ -1,5 +1,5 @@
 import type { ControlPlaneApi } from "../../src/api/control-plane-api.ts";
-import type { LeaseName } from "../../src/client/attach-source.ts";
+import type { LeaseIdentifier } from "../../src/client/attach-source.ts";
 import { connectApi } from "../../src/client/grpc/api-client.ts";
 import { NO_METADATA } from "../../src/shared/core/instance.ts";
 import type { RegistrationId } from "../../src/shared/core/names.ts";
@@ -15,7 +15,10 @@ const WITHIN_MS = 60_000;
 export const ORDERS_PORT = 5000;
 
 /** @param flags the server flags that enable the API that the client uses */
-export async function aServer(stage: Stage, flags: readonly string[]): Promise<ControlPlaneApi> {
+export async function startServerWithApi(
+  stage: Stage,
+  flags: readonly string[],
+): Promise<ControlPlaneApi> {
   const [listen, admin] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const own = ["--listen", listen, "--admin", admin, "--settle-after", "0s"];
   stage.weir("server", ["server", ...own, ...flags]);
@@ -35,21 +38,25 @@ export async function expectClientSeesChanges(
   seen: () => Promise<readonly string[]> | readonly string[],
 ): Promise<void> {
   const [a, b, c] = ["127.0.0.1", "127.0.0.2", "127.0.0.3"] as const;
-  await register(api, a);
-  await expectSoon("the client's addresses", [`${a}:${ORDERS_PORT}`], seen);
+  await registerOrdersInstance(api, a);
+  await waitForStringList("the client's addresses", [`${a}:${ORDERS_PORT}`], seen);
   stage.note("it found an instance");
   // Keep the instance count unchanged, because some clients detect changes only by counting.
-  await register(api, b);
-  await api.registry.deregister({ lease: leaseOf(a) });
-  await expectSoon("the client's addresses after a replacement", [`${b}:${ORDERS_PORT}`], seen);
-  await register(api, c);
-  await api.registry.drain({ lease: leaseOf(b), deadlineMs: 0 });
-  await expectSoon("the client's addresses after a drain", [`${c}:${ORDERS_PORT}`], seen);
+  await registerOrdersInstance(api, b);
+  await api.registry.deregister({ lease: ordersLeaseOf(a) });
+  await waitForStringList(
+    "the client's addresses after a replacement",
+    [`${b}:${ORDERS_PORT}`],
+    seen,
+  );
+  await registerOrdersInstance(api, c);
+  await api.registry.drain({ lease: ordersLeaseOf(b), deadlineMs: 0 });
+  await waitForStringList("the client's addresses after a drain", [`${c}:${ORDERS_PORT}`], seen);
   stage.note("it saw the changes");
 }
 
 /** @param value the instance's IP address, and its id */
-export async function register(
+export async function registerOrdersInstance(
   api: ControlPlaneApi,
   value: string,
   metadata = NO_METADATA,
@@ -61,11 +68,11 @@ export async function register(
   await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
 }
 
-export function leaseOf(instanceId: string): LeaseName {
+export function ordersLeaseOf(instanceId: string): LeaseIdentifier {
   return { namespace: "default", service: "orders", instanceId, registrationId: "" };
 }
 
-export async function expectSoon(
+export async function waitForStringList(
   what: string,
   expected: readonly string[],
   find: () => Promise<readonly string[]> | readonly string[],

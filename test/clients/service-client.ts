@@ -2,11 +2,11 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { ControlPlaneApi } from "../../src/api/control-plane-api.ts";
 import { NO_METADATA } from "../../src/shared/core/instance.ts";
-import { javaProgram } from "../e2e/harness/java-program.ts";
+import { buildJavaProgram } from "../e2e/harness/java-program.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import type { ClientUnderTest } from "./client.ts";
-import { aServer, expectClientSeesChanges, expectSoon } from "./orders.ts";
+import { expectClientSeesChanges, startServerWithApi, waitForStringList } from "./orders.ts";
 
 /** The base path of each registry's API. */
 const PATHS = { eureka: "/eureka/", consul: "/" } as const;
@@ -48,16 +48,16 @@ export function serviceClientTest(
       });
       return instances.map(({ instance }) => `127.0.0.1:${instance.ports[0]?.port}`);
     };
-    await expectSoon("Weir's instances of the client", [`127.0.0.1:${port}`], greeters);
+    await waitForStringList("Weir's instances of the client", [`127.0.0.1:${port}`], greeters);
     program.child.stdin?.end();
-    await expectSoon("Weir's instances after the client has left", [], greeters);
+    await waitForStringList("Weir's instances after the client has left", [], greeters);
   };
 }
 
 function weirAs(registry: keyof typeof PATHS) {
   return async (stage: Stage): Promise<ClientRegistry> => {
     const address = `127.0.0.1:${await freePort()}`;
-    const api = await aServer(stage, [`--${registry}`, address]);
+    const api = await startServerWithApi(stage, [`--${registry}`, address]);
     return { api, url: `http://${address}${PATHS[registry]}` };
   };
 }
@@ -67,12 +67,12 @@ function weirAs(registry: keyof typeof PATHS) {
  * @param builds the build cache directory
  * @param starter the Spring Cloud starter that provides the registry's client
  */
-export function springClient(
+export function springClientBuilder(
   builds: string,
   starter: string,
   versions: { readonly boot: string; readonly cloud: string },
 ): () => Promise<readonly string[]> {
   const properties = { ...versions, starter: `spring-cloud-starter-${starter}` };
   const sources = fileURLToPath(new URL("spring", import.meta.url));
-  return () => javaProgram(sources, builds, "Client", properties);
+  return () => buildJavaProgram(sources, builds, "Client", properties);
 }

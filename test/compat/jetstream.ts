@@ -29,10 +29,10 @@ export async function dumpBucket(connection: NatsConnection, bucket: string): Pr
 
 export async function loadBucket(connection: NatsConnection, dump: BucketDump): Promise<void> {
   await (await connection.jetstreamManager()).streams.add(dump.config);
-  for (const message of dump.messages) await publish(connection, message);
+  for (const message of dump.messages) await publishDumpedMessage(connection, message);
 }
 
-export async function publish(
+export async function publishDumpedMessage(
   connection: NatsConnection,
   message: BucketDump["messages"][number],
 ): Promise<void> {

@@ -2,12 +2,12 @@
 import * as undici from "undici";
 import { expect, test } from "vitest";
 import type { Mesh } from "../../src/apps/library/main.ts";
-import { aMeshOf, echoRequest } from "../support/mesh/mesh-service.ts";
+import { aMeshWithServices, echoRequest } from "../support/mesh/mesh-service.ts";
 
 const URL = "http://echo.weir/";
 
 test("mesh.fetch stays compatible with undici's types and classes (example from commit b3d6cdd)", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const init: undici.RequestInit = {
     method: "POST",
     body: "é",
@@ -23,7 +23,7 @@ test("mesh.fetch stays compatible with undici's types and classes (example from 
 });
 
 test("mesh.fetch stays compatible with the global fetch types and classes (example from commit 97a7109)", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const send: typeof fetch = mesh.fetch;
   expect((await send(new Request(URL))).status).toBe(200);
   let response = await mesh.fetch(URL, { signal: AbortSignal.timeout(60_000) });

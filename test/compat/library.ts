@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import ts from "typescript";
-import { ROOT } from "./snapshot.ts";
+import { REPOSITORY_ROOT } from "./snapshot.ts";
 
 /** Whether programs pass a value to the library (`in`) or receive it from the library (`out`). */
 type Direction = "in" | "out";
@@ -12,13 +12,13 @@ const INTERNAL = /\(\)<0>\.(open|load|local|changed)$/;
  * Describes the library's exports, one fact per line, so that a compatible change (a new option, a wider parameter, a
  * new result member) only adds lines.
  */
-export function libraryLines(): string[] {
-  const entry = join(ROOT, "src/apps/library/main.ts");
-  const { config } = ts.readConfigFile(join(ROOT, "tsconfig.json"), ts.sys.readFile);
-  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT);
+export function describeLibraryApi(): string[] {
+  const entry = join(REPOSITORY_ROOT, "src/apps/library/main.ts");
+  const { config } = ts.readConfigFile(join(REPOSITORY_ROOT, "tsconfig.json"), ts.sys.readFile);
+  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, REPOSITORY_ROOT);
   const program = ts.createProgram([entry], {
     ...options,
-    typeRoots: [join(ROOT, "node_modules/@types")],
+    typeRoots: [join(REPOSITORY_ROOT, "node_modules/@types")],
   });
   const checker = program.getTypeChecker();
   const source = program.getSourceFile(entry);
@@ -48,7 +48,7 @@ export function libraryLines(): string[] {
 
 function isOwn(symbol: ts.Symbol | undefined): boolean {
   const file = symbol?.declarations?.[0]?.getSourceFile().fileName;
-  return file?.startsWith(join(ROOT, "src")) === true;
+  return file?.startsWith(join(REPOSITORY_ROOT, "src")) === true;
 }
 
 class TypeWalker {

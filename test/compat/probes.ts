@@ -1,8 +1,8 @@
 /** Queries a running mesh for all machine-readable output. Add an entry here for each new command or page. */
-import type { PortName, SampleMesh } from "./sample-mesh.ts";
+import type { SampleMesh, SampleMeshPort } from "./sample-mesh.ts";
 import { sourceLiterals } from "./source-literals.ts";
 
-export interface Probe {
+export interface OutputProbe {
   /** The prefix of each of the probe's snapshot lines, followed by ` | `. */
   readonly name: string;
   readonly snapshot: "json" | "metrics";
@@ -103,11 +103,11 @@ function* shapeOf(value: unknown, path = ""): Generator<string> {
 function start(mesh: SampleMesh, command: string) {
   const line = command
     .replace(/\bNEW\b/, crypto.randomUUID())
-    .replace(/[A-Z]{5,}/g, (word) => mesh.at[word.toLowerCase() as PortName]);
+    .replace(/[A-Z]{5,}/g, (word) => mesh.at[word.toLowerCase() as SampleMeshPort]);
   return mesh.weir([...line.split(" "), "-o", "json"]);
 }
 
-function commandProbe(commands: readonly string[]): Probe {
+function commandProbe(commands: readonly string[]): OutputProbe {
   return {
     name: `weir ${commands.at(-1)}`,
     snapshot: "json",
@@ -124,7 +124,7 @@ function commandProbe(commands: readonly string[]): Probe {
   };
 }
 
-function streamProbe(command: string): Probe {
+function streamProbe(command: string): OutputProbe {
   return {
     name: `weir ${command}`,
     snapshot: "json",
@@ -150,7 +150,7 @@ async function page(address: string, path: string, change?: object): Promise<str
   return text;
 }
 
-function pageProbe(port: "admin" | "agent", path: string, change?: object): Probe {
+function pageProbe(port: "admin" | "agent", path: string, change?: object): OutputProbe {
   return {
     name: `${port === "admin" ? "server" : "agent"} ${change ? "POST" : "GET"} ${path}`,
     snapshot: "json",
@@ -167,7 +167,7 @@ function* familiesOf(text: string): Generator<string> {
   }
 }
 
-export const PROBES: readonly Probe[] = [
+export const OUTPUT_PROBES: readonly OutputProbe[] = [
   ...COMMANDS.map(commandProbe),
   ...STREAMS.map(streamProbe),
   ...CHANGES.map(([path, change]) => pageProbe("admin", path, change)),
@@ -186,6 +186,6 @@ export const PROBES: readonly Probe[] = [
   { name: "source", snapshot: "metrics", read: async () => sourceLiterals(/weir_[a-z0-9_]+/) },
 ];
 
-export async function readProbeLines(probe: Probe, mesh: SampleMesh): Promise<string[]> {
+export async function readProbeLines(probe: OutputProbe, mesh: SampleMesh): Promise<string[]> {
   return Array.from(await probe.read(mesh), (line) => `${probe.name} | ${line}`);
 }

@@ -1,14 +1,14 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { ROOT } from "./snapshot.ts";
+import { REPOSITORY_ROOT } from "./snapshot.ts";
 
 const IMAGE = "test/compat/surface/protos.binpb";
 
 /** Runs `buf`. @returns its output if it failed, or else `""` */
 function buf(...args: string[]): string {
-  const program = join(ROOT, "node_modules/.bin/buf");
+  const program = join(REPOSITORY_ROOT, "node_modules/.bin/buf");
   const { status, stdout, stderr, error } = spawnSync(program, args, {
-    cwd: ROOT,
+    cwd: REPOSITORY_ROOT,
     encoding: "utf8",
   });
   return status === 0 ? "" : `buf ${args[0]} failed: ${error ?? ""}${stdout}${stderr}`;

@@ -1,11 +1,11 @@
 /** `npm run compat:record` adds new public API entries to the snapshots. It never removes an entry. */
 import { setTimeout as delay } from "node:timers/promises";
-import { commandLines } from "./commands.ts";
-import { libraryLines } from "./library.ts";
-import { PROBES, readProbeLines } from "./probes.ts";
+import { describeCliCommands } from "./commands.ts";
+import { describeLibraryApi } from "./library.ts";
+import { OUTPUT_PROBES, readProbeLines } from "./probes.ts";
 import { recordProtos } from "./protos.ts";
 import { startSampleMesh } from "./sample-mesh.ts";
-import { settingLines } from "./settings.ts";
+import { describeSettings } from "./settings.ts";
 import { addSnapshotLines, missingSnapshotLines, type SnapshotName } from "./snapshot.ts";
 
 /** The time for the mesh to elect a leader, report traffic and raise the alarm. */
@@ -21,7 +21,7 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
   const seen = { json: new Set<string>(), metrics: new Set<string>() };
   try {
     await delay(WARM_UP_MS);
-    let open = PROBES;
+    let open = OUTPUT_PROBES;
     for (let round = 0; round < ROUNDS && open.length > 0; round++) {
       if (round > 0) await delay(1_000);
       for (const probe of open) {
@@ -36,7 +36,9 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
         ...missingSnapshotLines("json", seen.json),
         ...missingSnapshotLines("metrics", seen.metrics),
       ];
-      open = PROBES.filter(({ name }) => missing.some((line) => line.startsWith(`${name} | `)));
+      open = OUTPUT_PROBES.filter(({ name }) =>
+        missing.some((line) => line.startsWith(`${name} | `)),
+      );
     }
     return seen;
   } finally {
@@ -58,9 +60,9 @@ if (problem !== "") {
   say(problem);
   process.exitCode = 1;
 }
-update("commands", commandLines());
-update("settings", settingLines());
-update("library", libraryLines());
+update("commands", describeCliCommands());
+update("settings", describeSettings());
+update("library", describeLibraryApi());
 // Record only lines that two separate meshes both produce, because a transient field would make the test flaky.
 const [first, second] = await Promise.all([observe(), observe()]);
 for (const name of ["json", "metrics"] as const) {

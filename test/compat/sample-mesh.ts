@@ -25,12 +25,12 @@ const PORTS = [
   "closed",
 ] as const;
 
-export type PortName = (typeof PORTS)[number];
+export type SampleMeshPort = (typeof PORTS)[number];
 
 /** Two replicas, an agent with traffic, a policy and an alarm, so that every command and page has output. */
 export interface SampleMesh {
   /** The `host:port` address of each port. */
-  readonly at: Readonly<Record<PortName, string>>;
+  readonly at: Readonly<Record<SampleMeshPort, string>>;
   /** Starts `weir ARGS` in the mesh's folder, with the first replica as its server. */
   weir(args: readonly string[]): WeirProcess;
   stop(): Promise<void>;
@@ -42,7 +42,7 @@ const portOf = (at: string): number => Number(at.split(":")[1]);
 
 export async function startSampleMesh(): Promise<SampleMesh> {
   const folder = mkdtempSync(join(tmpdir(), "weir-compat-"));
-  const at = {} as Record<PortName, string>;
+  const at = {} as Record<SampleMeshPort, string>;
   for (const name of PORTS) at[name] = await address();
   const nats = await NatsServerProcess.start({
     hasJetStream: true,

@@ -1,11 +1,11 @@
 import { z } from "zod";
-import { SCHEMAS } from "../../src/apps/agent/config.ts";
+import { SETTINGS_SCHEMAS } from "../../src/apps/agent/config.ts";
 import { alarmSettingsSchema as alarmsSchema } from "../../src/apps/control-plane/alarms/settings.ts";
 import { schema as serverSchema } from "../../src/apps/control-plane/config.ts";
 import { RESOURCE_KINDS } from "../../src/apps/control-plane/features.ts";
 import { devConfigFrom } from "../../src/apps/dev/config.ts";
 import { controllerSchema } from "../../src/apps/kubernetes/config.ts";
-import { schema as policySchema } from "../../src/routing/schema/policy-document.ts";
+import { policyDocumentSchema as policySchema } from "../../src/routing/schema/policy-document.ts";
 import { sourceLiterals } from "./source-literals.ts";
 
 /** Matches the `replicaId` default, which is not recorded because it is the machine's host name. */
@@ -20,7 +20,7 @@ const SMALLEST_ENTRIES = [
 ];
 
 /** Describes all settings, with their defaults and choices, and all environment variables, one fact per line. */
-export function settingLines(): string[] {
+export function describeSettings(): string[] {
   const { server, agent } = devConfigFrom({ flags: {}, env: {} });
   const dev = {
     serverStateDir: server.stateDir,
@@ -29,8 +29,8 @@ export function settingLines(): string[] {
   };
   return [
     ...linesOf(serverSchema, "server "),
-    ...linesOf(SCHEMAS.agent[1], "agent "),
-    ...linesOf(SCHEMAS.gateway[0], "gateway "),
+    ...linesOf(SETTINGS_SCHEMAS.agent[1], "agent "),
+    ...linesOf(SETTINGS_SCHEMAS.gateway[0], "gateway "),
     ...linesOf(controllerSchema, "kubernetes "),
     ...RESOURCE_KINDS.flatMap(({ name, schema }) => [...linesOf(schema, `resource ${name} `)]),
     ...linesOf(alarmsSchema, "alarms "),

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-export const ROOT = join(import.meta.dirname, "../..");
+export const REPOSITORY_ROOT = join(import.meta.dirname, "../..");
 
 export type SnapshotName = "commands" | "settings" | "library" | "json" | "metrics";
 

@@ -7,7 +7,7 @@ export function fixturePath(path: string): string {
 }
 
 /** A scratch folder with copies of fixtures, such as `83cab3b/snapshot`. */
-export function stateFolder(...paths: readonly string[]): string {
+export function copyFixturesToFolder(...paths: readonly string[]): string {
   const folder = scratchFolder();
   for (const path of paths) cpSync(fixturePath(path), join(folder, basename(path)));
   return folder;

@@ -2,14 +2,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { decodeAlarms } from "../../src/apps/control-plane/alarms/shared-alarms.ts";
-import { asPolicy } from "../../src/apps/control-plane/policies/policies.ts";
+import { toPolicyRevision } from "../../src/apps/control-plane/policies/policies.ts";
 import {
-  lastGoodFile,
+  lastGoodCopyAt,
   openFileStore,
   readResourceFile,
 } from "../../src/apps/control-plane/resources/io/file-store.ts";
 import { StateFiles } from "../../src/apps/control-plane/state-files.ts";
-import { lastKnownGoodFile } from "../../src/client/endpoint-file/endpoint-file.ts";
+import { createEndpointFile } from "../../src/client/endpoint-file/endpoint-file.ts";
 import { openRegistryStore } from "../../src/registry/store/file-registry-store.ts";
 import { decodeLeaseToken } from "../../src/registry/wire/lease-token.ts";
 import { routeSchema } from "../../src/routing/schema/route-schema.ts";
@@ -23,7 +23,7 @@ import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import { WeirProcess } from "../support/programs/weir-process.ts";
 import * as contents from "./fixtures/contents.ts";
-import { fixturePath, readFolderFiles, stateFolder } from "./state-folder.ts";
+import { copyFixturesToFolder, fixturePath, readFolderFiles } from "./state-folder.ts";
 
 const clock = { ...systemClock, wallMs: () => contents.SAVED_AT_MS + 1_000 };
 const JOURNAL = "journal-00000001.log";
@@ -58,7 +58,7 @@ function server(stateDir: string, ...flags: string[]) {
 
 async function serving(...fixtures: string[]) {
   const [admin, consul] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
-  await server(stateFolder(...fixtures), "--admin", admin, "--consul", consul).line(
+  await server(copyFixturesToFolder(...fixtures), "--admin", admin, "--consul", consul).line(
     /the control plane is up/,
   );
   return { admin, consul };
@@ -72,7 +72,9 @@ describe("files written by earlier commits", () => {
   test.each(Object.entries(contents.REGISTRY_CONTENTS))(
     "the snapshot and journal written by commit %s load completely",
     async (commit, { records, ends, journal }) => {
-      const store = openRegistryStore(stateFolder(`${commit}/snapshot`, `${commit}/${JOURNAL}`));
+      const store = openRegistryStore(
+        copyFixturesToFolder(`${commit}/snapshot`, `${commit}/${JOURNAL}`),
+      );
       const header = { ...contents.SNAPSHOT_HEADER, tombstones: ends };
       expect(store.load()).toMatchObject({ header, records, journal, problems: [] });
       await store.close();
@@ -81,20 +83,20 @@ describe("files written by earlier commits", () => {
 
   test.each([
     ["83cab3b", []],
-    ["a1fd651", contents.POSITIONS],
+    ["a1fd651", contents.REPLICATION_POSITIONS],
   ])("an agent's endpoint cache written by commit %s loads completely", (commit, positions) => {
-    const path = join(stateFolder(`${commit}/last-known-good`), "last-known-good");
-    expect(lastKnownGoodFile(path, clock, fail).load()).toMatchObject({
-      services: contents.SERVICES,
+    const path = join(copyFixturesToFolder(`${commit}/last-known-good`), "last-known-good");
+    expect(createEndpointFile(path, clock, fail).load()).toMatchObject({
+      services: contents.CACHED_SERVICES,
       positions,
       savedAtWallMs: contents.SAVED_AT_MS,
     });
   });
 
   test("an earlier release's policy file loads with its history", async () => {
-    const store = openFileStore(join(stateFolder("a461264/policies"), "policies"), clock);
+    const store = openFileStore(join(copyFixturesToFolder("a461264/policies"), "policies"), clock);
     expect(store.state.problem).toBe("");
-    expect(store.history.list().map(asPolicy)).toMatchObject([REVISIONS[2]]);
+    expect(store.history.list().map(toPolicyRevision)).toMatchObject([REVISIONS[2]]);
     expect(policyRevisionsIn(store, serviceKey("shop", "orders"))).toMatchObject([
       REVISIONS[2],
       REVISIONS[0],
@@ -106,26 +108,26 @@ describe("files written by earlier commits", () => {
   });
 
   test("an earlier release's file with resources of several kinds loads completely", () => {
-    const store = openFileStore(join(stateFolder("02634e7/policies"), "policies"), clock);
+    const store = openFileStore(join(copyFixturesToFolder("02634e7/policies"), "policies"), clock);
     expect(store.content().revisions).toMatchObject(contents.RESOURCE_CHANGES);
   });
 
   test("a replica's on-disk cache of the cluster's policies, written by an earlier release, loads completely", () => {
-    const path = join(stateFolder("70f3af6/policies-last-good"), "policies-last-good");
-    const revisions = lastGoodFile(path, fail).load()?.revisions.map(asPolicy) ?? [];
+    const path = join(copyFixturesToFolder("70f3af6/policies-last-good"), "policies-last-good");
+    const revisions = lastGoodCopyAt(path, fail).load()?.revisions.map(toPolicyRevision) ?? [];
     expect(revisions.toSorted((a, b) => a.revision - b.revision)).toMatchObject(REVISIONS);
   });
 
   test("an earlier release's file of sent alarms loads completely", () => {
-    const body = new StateFiles(stateFolder("1b26b0f/alarms"), quietLog)
+    const body = new StateFiles(copyFixturesToFolder("1b26b0f/alarms"), quietLog)
       .document("alarms", ALARMS_FILE)
       .load();
-    expect(body && decodeAlarms(body)).toMatchObject(contents.ALARMS);
+    expect(body && decodeAlarms(body)).toMatchObject(contents.SAVED_ALARM_STATE);
   });
 
   test("a lease token written by an earlier release decodes completely", () => {
     expect(decodeLeaseToken(readFileSync(fixturePath("a4c7eae/lease-token")))).toEqual(
-      contents.LEASE,
+      contents.LEASE_TOKEN_CONTENT,
     );
   });
 
@@ -168,7 +170,7 @@ describe("files with a newer format version", () => {
 
   /** Creates a state folder in which the file `later` has format version 99 and an unparseable body. */
   function withLater(later: string, others: readonly string[] = []) {
-    const folder = stateFolder(later, ...others);
+    const folder = copyFixturesToFolder(later, ...others);
     const path = join(folder, basename(later));
     writeFileSync(path, `${readFileSync(path, "latin1").split(" ")[0]} 99\nanything`);
     return { folder, path, before: readFolderFiles(folder) };
@@ -199,7 +201,7 @@ describe("files with a newer format version", () => {
   test("an agent neither loads nor overwrites an endpoint cache with a newer format version", async () => {
     const { folder, path, before } = withLater("a1fd651/last-known-good");
     const problems: string[] = [];
-    const file = lastKnownGoodFile(path, clock, (problem) => problems.push(problem));
+    const file = createEndpointFile(path, clock, (problem) => problems.push(problem));
     expect(file.load()).toBeUndefined();
     expect(problems).toEqual([expect.stringMatching(REFUSAL)]);
     await expect(file.save({ services: [], positions: [] })).rejects.toThrow(REFUSAL);
@@ -209,7 +211,7 @@ describe("files with a newer format version", () => {
 
 // Release 0.1 treats newer file versions as corrupt. So write a newer version only when a feature needs it.
 test("state files stay readable by release 0.1 unless a newer feature is used", async () => {
-  const folder = stateFolder(...SERVER_FILES, "83cab3b/last-known-good");
+  const folder = copyFixturesToFolder(...SERVER_FILES, "83cab3b/last-known-good");
   const store = openRegistryStore(folder);
   const { header, records, journal } = store.load();
   await store.writeSnapshot(records, header ?? fail("no header"));
@@ -217,7 +219,7 @@ test("state files stay readable by release 0.1 unless a newer feature is used", 
   await store.close();
   const change = policyChange(serviceKey("shop", "orders"), "random");
   await openFileStore(join(folder, "policies"), clock).write(change);
-  const endpoints = lastKnownGoodFile(join(folder, "last-known-good"), clock, fail);
+  const endpoints = createEndpointFile(join(folder, "last-known-good"), clock, fail);
   await endpoints.save(endpoints.load() ?? fail("no endpoints"));
   for (const [name, format] of [
     ["alarms", ALARMS_FILE],
@@ -241,7 +243,7 @@ test("state files stay readable by release 0.1 unless a newer feature is used", 
 });
 
 test("the resource file uses format version 3 or 4 only while a Route needs that version", async () => {
-  const folder = stateFolder("a461264/policies");
+  const folder = copyFixturesToFolder("a461264/policies");
   const store = openFileStore(join(folder, "policies"), clock);
   const service = serviceKey("shop", "edge");
   const heads = [];
@@ -255,7 +257,7 @@ test("the resource file uses format version 3 or 4 only while a Route needs that
 });
 
 test("a Route with access restrictions, written by commit 44ace9bc, loads completely", () => {
-  const store = openFileStore(join(stateFolder("44ace9bc/policies"), "policies"), clock);
+  const store = openFileStore(join(copyFixturesToFolder("44ace9bc/policies"), "policies"), clock);
   const { spec = "" } = store.history.get(resourceKey("Route", serviceKey("shop", "edge"))) ?? {};
   expect(routeSchema.parse(JSON.parse(spec))).toEqual(contents.GUARDED_ROUTE);
 });

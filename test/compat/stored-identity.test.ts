@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { natsPinOf } from "../../src/apps/control-plane/identity/io/bus/nats-keys.ts";
-import { parseVerifiedReceipt } from "../../src/apps/control-plane/identity/io/revocation/receipts.ts";
+import { verifyRevocationList } from "../../src/apps/control-plane/identity/io/revocation/receipts.ts";
 import { LocalAuthority } from "../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { readIdentity } from "../../src/identity/member/identity-folder.ts";
-import { identityIn } from "../../src/identity/tls/peer-identity.ts";
+import { identityInCertificate } from "../../src/identity/tls/peer-identity.ts";
 
 /** The output of `weir init` and `weir ca rotate --state-dir`. Its keys are for tests only. */
 const FOLDER = fileURLToPath(new URL("fixtures/e864216", import.meta.url));
@@ -23,7 +23,7 @@ test("a version 1 CA file loads with its root certificates and encrypted key", (
 test("a version 1 identity file loads with its key, certificate and trusted roots", () => {
   const { key, certificates, trust } = readIdentity(FOLDER) ?? expect.unreachable();
   const leaf = new X509Certificate(certificates[0] ?? "");
-  expect(identityIn(leaf)?.id).toBe("spiffe://example.test/operator/admin");
+  expect(identityInCertificate(leaf)?.id).toBe("spiffe://example.test/operator/admin");
   expect(leaf.checkPrivateKey(createPrivateKey(key))).toBe(true);
   expect(trust).toMatchObject({ trustDomain: "example.test", mode: "strict", generation: 2 });
 });
@@ -35,7 +35,7 @@ test("stored CA and identity files keep their members, revocations and deleted t
   const { revoked, deleted, strictSinceMs, holders } = authority;
   expect([revoked.length, deleted?.length, joinedAt?.length]).toEqual([1, 1, 1]);
   expect(holders).toContainEqual(expect.objectContaining({ names: ["ann"], wasRevoked: true }));
-  const refusals = parseVerifiedReceipt(trust.receipt ?? "", authority);
+  const refusals = verifyRevocationList(trust.receipt ?? "", authority);
   expect(refusals).toMatchObject({ revoked, deleted, strictSinceMs });
 });
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { serviceKey } from "../../src/shared/core/names.ts";
-import { natsLeaseCell } from "../../src/shared/nats/lease-cell.ts";
+import { createNatsLeaseStore } from "../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../src/shared/timing/system-clock.ts";
 import {
   balancingPolicyIn,
@@ -16,7 +16,7 @@ import { waitUntil } from "../support/harness/wait-until.ts";
 import { INBOX_PREFIX, startNatsServer } from "../support/replication/nats-bus.ts";
 import { findNatsServer } from "../support/replication/nats-server.ts";
 import { LEADER_ID, POLICY_CHANGES } from "./fixtures/contents.ts";
-import { dumpBucket, loadBucket, publish } from "./jetstream.ts";
+import { dumpBucket, loadBucket, publishDumpedMessage } from "./jetstream.ts";
 import { fixturePath } from "./state-folder.ts";
 
 const POLICIES = "weir-weir-policies";
@@ -50,7 +50,13 @@ async function leader() {
   const nats = await natsWith("f609d6c", LEADERS);
   const dial = { servers: [nats.server.url], name: "test", inboxPrefix: INBOX_PREFIX };
   const deps = { clock: systemClock, random: Math.random };
-  const cell = natsLeaseCell({ ...dial, ...deps, bucket: LEADERS, job: "policies", replicas: 1 });
+  const cell = createNatsLeaseStore({
+    ...dial,
+    ...deps,
+    bucket: LEADERS,
+    job: "policies",
+    replicas: 1,
+  });
   onTestFinished(() => cell.close());
   await waitUntil("the cell answers", () => cell.read());
   return { ...nats, cell };
@@ -102,7 +108,7 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
 
   test("a leader lease with a newer format version is rejected until it is purged", async () => {
     const { cell, kv, connection } = await leader();
-    await publish(connection, {
+    await publishDumpedMessage(connection, {
       subject: `$KV.${LEADERS}.policies`,
       headers: { "Weir-Format": "99" },
       value: "?",

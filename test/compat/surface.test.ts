@@ -1,12 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { findNatsServer } from "../support/replication/nats-server.ts";
-import { commandLines } from "./commands.ts";
-import { libraryLines } from "./library.ts";
-import { PROBES, readProbeLines } from "./probes.ts";
+import { describeCliCommands } from "./commands.ts";
+import { describeLibraryApi } from "./library.ts";
+import { OUTPUT_PROBES, readProbeLines } from "./probes.ts";
 import { breakingProtoChanges } from "./protos.ts";
 import { startSampleMesh } from "./sample-mesh.ts";
-import { settingLines } from "./settings.ts";
+import { describeSettings } from "./settings.ts";
 import { missingSnapshotLines, readSnapshotLines } from "./snapshot.ts";
 
 const ADVICE =
@@ -17,7 +17,7 @@ const ROUNDS = 45;
 
 function expectKept(
   name: Parameters<typeof readSnapshotLines>[0],
-  present: typeof commandLines,
+  present: typeof describeCliCommands,
 ): void {
   expect(readSnapshotLines(name)).not.toEqual([]);
   expect(missingSnapshotLines(name, present()), ADVICE).toEqual([]);
@@ -29,12 +29,12 @@ describe("the recorded public API", () => {
   });
 
   test.each([
-    ["commands", commandLines],
-    ["settings", settingLines],
+    ["commands", describeCliCommands],
+    ["settings", describeSettings],
   ] as const)("all %s from earlier releases still exist unchanged", expectKept);
 
   test("all library exports from earlier releases still exist unchanged [full]", () =>
-    expectKept("library", libraryLines));
+    expectKept("library", describeLibraryApi));
 
   test.skipIf(findNatsServer() === undefined)(
     "all JSON fields and metrics from earlier releases still exist unchanged [full]",
@@ -49,7 +49,7 @@ describe("the recorded public API", () => {
         if (round > 0) await delay(1_000);
         const open = new Set(Array.from(missing, (line) => line.split(" | ")[0]));
         errors.clear();
-        for (const probe of PROBES.filter(({ name }) => open.has(name))) {
+        for (const probe of OUTPUT_PROBES.filter(({ name }) => open.has(name))) {
           try {
             for (const line of await readProbeLines(probe, mesh)) missing.delete(line);
           } catch (error) {

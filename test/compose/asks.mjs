@@ -71,7 +71,7 @@ export const PRIVILEGES_SCRIPT = `
   }));`;
 
 /** Prints the instance records of this container's replica, which must be the same at all replicas. */
-export const RECORDS_SCRIPT = `
+export const LIST_INSTANCES_SCRIPT = `
   const services = process.argv.slice(1);
   const of = async (service) => {
     const answer = await fetch("http://127.0.0.1:7401/instances?service=" + service);

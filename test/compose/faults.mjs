@@ -1,5 +1,10 @@
 /** Injects faults into the docker-compose.yml stack one at a time, and checks the mesh during and after each. */
-import { AGENTS, NATS, REPLICAS, SERVICES } from "./project.mjs";
+import {
+  AGENT_CONTAINERS,
+  COMPOSE_SERVICES,
+  NATS_CONTAINERS,
+  REPLICA_CONTAINERS,
+} from "./project.mjs";
 
 /** Downtime of a killed container, long enough for all streams to move elsewhere. */
 const KILLED_MS = 6_000;
@@ -16,7 +21,7 @@ const FROZEN_SERVICE_MS = 8_000;
 /** The convergence timeout. Covers a container's start, two probes, and the replication of its records. */
 const AGREED_WITHIN_MS = 60_000;
 
-const INSTANCES = SERVICES.length * AGENTS.length;
+const INSTANCES = COMPOSE_SERVICES.length * AGENT_CONTAINERS.length;
 
 const kill = (project, victim) => project.kill(victim);
 const start = (project, victim) => project.start(victim);
@@ -26,7 +31,7 @@ const disconnect = (project, victim) => project.disconnect(victim);
 const connect = (project, victim) => project.connect(victim);
 
 /** The faults to inject. `through` lists the agents whose requests must all succeed (default: all agents). */
-export const FAULTS = [
+export const CONTAINER_FAULTS = [
   { what: "a NATS server is killed", victim: "nats-1", hurt: kill, heal: start, ms: KILLED_MS },
   { what: "a NATS server freezes", victim: "nats-2", hurt: pause, heal: unpause, ms: SILENT_MS },
   {
@@ -89,10 +94,10 @@ export const FAULTS = [
 const pauseFor = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Runs all faults under load. @param report receives the result of each check. */
-export async function runFaults(project, report) {
+export async function testFaultRecovery(project, report) {
   const figures = { requests: 0, failed: 0, slowest_ms: 0, converge_ms_max: 0 };
-  for (const fault of FAULTS) {
-    const { what, victim, hurt, heal, ms, through = AGENTS } = fault;
+  for (const fault of CONTAINER_FAULTS) {
+    const { what, victim, hurt, heal, ms, through = AGENT_CONTAINERS } = fault;
     const loads = await Promise.all(through.map((agent) => project.load(agent)));
     await hurt(project, victim);
     await pauseFor(ms);
@@ -110,7 +115,7 @@ export async function runFaults(project, report) {
     const counts = `${total.requests} GETs, ${total.failed} failed${why}, slowest ${total.slowestMs} ms`;
     report(total.requests > 50 && total.failed === 0, `${what} (${victim}): no GET fails`, counts);
     report(after === "", `${what}: all agree after it`, after || `${convergeMs} ms after the heal`);
-    if (NATS.includes(victim)) await natsRecovers(project, report, what);
+    if (NATS_CONTAINERS.includes(victim)) await natsRecovers(project, report, what);
   }
   return figures;
 }
@@ -144,21 +149,24 @@ export async function waitForConvergence(project) {
 }
 
 async function differenceNow(project) {
-  const [first, ...others] = await Promise.all(REPLICAS.map((one) => project.recordsAt(one)));
+  const [first, ...others] = await Promise.all(
+    REPLICA_CONTAINERS.map((one) => project.recordsAt(one)),
+  );
   for (const [at, records] of others.entries()) {
     const difference = diffLines(first, records);
-    if (difference !== "") return `server-1 and ${REPLICAS[at + 1]} differ: ${difference}`;
+    if (difference !== "")
+      return `server-1 and ${REPLICA_CONTAINERS[at + 1]} differ: ${difference}`;
   }
   const serving = first.filter((line) => line.endsWith(" healthy serving"));
   if (first.length !== INSTANCES || serving.length !== INSTANCES) {
     return `${serving.length} of ${first.length} records serve, not ${INSTANCES}: ${first.join("; ")}`;
   }
   const wanted = serving.map((line) => line.replace(" healthy serving", ""));
-  for (const replica of REPLICAS) {
+  for (const replica of REPLICA_CONTAINERS) {
     const trouble = troubleOf(await project.membersAt(replica));
     if (trouble !== "") return `weir members at ${replica}: ${trouble}`;
   }
-  for (const agent of AGENTS) {
+  for (const agent of AGENT_CONTAINERS) {
     const difference = diffLines(wanted, (await project.viewOf(agent)).picked);
     if (difference !== "") return `${agent} and the replicas differ: ${difference}`;
   }
@@ -168,7 +176,7 @@ async function differenceNow(project) {
 /** @returns `""` when a replica reports that all members are alive and have the same records. */
 function troubleOf({ isSynced, members }) {
   if (!isSynced) return "not in sync";
-  if (members.length !== REPLICAS.length) return `${members.length} members`;
+  if (members.length !== REPLICA_CONTAINERS.length) return `${members.length} members`;
   const odd = members.filter(({ isSelf, state, digest }) =>
     isSelf ? false : state !== "ALIVE" || digest !== "agrees",
   );
@@ -194,7 +202,7 @@ function sumOf(seen) {
  * Checks that policy changes succeed with one NATS server down, and that without a NATS majority they fail while
  * requests continue.
  */
-export async function runPolicies(project, report) {
+export async function testPolicyChanges(project, report) {
   const apply = (replica, balancing) =>
     project.weir(
       replica,
@@ -214,7 +222,7 @@ export async function runPolicies(project, report) {
     "with one NATS server killed policies still change",
     "peak_ewma",
   );
-  const loads = await Promise.all(AGENTS.map((agent) => project.load(agent)));
+  const loads = await Promise.all(AGENT_CONTAINERS.map((agent) => project.load(agent)));
   await project.kill("nats-2");
   await pauseFor(KILLED_MS);
   const refused = await apply("server-2", "random").then(
@@ -236,7 +244,7 @@ export async function runPolicies(project, report) {
   );
   await project.kill("nats-3");
   await pauseFor(KILLED_MS);
-  await project.start(...NATS);
+  await project.start(...NATS_CONTAINERS);
   const after = await waitForConvergence(project);
   const total = sumOf(await Promise.all(loads.map((load) => load.stop())));
   const counts = `${total.requests} GETs, ${total.failed} failed ${total.firstFailure}`;
@@ -271,9 +279,9 @@ async function isInEffect(project, ...allowed) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   const holds = async () => {
     const told = await Promise.all(
-      REPLICAS.map((one) => project.weir(one, ["policy", "get", "hello", "-o", "json"])),
+      REPLICA_CONTAINERS.map((one) => project.weir(one, ["policy", "get", "hello", "-o", "json"])),
     );
-    const followed = await Promise.all(AGENTS.map((agent) => project.viewOf(agent)));
+    const followed = await Promise.all(AGENT_CONTAINERS.map((agent) => project.viewOf(agent)));
     return allowed.some(
       (balancing) =>
         told.every((text) => text.includes(`"${balancing}"`)) &&

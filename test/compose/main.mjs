@@ -6,8 +6,15 @@
  * `--only drains,policies,faults,secure` runs only those parts.
  */
 import { availableParallelism } from "node:os";
-import { runFaults, runPolicies, waitForConvergence } from "./faults.mjs";
-import { AGENTS, ComposeProject, composeEngine, NATS, NoEngine, REPLICAS } from "./project.mjs";
+import { testFaultRecovery, testPolicyChanges, waitForConvergence } from "./faults.mjs";
+import {
+  AGENT_CONTAINERS,
+  ComposeProject,
+  composeEngine,
+  NATS_CONTAINERS,
+  NoContainerEngineError,
+  REPLICA_CONTAINERS,
+} from "./project.mjs";
 
 const only = process.argv[process.argv.indexOf("--only") + 1] ?? "";
 const isWanted = (part) => !process.argv.includes("--only") || only.split(",").includes(part);
@@ -21,7 +28,7 @@ function report(isGood, what, found) {
 }
 
 async function allServicesAnswer(project) {
-  for (const agent of AGENTS) {
+  for (const agent of AGENT_CONTAINERS) {
     for (const [service, wanted] of [
       ["hello", /^hello from hello-[12]\n/],
       ["files", /agent-1\.yaml/],
@@ -34,11 +41,11 @@ async function allServicesAnswer(project) {
 }
 
 async function publishedOnLoopbackOnly(project) {
-  const servers = REPLICAS.flatMap((name) => [
+  const servers = REPLICA_CONTAINERS.flatMap((name) => [
     [name, 7400],
     [name, 7401],
   ]);
-  const agents = AGENTS.flatMap((name) => [
+  const agents = AGENT_CONTAINERS.flatMap((name) => [
     [name, 15001],
     [name, 15000],
   ]);
@@ -62,7 +69,7 @@ async function processesHaveNoRights(project) {
     report(rootWrite === "EROFS", `${service} cannot write its own program`, rootWrite);
     report(stateWrite === "ok", `${service} can write its state`, stateWrite);
   }
-  const found = await project.compose("exec", "-T", NATS[0], "cat", "/proc/1/status");
+  const found = await project.compose("exec", "-T", NATS_CONTAINERS[0], "cat", "/proc/1/status");
   const uid = /^Uid:\s+(\d+)/m.exec(found)?.[1];
   const capabilities = /^CapEff:\s+(\w+)/m.exec(found)?.[1];
   report(
@@ -73,19 +80,20 @@ async function processesHaveNoRights(project) {
 }
 
 async function drainsAtEveryReplica(project) {
-  const [agent] = AGENTS;
-  for (const replica of REPLICAS) {
+  const [agent] = AGENT_CONTAINERS;
+  for (const replica of REPLICA_CONTAINERS) {
     const load = await project.load(agent);
     const answer = await project
       .weir(replica, ["drain", "hello", "hello-1"])
       .catch(({ message }) => message);
     const line = answer.trim().split("\n").at(-1);
     report(/\bSAFE\b/.test(answer), `a drain asked at ${replica} ends SAFE`, line);
-    if (replica === REPLICAS[0]) {
+    if (replica === REPLICA_CONTAINERS[0]) {
       await project.compose("stop", "hello-1");
       await project.compose("start", "hello-1");
     }
-    const next = REPLICAS[(REPLICAS.indexOf(replica) + 1) % REPLICAS.length];
+    const next =
+      REPLICA_CONTAINERS[(REPLICA_CONTAINERS.indexOf(replica) + 1) % REPLICA_CONTAINERS.length];
     await project.weir(next, ["undrain", "hello", "hello-1"]);
     const after = await waitForConvergence(project);
     const { requests, failed, firstFailure } = await load.stop();
@@ -96,7 +104,7 @@ async function drainsAtEveryReplica(project) {
 
 /** Runs `weir check` at every replica after all faults. It must find no error. */
 async function checkFindsNothing(project) {
-  for (const replica of REPLICAS) {
+  for (const replica of REPLICA_CONTAINERS) {
     const answer = await project
       .weir(replica, ["check", "--wait", "60s"])
       .then((text) => ({ isWell: true, text }))
@@ -107,8 +115,8 @@ async function checkFindsNothing(project) {
 }
 
 async function programsEndCleanly(project) {
-  await project.compose("stop", ...AGENTS, ...REPLICAS);
-  for (const service of [...AGENTS, ...REPLICAS]) {
+  await project.compose("stop", ...AGENT_CONTAINERS, ...REPLICA_CONTAINERS);
+  for (const service of [...AGENT_CONTAINERS, ...REPLICA_CONTAINERS]) {
     const code = await project.exitCodeOf(service);
     report(code === 0, `${service} ends by itself on SIGTERM`, `exit code ${code}`);
   }
@@ -153,8 +161,8 @@ async function main() {
     await allServicesAnswer(project);
     await processesHaveNoRights(project);
     if (isWanted("drains")) await drainsAtEveryReplica(project);
-    if (isWanted("policies")) await runPolicies(project, report);
-    if (isWanted("faults")) figures = await runFaults(project, report);
+    if (isWanted("policies")) await testPolicyChanges(project, report);
+    if (isWanted("faults")) figures = await testFaultRecovery(project, report);
     await checkFindsNothing(project);
     await programsEndCleanly(project);
     if (isWanted("secure")) await secureProfile(project);
@@ -181,7 +189,7 @@ try {
 } catch (error) {
   // A missing engine needs no stack trace.
   process.stderr.write(
-    `compose:test: ${error instanceof NoEngine ? error.message : error.stack}\n`,
+    `compose:test: ${error instanceof NoContainerEngineError ? error.message : error.stack}\n`,
   );
   process.exitCode = 1;
 }

@@ -3,23 +3,23 @@ import { spawn, spawnSync } from "node:child_process";
 import { root } from "../../scripts/run-step.mjs";
 import {
   ENDPOINTS_SCRIPT,
+  LIST_INSTANCES_SCRIPT,
   LOAD_SCRIPT,
   NATS_PROBLEMS_SCRIPT,
   PRIVILEGES_SCRIPT,
-  RECORDS_SCRIPT,
   REQUEST_SCRIPT,
 } from "./asks.mjs";
 
 /** Includes the time to pull four images and install packages. */
 const UP_TIMEOUT_S = 300;
 
-export const SERVICES = ["hello", "files", "echo"];
-export const REPLICAS = ["server-1", "server-2", "server-3"];
-export const AGENTS = ["agent-1", "agent-2"];
-export const NATS = ["nats-1", "nats-2", "nats-3"];
+export const COMPOSE_SERVICES = ["hello", "files", "echo"];
+export const REPLICA_CONTAINERS = ["server-1", "server-2", "server-3"];
+export const AGENT_CONTAINERS = ["agent-1", "agent-2"];
+export const NATS_CONTAINERS = ["nats-1", "nats-2", "nats-3"];
 
 /** This machine has no usable container engine; the message names what is missing. */
-export class NoEngine extends Error {}
+export class NoContainerEngineError extends Error {}
 
 const ENGINES = [
   { name: "Docker", command: "docker", compose: ["docker", "compose"] },
@@ -27,7 +27,7 @@ const ENGINES = [
   { name: "Podman", command: "podman", compose: ["podman", "compose"] },
 ];
 
-/** Finds the first running engine with compose. @throws NoEngine */
+/** Finds the first running engine with compose. @throws NoContainerEngineError */
 export function composeEngine() {
   const engine = ENGINES.find(
     ({ command, compose }) =>
@@ -38,7 +38,7 @@ export function composeEngine() {
     const what = commandSucceeds([command, "info"]) ? [...compose, "version"] : [command, "info"];
     return `\`${what.join(" ")}\` fails`;
   });
-  throw new NoEngine(
+  throw new NoContainerEngineError(
     `needs a container engine with compose, and ${[...new Set(missing)].join(", ")}. Install Docker ` +
       "with its compose plugin, or Podman with podman-compose, start it, and try again.",
   );
@@ -136,7 +136,7 @@ export class ComposeProject {
 
   /** Sends GETs through `agent` until `stop` is called. Resolves after the first response. */
   async load(agent) {
-    const { child, ended } = this.#compose(this.#nodeArgs(agent, LOAD_SCRIPT, ...SERVICES));
+    const { child, ended } = this.#compose(this.#nodeArgs(agent, LOAD_SCRIPT, ...COMPOSE_SERVICES));
     await Promise.race([new Promise((resolve) => child.stdout.once("data", resolve)), ended]);
     return {
       stop: async () => {
@@ -148,7 +148,9 @@ export class ComposeProject {
 
   /** @returns `""` when every NATS server has a leader and up-to-date streams. */
   async natsProblems() {
-    return (await this.#node(REPLICAS[0], NATS_PROBLEMS_SCRIPT, ...NATS)).trim();
+    return (
+      await this.#node(REPLICA_CONTAINERS[0], NATS_PROBLEMS_SCRIPT, ...NATS_CONTAINERS)
+    ).trim();
   }
 
   async rightsOf(service) {
@@ -157,7 +159,7 @@ export class ComposeProject {
 
   /** The records of a replica, one line for each instance. */
   async recordsAt(replica) {
-    return JSON.parse(await this.#node(replica, RECORDS_SCRIPT, ...SERVICES));
+    return JSON.parse(await this.#node(replica, LIST_INSTANCES_SCRIPT, ...COMPOSE_SERVICES));
   }
 
   /** Returns the cluster membership that a replica reports. */

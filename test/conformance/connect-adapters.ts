@@ -5,7 +5,7 @@
 import type { Duplex, Readable } from "node:stream";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
-import { type FrontAgent, type Mesh, startAgentInFront } from "./suite.ts";
+import { type FrontAgent, type SuiteEnvironment, startAgentInFront } from "./suite.ts";
 
 /** Field numbers in the package `connectrpc.conformance.v1`. */
 const SERVER_REQUEST = { httpVersion: 2 };
@@ -19,7 +19,7 @@ const PREFIX_BYTES = 4;
  * @param isCrossed whether the server uses a different HTTP version than the client
  */
 export async function actAsServer(
-  mesh: Mesh,
+  mesh: SuiteEnvironment,
   runner: Duplex,
   program: string,
   isCrossed: boolean,
@@ -37,7 +37,11 @@ export async function actAsServer(
 }
 
 /** Acts as the client under test: the reference client, which reaches each of the runner's servers through an agent. */
-export async function actAsClient(mesh: Mesh, runner: Duplex, program: string): Promise<void> {
+export async function actAsClient(
+  mesh: SuiteEnvironment,
+  runner: Duplex,
+  program: string,
+): Promise<void> {
   const { stdin, stdout } = mesh.stage.spawnCommand("connect-client", [program]).child;
   stdin?.on("error", () => runner.destroy());
   stdout?.pipe(runner);
@@ -60,7 +64,7 @@ function otherVersion(version: number): number {
   return version === 1 ? 2 : 1;
 }
 
-function frontFor(mesh: Mesh, port: number, version: number): Promise<FrontAgent> {
+function frontFor(mesh: SuiteEnvironment, port: number, version: number): Promise<FrontAgent> {
   const protocol = version === 1 ? Protocol.PROTOCOL_HTTP1 : Protocol.PROTOCOL_HTTP2;
   return startAgentInFront(mesh, { name: `connect-http${version}`, port, protocol });
 }

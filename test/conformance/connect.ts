@@ -5,7 +5,12 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { actAsClient, actAsServer } from "./connect-adapters.ts";
-import { buildSuiteProgram, type Mesh, runToEnd, type SuiteResult } from "./suite.ts";
+import {
+  buildSuiteProgram,
+  runUntilExit,
+  type SuiteEnvironment,
+  type SuiteResult,
+} from "./suite.ts";
 
 const COMMANDS = "connectrpc.com/conformance/cmd";
 const PIPE = fileURLToPath(new URL("stdio-pipe.ts", import.meta.url));
@@ -25,14 +30,14 @@ const CROSSED_FEATURES = {
 };
 
 /** Runs the suite's server cases, which send unusual requests from connect-go and grpc-go clients. */
-export async function runConnectServerCases(mesh: Mesh): Promise<SuiteResult> {
+export async function runConnectServerCases(mesh: SuiteEnvironment): Promise<SuiteResult> {
   const server = await buildSuiteProgram(`${COMMANDS}/referenceserver`);
   const act = (runner: Socket) => actAsServer(mesh, runner, server, false);
   return runCases(mesh, { name: "connect-server", mode: "server", features: FEATURES, act });
 }
 
 /** Runs the server cases from HTTP/1.1 to HTTP/2 and the reverse. Case names show the client's version. */
-export async function runConnectCrossVersion(mesh: Mesh): Promise<SuiteResult> {
+export async function runConnectCrossVersion(mesh: SuiteEnvironment): Promise<SuiteResult> {
   const server = await buildSuiteProgram(`${COMMANDS}/referenceserver`);
   const act = (runner: Socket) => actAsServer(mesh, runner, server, true);
   const features = CROSSED_FEATURES;
@@ -40,7 +45,7 @@ export async function runConnectCrossVersion(mesh: Mesh): Promise<SuiteResult> {
 }
 
 /** Runs the suite's client cases (unusual responses, cancellation) against connect-go and grpc-go servers. */
-export async function runConnectClientCases(mesh: Mesh): Promise<SuiteResult> {
+export async function runConnectClientCases(mesh: SuiteEnvironment): Promise<SuiteResult> {
   const client = await buildSuiteProgram(`${COMMANDS}/referenceclient`);
   const act = (runner: Socket) => actAsClient(mesh, runner, client);
   return runCases(mesh, { name: "connect-client", mode: "client", features: FEATURES, act });
@@ -55,7 +60,7 @@ interface Cases {
   readonly act: (runner: Socket) => Promise<void>;
 }
 
-async function runCases({ stage }: Mesh, cases: Cases): Promise<SuiteResult> {
+async function runCases({ stage }: SuiteEnvironment, cases: Cases): Promise<SuiteResult> {
   const { name, mode, features, act } = cases;
   const runner = await buildSuiteProgram(`${COMMANDS}/connectconformance`);
   const configPath = join(stage.directory, `${name}.yaml`);
@@ -72,7 +77,7 @@ async function runCases({ stage }: Mesh, cases: Cases): Promise<SuiteResult> {
   // One server at a time, so that no agent starts while cases with short deadlines run.
   const flags = ["--mode", mode, "--conf", configPath, "--max-servers", "1"];
   const command = [runner, ...flags, "--", process.execPath, PIPE, String(port), mode];
-  const { exit, output } = await runToEnd(stage, `${name}-runner`, command, TIMEOUT_MS);
+  const { exit, output } = await runUntilExit(stage, `${name}-runner`, command, TIMEOUT_MS);
   listener.close();
   return readOutput(output, exit);
 }

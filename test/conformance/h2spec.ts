@@ -9,9 +9,9 @@ import type { Readable } from "node:stream";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
 import {
   buildSuiteProgram,
-  type FailedCase,
-  type Mesh,
-  runToEnd,
+  type FailedSuiteCase,
+  runUntilExit,
+  type SuiteEnvironment,
   type SuiteResult,
   startAgentInFront,
 } from "./suite.ts";
@@ -23,7 +23,7 @@ const TIMEOUT_MS = 600_000;
 const BODY = "a response of some length\n";
 
 /** Runs h2spec. A case must pass with both HTTP/1.1 and HTTP/2 instances, which the agent proxies differently. */
-export async function runH2spec(mesh: Mesh): Promise<SuiteResult> {
+export async function runH2spec(mesh: SuiteEnvironment): Promise<SuiteResult> {
   const program = await buildSuiteProgram("github.com/summerwind/h2spec/cmd/h2spec");
   const results = await Promise.all([
     runH2specAgainst(mesh, program, "http2"),
@@ -43,7 +43,7 @@ export async function runH2spec(mesh: Mesh): Promise<SuiteResult> {
 }
 
 async function runH2specAgainst(
-  mesh: Mesh,
+  mesh: SuiteEnvironment,
   program: string,
   kind: "http1" | "http2",
 ): Promise<SuiteResult> {
@@ -55,7 +55,7 @@ async function runH2specAgainst(
   const front = await startAgentInFront(mesh, { name, port, protocol });
   const reportPath = join(mesh.stage.directory, `${name}.xml`);
   const command = [program, "-h", "127.0.0.1", "-p", String(front.port), "-j", reportPath];
-  const { output } = await runToEnd(mesh.stage, name, command, TIMEOUT_MS);
+  const { output } = await runUntilExit(mesh.stage, name, command, TIMEOUT_MS);
   front.stop();
   server.close();
   const report = await readFile(reportPath, "utf8").catch((cause: unknown) => {
@@ -72,7 +72,7 @@ function respond(request: Readable, response: { end(body: string): unknown }): v
 
 /** Parses h2spec's JUnit report. A skipped case counts as failed. */
 function readReport(report: string, instance: string): SuiteResult {
-  const failures: FailedCase[] = [];
+  const failures: FailedSuiteCase[] = [];
   const numbers = new Map<string, number>();
   const cases = [
     ...report.matchAll(/<testcase package="(.*?)" classname="(.*?)".*?>(.*?)<\/testcase>/gs),

@@ -6,9 +6,9 @@ import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import {
   buildSuiteProgram,
-  type FailedCase,
-  type Mesh,
-  runToEnd,
+  type FailedSuiteCase,
+  runUntilExit,
+  type SuiteEnvironment,
   type SuiteResult,
   startAgentInFront,
 } from "./suite.ts";
@@ -40,7 +40,7 @@ const SERVICE_CONFIG = { loadBalancingConfig: [{ test_backend_metrics_load_balan
 
 const TIMEOUT_MS = 60_000;
 
-export async function runGrpcInterop(mesh: Mesh): Promise<SuiteResult> {
+export async function runGrpcInterop(mesh: SuiteEnvironment): Promise<SuiteResult> {
   const server = await buildSuiteProgram("google.golang.org/grpc/interop/server");
   const client = await buildSuiteProgram("google.golang.org/grpc/interop/client");
   const port = await freePort();
@@ -53,7 +53,7 @@ export async function runGrpcInterop(mesh: Mesh): Promise<SuiteResult> {
   });
   const protocol = Protocol.PROTOCOL_GRPC;
   const front = await startAgentInFront(mesh, { name: "interop", port, protocol });
-  const failures: FailedCase[] = [];
+  const failures: FailedSuiteCase[] = [];
   for (const name of CASES) {
     const command = [
       client,
@@ -62,7 +62,7 @@ export async function runGrpcInterop(mesh: Mesh): Promise<SuiteResult> {
       `--service_config_json=${JSON.stringify(SERVICE_CONFIG)}`,
       `--test_case=${name}`,
     ];
-    const { exit, output } = await runToEnd(mesh.stage, `interop-${name}`, command, TIMEOUT_MS);
+    const { exit, output } = await runUntilExit(mesh.stage, `interop-${name}`, command, TIMEOUT_MS);
     if (exit !== 0) failures.push({ name, message: output.trim() || `ended with ${exit}` });
   }
   front.stop();

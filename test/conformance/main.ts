@@ -1,27 +1,27 @@
 /** `npm run test:conformance [-- NAME...]`: runs third-party test suites, and prints `N passed, N failed`. */
 import { parseArgs } from "node:util";
-import type { Run } from "../e2e/harness/scale.ts";
+import type { RunOutcome } from "../e2e/harness/scale.ts";
 import { runDifferential } from "./differential/differential.ts";
 import { runGatewayConformance } from "./kubernetes/gateway-api/conformance.ts";
-import { runGatewayOperation } from "./kubernetes/gateway-api/operation.ts";
+import { runGatewayApiTest } from "./kubernetes/gateway-api/operation.ts";
 import { runKubernetesMesh } from "./kubernetes/mesh/mesh.ts";
 import { runServiceSyncTest } from "./kubernetes/services/services.ts";
-import { RELAY_SUITES, runRelayConformance } from "./relay.ts";
+import { PROXY_SUITE_NAMES, runProxyConformance } from "./relay.ts";
 
 interface ConformanceRun {
   readonly name: string;
-  readonly run: (say: (line: string) => void) => Promise<Run>;
+  readonly run: (say: (line: string) => void) => Promise<RunOutcome>;
 }
 
 const RUNS: readonly ConformanceRun[] = [
-  ...RELAY_SUITES.map((name) => ({
+  ...PROXY_SUITE_NAMES.map((name) => ({
     name,
-    run: (say: (line: string) => void) => runRelayConformance(name, say),
+    run: (say: (line: string) => void) => runProxyConformance(name, say),
   })),
   { name: "kubernetes", run: runKubernetesMesh },
   { name: "differential", run: (say) => runDifferential(undefined, say) },
   { name: "gateway-conformance", run: (say) => runGatewayConformance(undefined, say) },
-  { name: "gateway-api", run: runGatewayOperation },
+  { name: "gateway-api", run: runGatewayApiTest },
   { name: "kubernetes-services", run: runServiceSyncTest },
 ];
 

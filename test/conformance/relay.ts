@@ -1,16 +1,16 @@
 /** Third-party suites for HTTP/2, Connect and gRPC, each with an agent between its client and its server. */
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
-import { buildRunOutcome, type Run } from "../e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../e2e/harness/scale.ts";
 import { Stage } from "../e2e/harness/stage.ts";
 import { runConnectClientCases, runConnectCrossVersion, runConnectServerCases } from "./connect.ts";
 import { runH2spec } from "./h2spec.ts";
 import { runGrpcInterop } from "./interop.ts";
-import type { Mesh, SuiteResult } from "./suite.ts";
+import type { SuiteEnvironment, SuiteResult } from "./suite.ts";
 
 interface Suite {
   /** The suite's name, which is also the prefix of its result counters. */
   readonly name: string;
-  readonly parts: Readonly<Record<string, (mesh: Mesh) => Promise<SuiteResult>>>;
+  readonly parts: Readonly<Record<string, (mesh: SuiteEnvironment) => Promise<SuiteResult>>>;
   readonly maxFailed: number;
 }
 
@@ -29,16 +29,16 @@ const SUITES: readonly Suite[] = [
   { name: "interop", parts: { interop: runGrpcInterop }, maxFailed: 0 },
 ];
 
-export const RELAY_SUITES: readonly string[] = SUITES.map(({ name }) => name);
+export const PROXY_SUITE_NAMES: readonly string[] = SUITES.map(({ name }) => name);
 
 /** The maximum printed length of a failure message. The logs have the full text. */
 const MESSAGE_CHARACTERS = 600;
 
 /** Runs the suites, and passes each failure to `say`. @param only a suite or a part of one; `undefined` for all */
-export async function runRelayConformance(
+export async function runProxyConformance(
   only: string | undefined,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   const suites = select(only);
   return await Stage.run(say, async (stage) => {
     stage.note("the first run builds the suites with Go, which takes some minutes");
@@ -69,7 +69,7 @@ function select(only: string | undefined): readonly Suite[] {
 }
 
 async function runSuite(
-  mesh: Mesh,
+  mesh: SuiteEnvironment,
   { parts }: Suite,
   say: (line: string) => void,
 ): Promise<{ total: number; failed: number }> {

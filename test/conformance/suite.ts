@@ -11,19 +11,19 @@ import type { Stage } from "../e2e/harness/stage.ts";
 /** The Go module that pins the versions of the suites and their dependencies. */
 const MODULE = fileURLToPath(new URL(".", import.meta.url));
 
-export interface Mesh {
+export interface SuiteEnvironment {
   readonly stage: Stage;
   readonly plane: ControlPlane;
 }
 
-export interface FailedCase {
+export interface FailedSuiteCase {
   readonly name: string;
   readonly message: string;
 }
 
 export interface SuiteResult {
   readonly total: number;
-  readonly failures: readonly FailedCase[];
+  readonly failures: readonly FailedSuiteCase[];
 }
 
 /** Builds a `tool` listed in go.mod, unless it is up to date. @returns the binary's path */
@@ -44,7 +44,7 @@ export interface FrontAgent {
 
 /** Starts an agent that routes every path to one server, because the suites' clients cannot name a service. */
 export async function startAgentInFront(
-  { stage, plane }: Mesh,
+  { stage, plane }: SuiteEnvironment,
   server: { readonly name: string; readonly port: number; readonly protocol: Protocol },
 ): Promise<FrontAgent> {
   const service = `${server.name}-${server.port}`;
@@ -60,7 +60,7 @@ export async function startAgentInFront(
 }
 
 /** Runs a program to its end, or kills it after `timeoutMs`. Its output also goes to `NAME.log`. */
-export async function runToEnd(
+export async function runUntilExit(
   stage: Stage,
   name: string,
   command: readonly string[],

@@ -2,7 +2,11 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { EndpointLoad } from "../../src/balancing/core/endpoint-load.ts";
 import { newPolicy } from "../../src/balancing/core/new-policy.ts";
-import { POLICY_NAMES, type Policy, type PolicyName } from "../../src/balancing/core/policy.ts";
+import {
+  type BalancingPolicy,
+  POLICY_NAMES,
+  type PolicyName,
+} from "../../src/balancing/core/policy.ts";
 import { mix32 } from "../../src/shared/core/hash.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
@@ -19,14 +23,14 @@ const WEIGHTED: readonly PolicyName[] = [
   "source_hash",
 ];
 
-function policyOver(name: PolicyName, candidates: readonly EndpointLoad[]): Policy {
+function policyOver(name: PolicyName, candidates: readonly EndpointLoad[]): BalancingPolicy {
   const policy = newPolicy(name);
   policy.update(candidates);
   return policy;
 }
 
 /** Returns the ids picked for `count` requests, each from a different client and with none left in flight. */
-function pickIds(policy: Policy, count: number, random: Random): string[] {
+function pickIds(policy: BalancingPolicy, count: number, random: Random): string[] {
   return Array.from({ length: count }, (_, i) => {
     return policy.pick(i, random, mix32(i))?.endpoint.id ?? "none";
   });

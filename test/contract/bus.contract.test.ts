@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { BusRequestError } from "../../src/replication/core/bus-request-error.ts";
-import type { Bus, BusChange, BusMessage } from "../../src/shared/nats/bus.ts";
+import type { Bus, BusMessage, BusStateChange } from "../../src/shared/nats/bus.ts";
 import { ClusterSubjects } from "../../src/shared/nats/core/subjects.ts";
 import {
   BUS_FIXTURES,
@@ -65,7 +65,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
 
     test("a new bus drops messages until it has connected", async () => {
       const bus = fixture.join("a");
-      const changes: BusChange[] = [];
+      const changes: BusStateChange[] = [];
       bus.onState((change) => changes.push(change));
       expect(bus.state).toMatchObject({ isConnected: false, server: "", rttMs: undefined });
       expect(bus.publish("x.y", bytes("early"))).toBe(false);

@@ -20,7 +20,7 @@ import * as tap from "../../src/gen/weir/v1/tap.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
-import { registeredToWire } from "../../src/registry/wire/registration.ts";
+import { toRegisterResponse } from "../../src/registry/wire/registration.ts";
 import { anEndpoint, aRemoval, aSnapshot } from "../support/client/endpoint-updates.ts";
 import { buildFilledMessage, oneofChoiceCount } from "../support/control-plane/filled-messages.ts";
 import { repositoryFile } from "../support/docs/text-fences.ts";
@@ -134,7 +134,9 @@ describe("custom message encoders", () => {
 
   test("a registration response survives a round trip through protobufjs", () => {
     const record = anInstanceRecord("r1", 2 ** 40);
-    const bytes = Buffer.from(registry.RegisterResponse.encode(registeredToWire(record)).finish());
+    const bytes = Buffer.from(
+      registry.RegisterResponse.encode(toRegisterResponse(record)).finish(),
+    );
     const again = throughOthers("weir.v1.RegisterResponse", bytes);
     const { RegisterResponse } = registry;
     expect(RegisterResponse.decode(again)).toEqual(RegisterResponse.decode(bytes));

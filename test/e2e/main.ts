@@ -3,29 +3,29 @@
 import { parseArgs } from "node:util";
 import { runDifferential } from "../conformance/differential/differential.ts";
 import { runGatewayConformance } from "../conformance/kubernetes/gateway-api/conformance.ts";
-import { runGatewayOperation } from "../conformance/kubernetes/gateway-api/operation.ts";
+import { runGatewayApiTest } from "../conformance/kubernetes/gateway-api/operation.ts";
 import { runKubernetesMesh } from "../conformance/kubernetes/mesh/mesh.ts";
-import { runRelayConformance } from "../conformance/relay.ts";
+import { runProxyConformance } from "../conformance/relay.ts";
 import { runAlarmsTest } from "./alarms/alarms.ts";
 import { runApplicationTest } from "./application/application.ts";
-import { runSessionCookies } from "./balancing/session-cookies.ts";
-import { runSmallFleet } from "./balancing/small-fleet.ts";
-import { runClientContracts } from "./clients/clients.ts";
-import { runNatsOutage } from "./cluster/nats-outage.ts";
+import { runSessionCookieTest } from "./balancing/session-cookies.ts";
+import { runSmallFleetTest } from "./balancing/small-fleet.ts";
+import { runClientContractTest } from "./clients/clients.ts";
+import { runNatsOutageTest } from "./cluster/nats-outage.ts";
 import { runPartitionTest } from "./cluster/partition.ts";
 import { runRebalanceTest } from "./cluster/rebalance.ts";
-import { runReplicaFaults } from "./cluster/replicas.ts";
+import { runReplicaFaultTest } from "./cluster/replicas.ts";
 import { runDashboardTest } from "./dashboard/dashboard.ts";
 import { runDeployTest } from "./deploy/deploy.ts";
 import { runDrainTest } from "./deploy/drain.ts";
 import { runControlPlaneOutage } from "./deploy/headless.ts";
 import { runKillTest } from "./deploy/kill.ts";
-import { runGrpcurlDocs } from "./docs/grpcurl.ts";
+import { runGrpcurlDocsTest } from "./docs/grpcurl.ts";
 import { runEdgeTest } from "./edge/edge.ts";
 import { runFailoverTest } from "./failover/failover.ts";
 import { runGrpcTest } from "./grpc/grpc.ts";
 import { runHaproxyTest } from "./haproxy/haproxy.ts";
-import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.ts";
+import { FULL_SCALE, type RunOutcome, type RunScale, SMALL_SCALE } from "./harness/scale.ts";
 import { runIdentityClients } from "./identity/identity-clients.ts";
 import { runRotateScenario } from "./identity/rotate.ts";
 import { runLibraryScenario } from "./library/library.ts";
@@ -47,57 +47,58 @@ import { runTransparencyChecks } from "./transparent/transparent.ts";
 import { runUpgradeScenarios } from "./upgrade/upgrade.ts";
 import { runWeightsScenario } from "./weights/weights.ts";
 import { runXdsScenario } from "./xds/xds.ts";
-import { xdsDeploy } from "./xds/xds-deploy.ts";
+import { runXdsDeployScenario } from "./xds/xds-deploy.ts";
 
-const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) => Promise<Run>>> =
-  {
-    deploy: runDeployTest,
-    kill: runKillTest,
-    headless: runControlPlaneOutage,
-    library: runLibraryScenario,
-    grpc: runGrpcTest,
-    grpcurl: (_, say) => runGrpcurlDocs(say),
-    leave: runSigtermDeploy,
-    programs: runProgramSignalChecks,
-    reload: runReloadScenario,
-    drain: runDrainTest,
-    sessions: runSessionCookies,
-    replicas: runReplicaFaults,
-    rebalance: runRebalanceTest,
-    "nats-outage": runNatsOutage,
-    partition: runPartitionTest,
-    nemesis: runNemesis,
-    "three-machines": (_, say) => runThreeMachines(say),
-    systemd: (_, say) => runSystemdScenario(say),
-    tutorial: (_, say) => runTutorial(say),
-    tcp: runTcpScenario,
-    transparent: runTransparencyChecks,
-    xds: runXdsScenario,
-    "xds-deploy": xdsDeploy,
-    "identity-clients": runIdentityClients,
-    "rate-limit": runRateLimitScenario,
-    application: (_, say) => runApplicationTest(say),
-    outcomes: runOutcomesScenario,
-    haproxy: runHaproxyTest,
-    dashboard: runDashboardTest,
-    alarms: runAlarmsTest,
-    "small-fleet": runSmallFleet,
-    failover: runFailoverTest,
-    clients: runClientContracts,
-    upgrade: runUpgradeScenarios,
-    weights: runWeightsScenario,
-    canary: runCanaryScenario,
-    rollout: runRolloutScenario,
-    soak: runSoakScenario,
-    rotate: runRotateScenario,
-    "registry-failover": runRegistryFailover,
-    kubernetes: (_, say) => runKubernetesMesh(say),
-    differential: ({ only }, say) => runDifferential(only, say),
-    conformance: ({ only }, say) => runRelayConformance(only, say),
-    "gateway-conformance": ({ only }, say) => runGatewayConformance(only, say),
-    "gateway-api": (_, say) => runGatewayOperation(say),
-    edge: ({ only }, say) => runEdgeTest(only, say),
-  };
+const RUNS: Readonly<
+  Record<string, (scale: RunScale, say: (line: string) => void) => Promise<RunOutcome>>
+> = {
+  deploy: runDeployTest,
+  kill: runKillTest,
+  headless: runControlPlaneOutage,
+  library: runLibraryScenario,
+  grpc: runGrpcTest,
+  grpcurl: (_, say) => runGrpcurlDocsTest(say),
+  leave: runSigtermDeploy,
+  programs: runProgramSignalChecks,
+  reload: runReloadScenario,
+  drain: runDrainTest,
+  sessions: runSessionCookieTest,
+  replicas: runReplicaFaultTest,
+  rebalance: runRebalanceTest,
+  "nats-outage": runNatsOutageTest,
+  partition: runPartitionTest,
+  nemesis: runNemesis,
+  "three-machines": (_, say) => runThreeMachines(say),
+  systemd: (_, say) => runSystemdScenario(say),
+  tutorial: (_, say) => runTutorial(say),
+  tcp: runTcpScenario,
+  transparent: runTransparencyChecks,
+  xds: runXdsScenario,
+  "xds-deploy": runXdsDeployScenario,
+  "identity-clients": runIdentityClients,
+  "rate-limit": runRateLimitScenario,
+  application: (_, say) => runApplicationTest(say),
+  outcomes: runOutcomesScenario,
+  haproxy: runHaproxyTest,
+  dashboard: runDashboardTest,
+  alarms: runAlarmsTest,
+  "small-fleet": runSmallFleetTest,
+  failover: runFailoverTest,
+  clients: runClientContractTest,
+  upgrade: runUpgradeScenarios,
+  weights: runWeightsScenario,
+  canary: runCanaryScenario,
+  rollout: runRolloutScenario,
+  soak: runSoakScenario,
+  rotate: runRotateScenario,
+  "registry-failover": runRegistryFailover,
+  kubernetes: (_, say) => runKubernetesMesh(say),
+  differential: ({ only }, say) => runDifferential(only, say),
+  conformance: ({ only }, say) => runProxyConformance(only, say),
+  "gateway-conformance": ({ only }, say) => runGatewayConformance(only, say),
+  "gateway-api": (_, say) => runGatewayApiTest(say),
+  edge: ({ only }, say) => runEdgeTest(only, say),
+};
 
 const USAGE = `usage: npm run e2e -- ${Object.keys(RUNS).join("|")} [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`;
 

@@ -1,16 +1,16 @@
 import type { Random } from "../../src/shared/core/random.ts";
 import {
-  INTERIM_WITHOUT_BODY,
+  findExplainingRule,
+  INTERIM_BODY_RULE,
   REFUSED_BY_NODE,
   REFUSED_BY_WEIR,
   RESPONSES_REFUSED_BY_NODE,
-  ruleExplaining,
 } from "./listed-differences.ts";
 import { mutatedRequests, mutatedResponse } from "./mutations.ts";
 import { readWithNode } from "./node-reading.ts";
 import { forwardedRequestBytes, relayResponseBytes } from "./passed-on.ts";
-import { formatMessage, type HttpParseResult, type ParsedHttpMessage } from "./reading.ts";
-import { CONNECTION_CLOSED, readWithWeir } from "./weir-reading.ts";
+import { formatParsedMessage, type HttpParseResult, type ParsedHttpMessage } from "./reading.ts";
+import { CLOSED_FAULT, readWithWeir } from "./weir-reading.ts";
 
 export interface FuzzReport {
   cases: number;
@@ -31,7 +31,7 @@ const FRAMING: ReadonlySet<string> = new Set(["content-length", "transfer-encodi
 /** The fraction of cases that are responses. */
 const RESPONSE_SHARE = 0.25;
 
-export function newReport(): FuzzReport {
+export function emptyFuzzReport(): FuzzReport {
   return { cases: 0, crashes: 0, differences: 0, byRule: new Map(), examples: [] };
 }
 
@@ -69,7 +69,11 @@ function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): voi
   for (let i = 0; i < count; i++) {
     const ours = weir.messages[i];
     const theirs = node.messages[i];
-    if (ours !== undefined && theirs !== undefined && formatMessage(ours) === formatMessage(theirs))
+    if (
+      ours !== undefined &&
+      theirs !== undefined &&
+      formatParsedMessage(ours) === formatParsedMessage(theirs)
+    )
       continue;
     const isExplained =
       stopsEarly(weir, node, i) ||
@@ -82,7 +86,7 @@ function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): voi
 
 /** The agent stops parsing after a connection's last request; Node's parser stops after an upgrade request. */
 function stopsEarly(weir: HttpParseResult, node: HttpParseResult, at: number): boolean {
-  if (weir.fault === CONNECTION_CLOSED && at === weir.messages.length) return true;
+  if (weir.fault === CLOSED_FAULT && at === weir.messages.length) return true;
   const last = node.messages.at(-1);
   return at === node.messages.length && last?.fields.some(([name]) => name === "upgrade") === true;
 }
@@ -101,7 +105,7 @@ function compareResponse(report: FuzzReport, bytes: Buffer, random: Random, diff
   const fault = client.fault || direct.fault;
   if (isListed(report, RESPONSES_REFUSED_BY_NODE, fault)) return;
   if (client.fault === "" && direct.messages.some(isInterimWithLength)) {
-    countRule(report, INTERIM_WITHOUT_BODY);
+    countRule(report, INTERIM_BODY_RULE);
     return;
   }
   differ(`another response than the endpoint's: ${describe(client)}, said ${describe(direct)}`);
@@ -124,10 +128,10 @@ function isSame(
 
 function isListed(
   report: FuzzReport,
-  listed: Parameters<typeof ruleExplaining>[0],
+  listed: Parameters<typeof findExplainingRule>[0],
   fault: string,
 ): boolean {
-  const rule = ruleExplaining(listed, fault);
+  const rule = findExplainingRule(listed, fault);
   if (rule !== undefined) countRule(report, rule);
   return rule !== undefined;
 }
@@ -137,7 +141,7 @@ function countRule({ byRule }: FuzzReport, rule: string): void {
 }
 
 function describe({ messages, fault }: HttpParseResult): string {
-  return JSON.stringify({ messages: messages.map(formatMessage), fault });
+  return JSON.stringify({ messages: messages.map(formatParsedMessage), fault });
 }
 
 function keepExample(report: FuzzReport, what: string, bytes: Buffer): void {

@@ -1,6 +1,6 @@
 /** The agent that `http2.ts` sends mutated frames to. It runs in its own process, so the fuzzer cannot delay it. */
 import type { Protocol } from "../../src/shared/core/instance.ts";
-import { endpointAt, startProxy } from "../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy } from "../support/proxy/proxy.ts";
 
 /** The agent program's configuration, passed as JSON in its only argument. */
 export interface AgentArguments {
@@ -35,7 +35,7 @@ process.on("unhandledRejection", note);
 
 const { good, bad }: AgentArguments = JSON.parse(process.argv[2] ?? "{}");
 const toEndpoints = (ports: readonly EndpointPort[]) =>
-  ports.map(({ port, protocol }, index) => endpointAt(`e${index}`, port, undefined, protocol));
+  ports.map(({ port, protocol }, index) => endpointAtPort(`e${index}`, port, undefined, protocol));
 const proxies = [
   await startProxy(toEndpoints(good), { settings: SETTINGS }),
   await startProxy(toEndpoints(bad), { settings: SETTINGS }),

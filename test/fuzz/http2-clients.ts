@@ -1,9 +1,9 @@
 import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { PREFACE } from "../../src/proxy/http2/frames.ts";
+import { CLIENT_PREFACE } from "../../src/proxy/http2/frames.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import {
-  type Frame,
+  type Http2Frame,
   type RequestToRecord,
   recordRequestFrames,
 } from "../support/proxy/http2-frames.ts";
@@ -35,8 +35,8 @@ const REQUESTS: readonly RequestToRecord[] = [
 ];
 
 /** Records the frames of each sample request on a new connection, so that each can be replayed independently. */
-export async function recordedRequests(): Promise<Frame[][]> {
-  const all: Frame[][] = [];
+export async function recordSampleRequests(): Promise<Http2Frame[][]> {
+  const all: Http2Frame[][] = [];
   for (const request of REQUESTS) all.push(await recordRequestFrames([request]));
   return all;
 }
@@ -54,12 +54,12 @@ const NON_READING_SHARE = 0.1;
 export class FuzzClient {
   cases = 0;
   readonly #port: number;
-  readonly #recorded: readonly Frame[][];
+  readonly #recorded: readonly Http2Frame[][];
   readonly #random: Random;
   #socket: Socket | undefined;
   #nextId = 1;
 
-  constructor(port: number, recorded: readonly Frame[][], random: Random) {
+  constructor(port: number, recorded: readonly Http2Frame[][], random: Random) {
     this.#port = port;
     this.#recorded = recorded;
     this.#random = random;
@@ -92,7 +92,7 @@ export class FuzzClient {
     this.#socket?.destroy();
     const socket = connect(this.#port, "127.0.0.1");
     socket.on("error", () => {});
-    socket.write(PREFACE);
+    socket.write(CLIENT_PREFACE);
     if (this.#random() >= NON_READING_SHARE) socket.resume();
     this.#socket = socket;
     this.#nextId = 1;

@@ -1,21 +1,25 @@
 import { Agent, request as http1Request } from "node:http";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { HEADERS, PREFACE } from "../../src/proxy/http2/frames.ts";
+import { CLIENT_PREFACE, HEADERS } from "../../src/proxy/http2/frames.ts";
 import type { Random } from "../../src/shared/core/random.ts";
-import { type Frame, parseFrames, recordResponseFrames } from "../support/proxy/http2-frames.ts";
+import {
+  type Http2Frame,
+  parseFrames,
+  recordResponseFrames,
+} from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 
 /** An endpoint that responds with mutated HTTP/2 frames. */
-export interface BadEndpoint {
+export interface RunningBadEndpoint {
   readonly port: number;
   /** The number of responses sent. */
   readonly answers: number;
   readonly close: () => void;
 }
 
-export async function badEndpoint(random: Random): Promise<BadEndpoint> {
-  const answers: Frame[][] = [
+export async function startBadEndpoint(random: Random): Promise<RunningBadEndpoint> {
+  const answers: Http2Frame[][] = [
     await recordResponseFrames({ ":status": 200, "content-length": 5 }, "hello"),
     await recordResponseFrames({ ":status": 200 }, "x".repeat(40_000), { "x-sum": "1" }),
     await recordResponseFrames({ ":status": 200, "content-type": "application/grpc" }, "", {
@@ -32,7 +36,7 @@ export async function badEndpoint(random: Random): Promise<BadEndpoint> {
     socket.on("close", () => sockets.delete(socket));
     socket.on("data", (bytes: Buffer) => {
       // A frame split across two reads is missed. Its request gets no response, which is also a useful test case.
-      const frames = parseFrames(isBegun ? bytes : bytes.subarray(PREFACE.length));
+      const frames = parseFrames(isBegun ? bytes : bytes.subarray(CLIENT_PREFACE.length));
       isBegun = true;
       for (const { type, id } of frames) {
         if (type !== HEADERS || socket.destroyed) continue;

@@ -14,7 +14,7 @@ import {
   WINDOW_UPDATE,
 } from "../../src/proxy/http2/frames.ts";
 import type { Random } from "../../src/shared/core/random.ts";
-import { encodeFrame, type Frame } from "../support/proxy/http2-frames.ts";
+import { encodeFrame, type Http2Frame } from "../support/proxy/http2-frames.ts";
 
 const NUMBERS = [0, 1, 127, 128, 16_384, 65_535, 65_536, MAX_WINDOW, 2 ** 32 - 1];
 
@@ -36,7 +36,7 @@ const BLOCK_PIECES = [
 const MOST_REPEATED = 200;
 
 /** Serializes the frames of a valid exchange with up to four mutations. @param id the stream id to use */
-export function mutatedFrames(valid: readonly Frame[], id: number, random: Random): Buffer {
+export function mutatedFrames(valid: readonly Http2Frame[], id: number, random: Random): Buffer {
   let frames = valid.map((frame) => (frame.id === 0 ? frame : { ...frame, id }));
   const changes = Math.floor(random() * 5);
   for (let i = 0; i < changes; i++) frames = changed(frames, id, random);
@@ -46,7 +46,7 @@ export function mutatedFrames(valid: readonly Frame[], id: number, random: Rando
   return bytes;
 }
 
-function changed(frames: readonly Frame[], id: number, random: Random): Frame[] {
+function changed(frames: readonly Http2Frame[], id: number, random: Random): Http2Frame[] {
   const at = below(frames.length, random);
   const frame = frames[at];
   if (frame === undefined) return [control(id, random)];
@@ -101,7 +101,7 @@ function changedPayload(payload: Buffer, random: Random): Buffer {
 }
 
 /** Splits a HEADERS or DATA frame into two frames. */
-function split(frame: Frame, random: Random): Frame[] {
+function split(frame: Http2Frame, random: Random): Http2Frame[] {
   const at = below(frame.payload.length + 1, random);
   const isBlock = frame.type === HEADERS;
   const first = { ...frame, payload: frame.payload.subarray(0, at) };
@@ -112,12 +112,12 @@ function split(frame: Frame, random: Random): Frame[] {
   ];
 }
 
-function flood(id: number, random: Random): Frame[] {
+function flood(id: number, random: Random): Http2Frame[] {
   const frame = control(id, random);
   return Array.from({ length: below(MOST_REPEATED, random) }, () => frame);
 }
 
-function control(id: number, random: Random): Frame {
+function control(id: number, random: Random): Http2Frame {
   const payload = Buffer.alloc(8);
   payload.writeUInt32BE(pick(NUMBERS, random) ?? 0);
   const number = payload.subarray(0, 4);

@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { startServer } from "../support/proxy/proxy.ts";
 
 /** The state that the watcher program sends to its parent: its ports and its client's results. */
-export interface WatcherState {
+export interface GoodClientState {
   readonly http1Port: number;
   readonly http2Port: number;
   /** The number of open streams at the HTTP/2 endpoint. */
@@ -19,7 +19,7 @@ export interface WatcherState {
 }
 
 /** A command for the watcher program: start requests to a port, reset the highest latency, report state, or stop. */
-export type WatcherCommand = { readonly askAt: number } | "forget" | "tell" | "stop";
+export type GoodClientCommand = { readonly askAt: number } | "forget" | "tell" | "stop";
 
 const PAUSE_MS = 2;
 const LARGE = Buffer.alloc(200_000, "x");
@@ -79,7 +79,7 @@ function answer(stream: ReturnType<ReturnType<typeof connect>["request"]>, path:
 }
 
 function sendState(): void {
-  const state: WatcherState = {
+  const state: GoodClientState = {
     http1Port: http1.port,
     http2Port: (http2.address() as AddressInfo | null)?.port ?? 0,
     openStreams,
@@ -90,7 +90,7 @@ function sendState(): void {
   process.send?.(state);
 }
 
-process.on("message", (order: WatcherCommand) => {
+process.on("message", (order: GoodClientCommand) => {
   if (order === "stop") isStopped = true;
   else if (order === "forget") slowMsMax = 0;
   else if (order !== "tell") void ask(order.askAt);

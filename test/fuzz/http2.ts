@@ -4,11 +4,11 @@ import { fileURLToPath } from "node:url";
 import type { Random } from "../../src/shared/core/random.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import type { AgentArguments, AgentState } from "./http2-agent-program.ts";
-import { FuzzClient, recordedRequests } from "./http2-clients.ts";
-import { badEndpoint, startRequestsToBadEndpoints } from "./http2-endpoints.ts";
-import type { WatcherCommand, WatcherState } from "./http2-watcher-program.ts";
+import { FuzzClient, recordSampleRequests } from "./http2-clients.ts";
+import { startBadEndpoint, startRequestsToBadEndpoints } from "./http2-endpoints.ts";
+import type { GoodClientCommand, GoodClientState } from "./http2-watcher-program.ts";
 
-export interface Http2Report {
+export interface Http2FuzzReport {
   cases: number;
   /** Counts agent exceptions, failed requests of the well-behaved client, and resources leaked at the end. */
   crashes: number;
@@ -27,9 +27,9 @@ const WARM_UP_CASES = 20_000;
 export async function fuzzHttp2(
   random: Random,
   isOver: (cases: number) => boolean,
-): Promise<Http2Report> {
-  const bad = await badEndpoint(random);
-  const watcher = await start<WatcherState>("./http2-watcher-program.ts", {});
+): Promise<Http2FuzzReport> {
+  const bad = await startBadEndpoint(random);
+  const watcher = await start<GoodClientState>("./http2-watcher-program.ts", {});
   const { http1Port, http2Port } = watcher.first;
   const agent = await start<AgentState>("./http2-agent-program.ts", {
     good: [
@@ -39,21 +39,21 @@ export async function fuzzHttp2(
     bad: [{ port: bad.port, protocol: "http2" }],
   } satisfies AgentArguments);
   const { goodPort, badPort } = agent.first;
-  await ask<WatcherState>(watcher.child, { askAt: goodPort });
-  const recorded = await recordedRequests();
+  await ask<GoodClientState>(watcher.child, { askAt: goodPort });
+  const recorded = await recordSampleRequests();
   const clients = Array.from({ length: CLIENTS }, () => new FuzzClient(goodPort, recorded, random));
   const asking = startRequestsToBadEndpoints(badPort);
   const cases = () => clients.reduce((sum, client) => sum + client.cases, bad.answers);
   const round = () => Promise.all(clients.map((client) => client.round()));
   while (cases() < WARM_UP_CASES) await round();
-  await ask<WatcherState>(watcher.child, "forget");
+  await ask<GoodClientState>(watcher.child, "forget");
   while (!isOver(cases())) await round();
   for (const client of clients) client.close();
   asking.stop();
-  await ask<WatcherState>(watcher.child, "stop");
+  await ask<GoodClientState>(watcher.child, "stop");
   const left = await findLeaks(agent.child, watcher.child, bad.close);
   const { crashes } = await ask<AgentState>(agent.child, "tell");
-  const seen = await ask<WatcherState>(watcher.child, "tell");
+  const seen = await ask<GoodClientState>(watcher.child, "tell");
   agent.child.kill();
   watcher.child.kill();
   const examples = [...crashes, ...seen.failures, ...left];
@@ -69,7 +69,7 @@ async function findLeaks(
   let left = "";
   const isClean = async () => {
     const { inFlight } = await ask<AgentState>(agent, "tell");
-    const { openStreams } = await ask<WatcherState>(watcher, "tell");
+    const { openStreams } = await ask<GoodClientState>(watcher, "tell");
     left = `${inFlight} requests in flight, ${openStreams} streams at the endpoint`;
     return inFlight === 0 && openStreams === 0;
   };
@@ -101,7 +101,7 @@ async function start<State>(program: string, options: object): Promise<Started<S
   return { child, first };
 }
 
-async function ask<State>(child: ChildProcess, order: WatcherCommand): Promise<State> {
+async function ask<State>(child: ChildProcess, order: GoodClientCommand): Promise<State> {
   const answer = once(child, "message");
   child.send(order);
   const [state] = await answer;

@@ -77,7 +77,7 @@ export function pick<One>(random: Random, list: readonly One[]): One {
   return list[Math.floor(random() * list.length)] as One;
 }
 
-export function oddText(random: Random): string {
+export function randomEdgeCaseText(random: Random): string {
   return pick(random, ODD_TEXTS);
 }
 
@@ -86,11 +86,11 @@ export function mutatedJson(random: Random, message: unknown): string {
   const rate = pick(random, [0.02, 0.05, 0.15]);
   const write = (value: unknown): string => {
     if (random() < rate)
-      return random() < 0.5 ? pick(random, ODD_VALUES) : JSON.stringify(oddText(random));
+      return random() < 0.5 ? pick(random, ODD_VALUES) : JSON.stringify(randomEdgeCaseText(random));
     if (Array.isArray(value)) return `[${value.map(write).join(",")}]`;
     if (typeof value !== "object" || value === null) return JSON.stringify(value);
     const pairs = Object.entries(value).filter(() => random() >= rate);
-    if (random() < 2 * rate) pairs.push([oddText(random), oddText(random)]);
+    if (random() < 2 * rate) pairs.push([randomEdgeCaseText(random), randomEdgeCaseText(random)]);
     return `{${pairs.map(([key, one]) => `${JSON.stringify(key)}:${write(one)}`).join(",")}}`;
   };
   const text = write(message);

@@ -41,10 +41,10 @@ export const RESPONSES_REFUSED_BY_NODE: readonly ListedDifference[] = [
 ];
 
 /** The rule for a 1xx response with a length, whose following bytes Node parses as a body. Source: RFC 9112, 6.3. */
-export const INTERIM_WITHOUT_BODY = "an interim response has no body, whatever length it names";
+export const INTERIM_BODY_RULE = "an interim response has no body, whatever length it names";
 
 /** @returns the rule that explains a parser error, or `undefined`. */
-export function ruleExplaining(
+export function findExplainingRule(
   listed: readonly ListedDifference[],
   fault: string,
 ): string | undefined {

@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import type { Random } from "../../src/shared/core/random.ts";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
-import { fuzzHttp, newReport } from "./http.ts";
+import { emptyFuzzReport, fuzzHttp } from "./http.ts";
 import { fuzzHttp2 } from "./http2.ts";
 
 const USAGE = "usage: npm run fuzz -- http|http2|registries [--seconds N] [--seed N] [--json]";
@@ -19,7 +19,7 @@ interface Findings {
 }
 
 async function readHttp(random: Random, endAtMs: number): Promise<Findings> {
-  const report = newReport();
+  const report = emptyFuzzReport();
   while (performance.now() < endAtMs) fuzzHttp(report, random, CASES_AT_ONCE);
   const { cases, crashes, differences, byRule, examples } = report;
   const details = [...byRule].map(([rule, count]) => `${String(count).padStart(9)}  ${rule}`);

@@ -20,7 +20,7 @@ export interface HttpParseResult {
 }
 
 /** Formats a message as text for comparison and display. */
-export function formatMessage({
+export function formatParsedMessage({
   method,
   target,
   status,

@@ -8,7 +8,7 @@ const CHECK = {
   Status: "passing",
 };
 
-export const CONSUL_SERVICE = {
+export const SAMPLE_CONSUL_SERVICE = {
   ID: "a",
   Name: "orders",
   Address: "127.0.0.1",
@@ -27,17 +27,17 @@ export const CONSUL_SERVICE = {
   ],
 };
 
-export const CONSUL_CHECK = { ...CHECK, ID: "c", Name: "c", ServiceID: "a" };
+export const SAMPLE_CONSUL_CHECK = { ...CHECK, ID: "c", Name: "c", ServiceID: "a" };
 
-export const CONSUL_HEALTH = [
+export const SAMPLE_CONSUL_HEALTH = [
   {
     Node: { Node: "n", Address: "127.0.0.1" },
-    Service: { ...CONSUL_SERVICE, Service: "orders" },
+    Service: { ...SAMPLE_CONSUL_SERVICE, Service: "orders" },
     Checks: [{ Status: "passing", Type: "ttl" }],
   },
 ];
 
-export const EUREKA_INSTANCE = {
+export const SAMPLE_EUREKA_INSTANCE = {
   instanceId: "a",
   app: "ORDERS",
   hostName: "localhost",
@@ -54,8 +54,8 @@ export const EUREKA_INSTANCE = {
   metadata: { zone: "a", "management.port": "81" },
 };
 
-export const EUREKA_LIST = {
-  applications: { application: [{ name: "ORDERS", instance: [EUREKA_INSTANCE] }] },
+export const SAMPLE_EUREKA_LIST = {
+  applications: { application: [{ name: "ORDERS", instance: [SAMPLE_EUREKA_INSTANCE] }] },
 };
 
 const NAME = { namespace: "public", groupName: "DEFAULT_GROUP", serviceName: "orders" };
@@ -69,7 +69,7 @@ const INSTANCE = {
   metadata: { team: "shop" },
 };
 
-export const NACOS_REQUESTS = Object.entries({
+export const SAMPLE_NACOS_REQUESTS = Object.entries({
   InstanceRequest: { ...NAME, type: "registerInstance", instance: INSTANCE },
   BatchInstanceRequest: { ...NAME, instances: [INSTANCE, { ...INSTANCE, port: 81 }] },
   SubscribeServiceRequest: { ...NAME, subscribe: true, clusters: "a" },
@@ -78,10 +78,10 @@ export const NACOS_REQUESTS = Object.entries({
 });
 
 /** Sample entries, keyed by format name. */
-export const STORED_ENTRIES = {
+export const SAMPLE_STORE_ENTRIES = {
   "grpc-go": { Op: 0, Addr: "127.0.0.1:80", Metadata: { team: "shop" } },
   curator: { name: "orders", id: "a", address: "127.0.0.1", port: 80, payload: { team: "shop" } },
   serverset: { serviceEndpoint: { host: "127.0.0.1", port: 80 }, status: "ALIVE" },
-  consul: { ...CONSUL_SERVICE, Checks: ["ttl"] },
-  eureka: EUREKA_INSTANCE,
+  consul: { ...SAMPLE_CONSUL_SERVICE, Checks: ["ttl"] },
+  eureka: SAMPLE_EUREKA_INSTANCE,
 };

@@ -1,7 +1,7 @@
 /** Sends mutated requests to a control plane's Consul, Eureka and Nacos APIs, and reads back the accepted data. */
 import { openConsulListener } from "../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import { eurekaApi } from "../../src/apps/control-plane/compat/eureka/eureka-api.ts";
-import type { RegistryApi } from "../../src/apps/control-plane/compat/http/registry-http.ts";
+import type { RegistryHttpHandler } from "../../src/apps/control-plane/compat/http/registry-http.ts";
 import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-server.ts";
 import { nacosApi } from "../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { linearRegExp } from "../../src/routing/schema/linear-regexp.ts";
@@ -9,18 +9,18 @@ import { MeshError } from "../../src/shared/core/mesh-error.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import { aControlPlane, quietLog } from "../support/control-plane/control-plane.ts";
 import { FakeClock } from "../support/determinism/fake-clock.ts";
-import { mutatedJson, oddText, pick } from "./json-mutations.ts";
+import { mutatedJson, pick, randomEdgeCaseText } from "./json-mutations.ts";
 import {
-  CONSUL_CHECK,
-  CONSUL_SERVICE,
-  EUREKA_INSTANCE,
-  NACOS_REQUESTS,
+  SAMPLE_CONSUL_CHECK,
+  SAMPLE_CONSUL_SERVICE,
+  SAMPLE_EUREKA_INSTANCE,
+  SAMPLE_NACOS_REQUESTS,
 } from "./registry-messages.ts";
 
 const CONSUL_WRITES: readonly (readonly [string, unknown])[] = [
-  ["PUT v1/agent/service/register?replace-existing-checks=true", CONSUL_SERVICE],
-  ["PUT v1/agent/service/register", CONSUL_SERVICE],
-  ["PUT v1/agent/check/register", CONSUL_CHECK],
+  ["PUT v1/agent/service/register?replace-existing-checks=true", SAMPLE_CONSUL_SERVICE],
+  ["PUT v1/agent/service/register", SAMPLE_CONSUL_SERVICE],
+  ["PUT v1/agent/check/register", SAMPLE_CONSUL_CHECK],
   ["PUT v1/agent/check/update/service:a:4", { Status: "warning", Output: "slow" }],
   ["PUT v1/agent/check/fail/c?note=down", {}],
   ["PUT v1/agent/service/maintenance/a?enable=true&reason=repair", {}],
@@ -74,9 +74,10 @@ export function registryApiFuzzCases(random: Random, note: (input: string) => vo
     if (!(error instanceof MeshError)) pushFailure = error;
   };
   nacos.connect(caller, { send: async (message) => void JSON.stringify(message), fail });
-  const odd = (text: string): string => (random() < 0.03 ? oddText(random).toWellFormed() : text);
+  const odd = (text: string): string =>
+    random() < 0.03 ? randomEdgeCaseText(random).toWellFormed() : text;
 
-  const send = async (api: RegistryApi, line: string, body = ""): Promise<void> => {
+  const send = async (api: RegistryHttpHandler, line: string, body = ""): Promise<void> => {
     const [method = "", target = "", search = ""] = line.split(/[ ?]/);
     const path = target.split("/").map(odd);
     const query = new URLSearchParams(
@@ -115,12 +116,12 @@ export function registryApiFuzzCases(random: Random, note: (input: string) => vo
       await send(
         eureka,
         pick(random, EUREKA_WRITES),
-        mutatedJson(random, { instance: EUREKA_INSTANCE }),
+        mutatedJson(random, { instance: SAMPLE_EUREKA_INSTANCE }),
       );
       await readBack();
     },
     async nacos() {
-      const [type, body] = pick(random, NACOS_REQUESTS);
+      const [type, body] = pick(random, SAMPLE_NACOS_REQUESTS);
       const value = Buffer.from(mutatedJson(random, body));
       note(`${type} ${value}`);
       const payload = { metadata: { type: odd(type) }, body: { typeUrl: "", value } };

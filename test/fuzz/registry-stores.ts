@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { ENTRY_FORMATS, type EntryFormatName } from "../../src/apps/mirror/core/entry-formats.ts";
-import type { EntryStore } from "../../src/apps/mirror/entry-store.ts";
+import type { ExternalRegistry } from "../../src/apps/mirror/entry-store.ts";
 import { consulStore } from "../../src/apps/mirror/io/registries/consul-store.ts";
 import { eurekaStore } from "../../src/apps/mirror/io/registries/eureka-store.ts";
 import { encodeInt, encodeString } from "../../src/apps/mirror/io/zookeeper/jute.ts";
@@ -11,7 +11,11 @@ import { zookeeperStore } from "../../src/apps/mirror/io/zookeeper/zookeeper-sto
 import type { Random } from "../../src/shared/core/random.ts";
 import { FakeClock } from "../support/determinism/fake-clock.ts";
 import { mutatedBytes, mutatedJson, pick } from "./json-mutations.ts";
-import { CONSUL_HEALTH, EUREKA_LIST, STORED_ENTRIES } from "./registry-messages.ts";
+import {
+  SAMPLE_CONSUL_HEALTH,
+  SAMPLE_EUREKA_LIST,
+  SAMPLE_STORE_ENTRIES,
+} from "./registry-messages.ts";
 
 /** Matches the JavaScript engine errors that indicate a bug. A session must not end with such an error. */
 const INTERNAL =
@@ -29,18 +33,22 @@ export async function registryStoreFuzzCases(random: Random, note: (input: strin
     headers: () => ({}),
   };
   const servers = [await listening(zookeeper)];
-  const listed = (store: EntryStore, format: EntryFormatName, message: unknown): Promise<void> => {
+  const listed = (
+    store: ExternalRegistry,
+    format: EntryFormatName,
+    message: unknown,
+  ): Promise<void> => {
     body = mutatedJson(random, message);
     note(`${format} ${body}`);
     return firstList(store, format);
   };
   const cases = {
-    consul_list: () => listed(consulStore(access, new FakeClock()), "consul", CONSUL_HEALTH),
-    eureka_list: () => listed(eurekaStore(access, new FakeClock()), "eureka", EUREKA_LIST),
+    consul_list: () => listed(consulStore(access, new FakeClock()), "consul", SAMPLE_CONSUL_HEALTH),
+    eureka_list: () => listed(eurekaStore(access, new FakeClock()), "eureka", SAMPLE_EUREKA_LIST),
     zookeeper: () => firstList(zookeeperStore(servers, new FakeClock()), "curator"),
     async entry() {
-      const format = pick(random, Object.keys(STORED_ENTRIES) as EntryFormatName[]);
-      const value = mutatedJson(random, STORED_ENTRIES[format]);
+      const format = pick(random, Object.keys(SAMPLE_STORE_ENTRIES) as EntryFormatName[]);
+      const value = mutatedJson(random, SAMPLE_STORE_ENTRIES[format]);
       note(`${format} ${value}`);
       copy(format, value);
     },
@@ -58,7 +66,7 @@ function copy(format: EntryFormatName, value: string): void {
   for (const other of Object.values(ENTRY_FORMATS)) other.write(instance, "a", "orders");
 }
 
-async function firstList(store: EntryStore, format: EntryFormatName): Promise<void> {
+async function firstList(store: ExternalRegistry, format: EntryFormatName): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<string | string[]>();
   const session = store.open([{ path: "/orders", mark: "weir" }], {
     listed: (_folder, entries) => resolve([...entries.values()]),
@@ -73,7 +81,7 @@ async function firstList(store: EntryStore, format: EntryFormatName): Promise<vo
 /** Sends a session response, a folder's child list, an event and the child's data, then closes the connection. */
 function answerAsZookeeper(socket: Socket, random: Random, note: (input: string) => void): void {
   const header = (xid: number) => [encodeInt(xid), Buffer.alloc(8), encodeInt(0)];
-  const data = encodeString(mutatedJson(random, STORED_ENTRIES.curator));
+  const data = encodeString(mutatedJson(random, SAMPLE_STORE_ENTRIES.curator));
   const framed = (fields: readonly Buffer[]): Buffer => {
     const valid = Buffer.concat(fields);
     const message = random() < 0.25 ? mutatedBytes(random, valid) : valid;

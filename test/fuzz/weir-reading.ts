@@ -33,13 +33,13 @@ export function readWithWeir(bytes: Buffer, onRequest?: RequestCallback): HttpPa
     if (framing.fault !== "") return { messages, fault: framing.fault };
     if (!isWhole) break;
     onRequest?.(head, message, bytes.subarray(from, at));
-    if (!head.keepsConnection) return { messages, fault: CONNECTION_CLOSED };
+    if (!head.keepsConnection) return { messages, fault: CLOSED_FAULT };
   }
   return { messages, fault: "" };
 }
 
 /** The `fault` value when parsing stopped because a request closed the connection. */
-export const CONNECTION_CLOSED = "closed";
+export const CLOSED_FAULT = "closed";
 
 function joined(bytes: Buffer, runs: readonly number[]): string {
   let body = "";

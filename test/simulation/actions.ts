@@ -1,14 +1,18 @@
 import { ALL_FAULTS } from "./features/all.ts";
 import type { FeatureRun } from "./features/feature.ts";
-import { drain, evict, undrain } from "./operator.ts";
-import type { Step, StepKind } from "./plan.ts";
+import { drainRandomInstance, evictRandomInstance, undrainRandomInstance } from "./operator.ts";
+import type { PlanStep, StepKind } from "./plan.ts";
 import { BUS_ACTIONS, REPLICA_ACTIONS, replicaOf, type StepAction } from "./replica-actions.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
-import type { World } from "./world.ts";
+import type { SimulatedMesh } from "./world.ts";
 
 /** Executes one step of the plan. A step that does not apply to the current state has no effect. */
-export function executePlanStep(world: World, features: readonly FeatureRun[], step: Step): void {
+export function executePlanStep(
+  world: SimulatedMesh,
+  features: readonly FeatureRun[],
+  step: PlanStep,
+): void {
   const { kind } = step;
   const action = features.find(({ actions }) => kind in actions)?.actions[kind];
   const hasFired = action ? action(step) : ACTIONS[kind as StepKind](world, step);
@@ -33,15 +37,15 @@ const ACTIONS: Readonly<Record<StepKind, StepAction>> = {
     return undefined;
   },
   drain(world, step) {
-    drain(world, step);
+    drainRandomInstance(world, step);
     return undefined;
   },
   undrain(world, step) {
-    undrain(world, step);
+    undrainRandomInstance(world, step);
     return undefined;
   },
   evict(world, step) {
-    evict(world, step);
+    evictRandomInstance(world, step);
     return undefined;
   },
 
@@ -134,7 +138,11 @@ const ACTIONS: Readonly<Record<StepKind, StepAction>> = {
   },
 };
 
-function pause(world: World, { process }: SimAgent | SimClient, durationMs: number): boolean {
+function pause(
+  world: SimulatedMesh,
+  { process }: SimAgent | SimClient,
+  durationMs: number,
+): boolean {
   if (!process.isRunning) return false;
   world.say(`${process.name} stands still for ${durationMs} ms`);
   process.pause();
@@ -143,7 +151,12 @@ function pause(world: World, { process }: SimAgent | SimClient, durationMs: numb
 }
 
 /** Cuts the links between an agent or client and one or more replicas for the step's duration. */
-function cut(world: World, { who, what, durationMs }: Step, isUp: boolean, isDown: boolean): void {
+function cut(
+  world: SimulatedMesh,
+  { who, what, durationMs }: PlanStep,
+  isUp: boolean,
+  isDown: boolean,
+): void {
   const { network, replicas } = world;
   const name = memberOf(world, who);
   const mask = 1 + (what % (2 ** replicas.length - 1));
@@ -160,16 +173,16 @@ function cut(world: World, { who, what, durationMs }: Step, isUp: boolean, isDow
   world.timeline.after(durationMs, () => set(false));
 }
 
-function agentOf({ agents }: World, who: number): SimAgent {
+function agentOf({ agents }: SimulatedMesh, who: number): SimAgent {
   return at(agents, who);
 }
 
-function clientOf({ clients }: World, who: number): SimClient {
+function clientOf({ clients }: SimulatedMesh, who: number): SimClient {
   return at(clients, who);
 }
 
 /** Returns the name of the agent or client selected by `who`. */
-function memberOf({ agents, clients }: World, who: number): string {
+function memberOf({ agents, clients }: SimulatedMesh, who: number): string {
   return at([...agents, ...clients], who).name;
 }
 

@@ -3,7 +3,7 @@ import { digestsEqual } from "../../src/shared/core/digest.ts";
 import type { Endpoint } from "../../src/shared/core/endpoint.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
 import type { RegistrationLedger } from "./ledger.ts";
-import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
+import { SIM_SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
 
@@ -13,7 +13,7 @@ export function whyAgentDisagrees(
   { plane, name }: SimReplica,
   ledger: RegistrationLedger,
 ): string | undefined {
-  for (const key of SERVICE_KEYS) {
+  for (const key of SIM_SERVICE_KEYS) {
     const set = agent.plane?.table.entry(key)?.set;
     const served = plane?.replica.registry.services.get(key)?.records;
     if (set === undefined || plane === undefined) return `${agent.name} knows nothing of ${key}`;

@@ -1,12 +1,12 @@
 import type { WatchListener } from "../../src/client/watch-source.ts";
-import type { EndpointsUpdate, Update } from "../../src/discovery/core/update.ts";
+import type { EndpointsUpdate, WatchUpdate } from "../../src/discovery/core/update.ts";
 import type { DataPlane } from "../../src/proxy/data-plane.ts";
 import type { ServiceEntry } from "../../src/proxy/upstream/service-table.ts";
-import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval } from "../../src/shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
 import { AgentRegressionCheck } from "./agent-order.ts";
-import { SeenByAgent } from "./seen-by-agent.ts";
-import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
+import { AgentObservations } from "./seen-by-agent.ts";
+import { SIM_SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { StreamOrderCheck } from "./stream-order.ts";
 
@@ -23,7 +23,7 @@ interface CheckedAgent {
 export class AgentCheck {
   readonly #world: SimWorld;
   readonly #agent: CheckedAgent;
-  readonly #seen = new SeenByAgent();
+  readonly #seen = new AgentObservations();
   readonly #order = new AgentRegressionCheck();
 
   constructor(world: SimWorld, agent: CheckedAgent) {
@@ -33,7 +33,7 @@ export class AgentCheck {
 
   /** Marks the endpoints that the agent restored from its state file as seen. */
   started(): void {
-    for (const key of SERVICE_KEYS) {
+    for (const key of SIM_SERVICE_KEYS) {
       for (const endpoint of this.#entry(key)?.set.endpoints() ?? [])
         this.#seen.endpoint(key, endpoint);
     }
@@ -77,7 +77,7 @@ export class AgentCheck {
     }
   }
 
-  #update(update: Update, listener: WatchListener, order: StreamOrderCheck): void {
+  #update(update: WatchUpdate, listener: WatchListener, order: StreamOrderCheck): void {
     if (update.type === "service") {
       listener.update(update);
       return;
@@ -103,7 +103,7 @@ export class AgentCheck {
     key: ServiceKey,
     before: readonly Endpoint[],
     { settled, kind }: EndpointsUpdate,
-    { upserts, removals }: { upserts: readonly Endpoint[]; removals: readonly Removal[] },
+    { upserts, removals }: { upserts: readonly Endpoint[]; removals: readonly EndpointRemoval[] },
   ): void {
     const after = this.#entry(key)?.set.endpoints() ?? [];
     for (const { id, registrationId } of before) {
@@ -128,7 +128,7 @@ export class AgentCheck {
     }
   }
 
-  #asRead(update: Update): Update {
+  #asRead(update: WatchUpdate): WatchUpdate {
     if (update.type === "service" || !this.#agent.isOld) return update;
     const upserts = update.upserts.map((endpoint) =>
       endpoint.weight === UNREADABLE_WEIGHT ? { ...endpoint, address: NO_ADDRESS } : endpoint,

@@ -4,7 +4,7 @@ import type { ContentVersion, Endpoint } from "../../src/shared/core/endpoint.ts
 import {
   isBefore,
   type OriginPosition,
-  RESOURCES_ORIGIN,
+  RESOURCES_REPLICA_ID,
 } from "../../src/shared/core/version-vector.ts";
 
 /** One complete update, and the endpoints that the agent routed to before and after it. */
@@ -33,7 +33,7 @@ export class AgentRegressionCheck {
   /** Returns a description of each way in which the update reverted the agent to older state. */
   check(applied: Applied): string[] {
     const { settled, positions, upserts, removals, before, after } = applied;
-    const resources = positions?.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
+    const resources = positions?.find(({ replicaId }) => replicaId === RESOURCES_REPLICA_ID);
     const isBehind = !!this.#resources && !!resources && isBefore(resources, this.#resources);
     if (resources && (!isBehind || (settled && resources.epoch !== this.#resources?.epoch)))
       this.#resources = resources;

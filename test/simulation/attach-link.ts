@@ -3,7 +3,7 @@ import type {
   AttachListener,
   AttachSession,
   AttachSource,
-  LeaseName,
+  LeaseIdentifier,
   Registration,
   RegistrationResult,
 } from "../../src/client/attach-source.ts";
@@ -23,8 +23,8 @@ import {
 import type { ValidInstance } from "../../src/shared/core/validate-instance.ts";
 import { grpcCode } from "../../src/shared/grpc/status.ts";
 import { aLeaseToken } from "../support/registry/lease-token.ts";
-import type { Connection, ServerEnd } from "./connection.ts";
-import type { Network } from "./network.ts";
+import type { ServerStreamHandlers, SimStreamConnection } from "./connection.ts";
+import type { SimNetwork } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 export interface AttachObserver {
@@ -38,8 +38,8 @@ export interface AttachObserver {
 }
 
 /** The server's end of one Attach session: what the gRPC handler does, without gRPC. */
-export class AttachServerEnd implements ServerEnd, AttachSink {
-  readonly connection: Connection;
+export class AttachServerEnd implements ServerStreamHandlers, AttachSink {
+  readonly connection: SimStreamConnection;
   listener: AttachListener | undefined;
   heardAtMs = 0;
   isOpen = true;
@@ -47,7 +47,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
   readonly #observer: AttachObserver;
   #session: OpenAttachSession | undefined;
 
-  constructor(plane: ControlPlane, connection: Connection, observer: AttachObserver) {
+  constructor(plane: ControlPlane, connection: SimStreamConnection, observer: AttachObserver) {
     this.#plane = plane;
     this.connection = connection;
     this.#observer = observer;
@@ -110,7 +110,7 @@ export class AttachServerEnd implements ServerEnd, AttachSink {
 
   answerDeregistered(
     requestId: number,
-    leases: readonly LeaseName[],
+    leases: readonly LeaseIdentifier[],
     results: readonly ("removed" | "not-found" | "superseded")[],
   ): void {
     for (const [i, { registrationId }] of leases.entries()) {
@@ -161,7 +161,7 @@ function inputOf({ defaults, leaseToken, ...sent }: Registration): RegisterInput
 }
 
 export function simAttachSource(
-  network: Network,
+  network: SimNetwork,
   process: SimProcess,
   changed: (registration: Registration) => Registration,
 ): AttachSource {
@@ -180,7 +180,7 @@ export function simAttachSource(
 }
 
 function clientEnd(
-  connection: Connection,
+  connection: SimStreamConnection,
   changed: (registration: Registration) => Registration,
 ): AttachSession {
   const send = (step: (end: AttachServerEnd, session: OpenAttachSession) => void): void =>
@@ -215,7 +215,7 @@ function clientEnd(
   };
 }
 
-function keyOf({ namespace, service, instanceId, registrationId }: LeaseName): LeaseKey {
+function keyOf({ namespace, service, instanceId, registrationId }: LeaseIdentifier): LeaseKey {
   return {
     service: serviceKey(namespace, service),
     instanceId: instanceId as InstanceId,

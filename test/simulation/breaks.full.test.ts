@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ALL_PLANTED_FAULTS, FEATURES, planWithFeatures } from "./features/all.ts";
+import { ALL_PLANTED_FAULTS, planWithFeatures, SIM_FEATURES } from "./features/all.ts";
 import { runPlan } from "./run.ts";
 
 /** The seeds to search. The first few seeds find most planted faults. */
@@ -17,7 +17,7 @@ const LIKELY_SEEDS: Readonly<Record<string, readonly number[]>> = {
 test.each(Object.entries(ALL_PLANTED_FAULTS))(
   "the simulation detects the planted fault %s",
   async (name, planted) => {
-    const feature = FEATURES.find(({ breaks = {} }) => name in breaks);
+    const feature = SIM_FEATURES.find(({ breaks = {} }) => name in breaks);
     let found: string | undefined;
     for (const seed of [...(LIKELY_SEEDS[name] ?? []), ...SEEDS]) {
       if (found !== undefined) break;

@@ -1,8 +1,8 @@
 import type { MeshError } from "../../src/shared/core/mesh-error.ts";
 import { grpcCode } from "../../src/shared/grpc/status.ts";
 import type { StreamEnd } from "../../src/shared/grpc/stream-end.ts";
-import type { Links } from "./links.ts";
-import { Pipe } from "./pipe.ts";
+import type { NetworkLinks } from "./links.ts";
+import { SimPipe } from "./pipe.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** The ping interval (10 s) plus the ping timeout (5 s). After that, both sides drop the connection. */
@@ -12,7 +12,7 @@ const KEEPALIVE_MS = 15_000;
 const UNAVAILABLE = 14;
 
 /** The server-side handlers of a stream. */
-export interface ServerEnd {
+export interface ServerStreamHandlers {
   /** Called when the client has finished sending. */
   halfClosed(): void;
   writable(): void;
@@ -22,33 +22,33 @@ export interface ServerEnd {
 
 export type StreamPurpose = "watch" | "attach";
 
-export interface ClientEnd {
+export interface ClientStreamHandlers {
   ended(end: StreamEnd): void;
 }
 
-export interface Listener {
+export interface SimListener {
   readonly process: SimProcess;
-  readonly accept: (connection: Connection) => ServerEnd | undefined;
+  readonly accept: (connection: SimStreamConnection) => ServerStreamHandlers | undefined;
 }
 
 /** The part of the simulated network that a connection uses. */
-export interface ConnectionNetwork extends Links {
-  readonly listeners: ReadonlyMap<string, Listener>;
-  forget(connection: Connection): void;
+export interface ConnectionNetwork extends NetworkLinks {
+  readonly listeners: ReadonlyMap<string, SimListener>;
+  forget(connection: SimStreamConnection): void;
 }
 
 /** A simulated connection that carries one bidirectional stream. */
-export class Connection {
+export class SimStreamConnection {
   readonly client: SimProcess;
   /** The name of the target replica. */
   readonly address: string;
   readonly purpose: StreamPurpose;
   readonly #network: ConnectionNetwork;
-  readonly #up: Pipe;
-  readonly #down: Pipe;
+  readonly #up: SimPipe;
+  readonly #down: SimPipe;
   #server: SimProcess | undefined;
-  #serverEnd: ServerEnd | undefined;
-  #clientEnd: ClientEnd | undefined;
+  #serverEnd: ServerStreamHandlers | undefined;
+  #clientEnd: ClientStreamHandlers | undefined;
   #isOver = false;
   #lastOkMs: number;
 
@@ -63,14 +63,14 @@ export class Connection {
     this.purpose = purpose;
     this.#network = network;
     this.#lastOkMs = network.timeline.nowMs;
-    this.#up = new Pipe(
+    this.#up = new SimPipe(
       network,
       client.name,
       address,
       () => this.#server,
       () => undefined,
     );
-    this.#down = new Pipe(
+    this.#down = new SimPipe(
       network,
       address,
       client.name,
@@ -82,7 +82,7 @@ export class Connection {
   }
 
   /** Sets the client-side handler that is notified when the stream ends. */
-  listen(clientEnd: ClientEnd): void {
+  listen(clientEnd: ClientStreamHandlers): void {
     this.#clientEnd = clientEnd;
   }
 
@@ -91,7 +91,7 @@ export class Connection {
   }
 
   /** Sends a message to the server. */
-  send(task: (end: ServerEnd) => void): void {
+  send(task: (end: ServerStreamHandlers) => void): void {
     this.#up.send(() => {
       if (this.#serverEnd !== undefined) task(this.#serverEnd);
     });

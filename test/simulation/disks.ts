@@ -1,6 +1,6 @@
 import type {
   AgentSnapshot,
-  LastKnownGood,
+  AgentSnapshotStore,
   SavedAgentSnapshot,
 } from "../../src/client/last-known-good.ts";
 import type {
@@ -13,7 +13,7 @@ import type {
 import { MeshError } from "../../src/shared/core/mesh-error.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import type { SimProcess } from "./sim-process.ts";
-import type { Timeline } from "./timeline.ts";
+import type { SimTimeline } from "./timeline.ts";
 
 /** A replica's persistent state, which survives process restarts. */
 export class ReplicaDisk {
@@ -38,7 +38,7 @@ export class ReplicaDisk {
 }
 
 export interface DiskDependencies {
-  readonly timeline: Timeline;
+  readonly timeline: SimTimeline;
   readonly random: Random;
 }
 
@@ -101,7 +101,7 @@ export function createSimRegistryStore(
 export class AgentDisk {
   saved: SavedAgentSnapshot | undefined;
 
-  store(process: SimProcess, { timeline, random }: DiskDependencies): LastKnownGood {
+  store(process: SimProcess, { timeline, random }: DiskDependencies): AgentSnapshotStore {
     return {
       load: () => this.saved,
       save: (known: AgentSnapshot) =>

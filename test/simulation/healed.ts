@@ -4,10 +4,10 @@ import { whyAgentDisagrees } from "./agent-agrees.ts";
 import { whyReplicasDiffer } from "./replicas-agree.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
-import type { World } from "./world.ts";
+import type { SimulatedMesh } from "./world.ts";
 
 /** Clears all faults: restarts or resumes every process, and restores every link. */
-export function clearAllFaults(world: World): void {
+export function clearAllFaults(world: SimulatedMesh): void {
   world.say("everything is healed");
   world.network.heal();
   world.bus.calm();
@@ -28,7 +28,7 @@ export function clearAllFaults(world: World): void {
 }
 
 /** Returns why the system has not converged after the last fault, or `undefined` if it has. */
-export function whyNotConverged(world: World): string | undefined {
+export function whyNotConverged(world: SimulatedMesh): string | undefined {
   const reason = whyReplicasDiffer(world.replicas);
   if (reason !== undefined) return reason;
   for (const replica of world.replicas) {
@@ -43,7 +43,10 @@ export function whyNotConverged(world: World): string | undefined {
 }
 
 /** Checks that every running process is registered at the replica, or knows it was superseded or evicted. */
-function whyClientsAreMissing(world: World, { plane, name }: SimReplica): string | undefined {
+function whyClientsAreMissing(
+  world: SimulatedMesh,
+  { plane, name }: SimReplica,
+): string | undefined {
   if (plane === undefined) return `${name} is away`;
   for (const client of world.clients) {
     for (const { key, registrationId, status } of client.views()) {
@@ -65,7 +68,12 @@ function whyClientsAreMissing(world: World, { plane, name }: SimReplica): string
 }
 
 /** Whether a replica lists an older process for this id, although the agent saw it replaced. Disk loss causes this. */
-function isOldListedFor(world: World, agent: SimAgent, key: ServiceKey, held: Endpoint): boolean {
+function isOldListedFor(
+  world: SimulatedMesh,
+  agent: SimAgent,
+  key: ServiceKey,
+  held: Endpoint,
+): boolean {
   return world.replicas.some(({ plane }) => {
     const listed = plane?.replica.registry.services.get(key)?.records.get(held.id);
     return listed !== undefined && agent.check?.mayRefuse(listed.endpoint) === true;
@@ -73,7 +81,7 @@ function isOldListedFor(world: World, agent: SimAgent, key: ServiceKey, held: En
 }
 
 /** Invariant I4: no replica or agent lists an instance whose deregistration was confirmed. */
-function whyDeregisteredIsListed(world: World): string | undefined {
+function whyDeregisteredIsListed(world: SimulatedMesh): string | undefined {
   for (const { registrationId, key } of world.ledger.confirmedRemovals()) {
     for (const { name, plane } of world.replicas) {
       const records = plane?.replica.registry.services.get(key)?.records.values() ?? [];

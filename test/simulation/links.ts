@@ -1,5 +1,5 @@
 import type { Random } from "../../src/shared/core/random.ts";
-import type { Timeline } from "./timeline.ts";
+import type { SimTimeline } from "./timeline.ts";
 
 /** The state of one direction of a network link. */
 export interface LinkState {
@@ -12,8 +12,8 @@ export interface LinkState {
 }
 
 /** The network links between processes, looked up by process name. */
-export interface Links {
-  readonly timeline: Timeline;
+export interface NetworkLinks {
+  readonly timeline: SimTimeline;
   readonly random: Random;
   link(from: string, to: string): LinkState;
 }

@@ -2,10 +2,10 @@ import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { ALL_FAULTS, ALL_PLANTED_FAULTS, planWithFeatures } from "./features/all.ts";
-import type { Plan } from "./plan.ts";
+import type { SimPlan } from "./plan.ts";
 import { shrinkPlan } from "./shrink.ts";
 import { violationKindOf } from "./violation-kind.ts";
-import type { SeedOutcome, WorkerTask } from "./worker.ts";
+import type { SeedOutcome, SimWorkerTask } from "./worker.ts";
 
 const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_PLANTED_FAULTS).join("|")}] [--json]`;
 
@@ -62,7 +62,7 @@ async function main(): Promise<number> {
 }
 
 /** Shrinks a failing plan and prints its trace. @returns the exit code: 1 if the plan fails */
-async function explain(whole: Plan, planted: string): Promise<number> {
+async function explain(whole: SimPlan, planted: string): Promise<number> {
   const { seed, replicaCount } = whole;
   const { plan, result } = await shrinkPlan(whole, ALL_PLANTED_FAULTS[planted]);
   const say = (line: string): boolean => process.stderr.write(`${line}\n`);
@@ -90,7 +90,7 @@ function kindsOf(failed: readonly SeedOutcome[]): [string, number[]][] {
 }
 
 /** Runs the seeds in parallel, with one worker per core. */
-async function runAll(whole: WorkerTask): Promise<SeedOutcome[]> {
+async function runAll(whole: SimWorkerTask): Promise<SeedOutcome[]> {
   const every = Math.min(availableParallelism(), Math.max(1, whole.count));
   const outcomes: SeedOutcome[] = [];
   await Promise.all(
@@ -106,7 +106,7 @@ async function runAll(whole: WorkerTask): Promise<SeedOutcome[]> {
   return outcomes.sort((a, b) => a.seed - b.seed);
 }
 
-function runWorker(order: WorkerTask, hear: (outcome: SeedOutcome) => void): Promise<void> {
+function runWorker(order: SimWorkerTask, hear: (outcome: SeedOutcome) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = fork(new URL("./worker.ts", import.meta.url));
     worker.on("message", (outcome) => hear(outcome as SeedOutcome));

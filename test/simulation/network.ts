@@ -1,13 +1,13 @@
 import type { Random } from "../../src/shared/core/random.ts";
 import {
-  Connection,
   type ConnectionNetwork,
-  type Listener,
+  type SimListener,
+  SimStreamConnection,
   type StreamPurpose,
 } from "./connection.ts";
 import type { LinkState } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
-import type { Timeline } from "./timeline.ts";
+import type { SimTimeline } from "./timeline.ts";
 
 const CALM_DELAY_MS: readonly [number, number] = [0.2, 2];
 
@@ -15,14 +15,14 @@ const CALM_DELAY_MS: readonly [number, number] = [0.2, 2];
 const PING_MS = 5_000;
 
 /** Streams between processes: ordered, reliable while they last, and breakable. */
-export class Network implements ConnectionNetwork {
-  readonly timeline: Timeline;
+export class SimNetwork implements ConnectionNetwork {
+  readonly timeline: SimTimeline;
   readonly random: Random;
   readonly #links = new Map<string, LinkState>();
-  readonly #connections = new Set<Connection>();
-  readonly listeners = new Map<string, Listener>();
+  readonly #connections = new Set<SimStreamConnection>();
+  readonly listeners = new Map<string, SimListener>();
 
-  constructor(timeline: Timeline, random: Random) {
+  constructor(timeline: SimTimeline, random: Random) {
     this.timeline = timeline;
     this.random = random;
     this.#ping();
@@ -37,8 +37,8 @@ export class Network implements ConnectionNetwork {
     return link;
   }
 
-  connect(client: SimProcess, address: string, purpose: StreamPurpose): Connection {
-    const connection = new Connection(this, client, nameOf(address), purpose);
+  connect(client: SimProcess, address: string, purpose: StreamPurpose): SimStreamConnection {
+    const connection = new SimStreamConnection(this, client, nameOf(address), purpose);
     this.#connections.add(connection);
     return connection;
   }
@@ -63,7 +63,7 @@ export class Network implements ConnectionNetwork {
     for (const connection of [...this.#connections]) connection.sideDied(process);
   }
 
-  forget(connection: Connection): void {
+  forget(connection: SimStreamConnection): void {
     this.#connections.delete(connection);
   }
 

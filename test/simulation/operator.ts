@@ -1,15 +1,15 @@
-import { LOST_AGENT_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
-import { MAX_ANSWER_AGE_MS } from "../../src/drains/drain-polls.ts";
+import { DISCONNECT_GRACE_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
+import { MAX_PEER_ANSWER_AGE_MS } from "../../src/drains/drain-polls.ts";
 import type { InstanceRecord } from "../../src/registry/core/record.ts";
 import type { LeaseKey } from "../../src/registry/core/registry.ts";
 import { MeshError } from "../../src/shared/core/mesh-error.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../src/shared/core/names.ts";
 import { isEligibleForRequests } from "./agent-check.ts";
-import type { Step } from "./plan.ts";
-import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
+import type { PlanStep } from "./plan.ts";
+import { SIM_SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
-import type { World } from "./world.ts";
+import type { SimulatedMesh } from "./world.ts";
 
 /** Runs an operator's call on a replica. Ignores `MeshError`, because the target may just have disappeared. */
 export function runOperatorCall(replica: SimReplica, work: () => Promise<void>): void {
@@ -20,7 +20,10 @@ export function runOperatorCall(replica: SimReplica, work: () => Promise<void>):
   });
 }
 
-export function drain(world: World, { who, what, durationMs }: Step): void {
+export function drainRandomInstance(
+  world: SimulatedMesh,
+  { who, what, durationMs }: PlanStep,
+): void {
   const chosen = chooseInstance(world, who, what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
@@ -38,7 +41,7 @@ export function drain(world: World, { who, what, durationMs }: Step): void {
   });
 }
 
-export function undrain(world: World, { who, what }: Step): void {
+export function undrainRandomInstance(world: SimulatedMesh, { who, what }: PlanStep): void {
   const chosen = chooseInstance(world, who, what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
@@ -50,7 +53,7 @@ export function undrain(world: World, { who, what }: Step): void {
   });
 }
 
-export function evict(world: World, { who, what }: Step): void {
+export function evictRandomInstance(world: SimulatedMesh, { who, what }: PlanStep): void {
   const chosen = chooseInstance(world, who, what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
@@ -65,7 +68,7 @@ export function evict(world: World, { who, what }: Step): void {
 }
 
 /** Checks a SAFE drain result: no agent that the drain waits for may still send requests to the process. */
-function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
+function checkSafe(world: SimulatedMesh, asked: SimReplica, lease: LeaseKey): void {
   const record = asked.plane?.replica.registry.find(lease);
   // The drain result is stale if the instance was undrained or removed meanwhile.
   if (record?.isDraining !== true || isUndrained(world, record, lease)) return;
@@ -98,7 +101,11 @@ function checkSafe(world: World, asked: SimReplica, lease: LeaseKey): void {
 }
 
 /** Whether some replica knows of an undrain that is newer than `record`, the queried replica's view. */
-function isUndrained(world: World, { operatorRevision }: InstanceRecord, lease: LeaseKey): boolean {
+function isUndrained(
+  world: SimulatedMesh,
+  { operatorRevision }: InstanceRecord,
+  lease: LeaseKey,
+): boolean {
   return world.replicas.some(({ plane }) => {
     const known = plane?.replica.registry.find(lease);
     return known?.isDraining === false && known.operatorRevision > operatorRevision;
@@ -106,20 +113,25 @@ function isUndrained(world: World, { operatorRevision }: InstanceRecord, lease: 
 }
 
 /** Whether the drain had given up on the agent, which reconnected only after its replica had answered the drain. */
-function isJustBack(world: World, asked: SimReplica, agent: SimAgent, key: ServiceKey): boolean {
+function isJustBack(
+  world: SimulatedMesh,
+  asked: SimReplica,
+  agent: SimAgent,
+  key: ServiceKey,
+): boolean {
   if (asked.countedAgents(key).has(agent.name)) return false;
   return world.replicas.every((replica) => {
     const sinceMs = replica.countedAgents(key).get(agent.name) ?? world.timeline.nowMs;
-    return world.timeline.nowMs - sinceMs < MAX_ANSWER_AGE_MS;
+    return world.timeline.nowMs - sinceMs < MAX_PEER_ANSWER_AGE_MS;
   });
 }
 
-/** Whether a drain at `asked` waits for the other replica. A drain stops waiting after `LOST_AGENT_MS` of silence. */
+/** Whether a drain at `asked` waits for the other replica. A drain stops waiting after `DISCONNECT_GRACE_MS` of silence. */
 function isCounted(asked: SimReplica, { name, plane }: SimReplica): boolean {
   if (plane === undefined) return false;
   if (name === asked.name) return true;
   const member = asked.plane?.admin.cluster()?.members.find(({ id }) => id === name);
-  return member !== undefined && member.silentMs < LOST_AGENT_MS;
+  return member !== undefined && member.silentMs < DISCONNECT_GRACE_MS;
 }
 
 /**
@@ -151,7 +163,7 @@ function isOf(endpoint: { registrationId: string }, { registrationId }: LeaseKey
 
 /** Picks a replica, and one of the instances that it lists. */
 export function chooseInstance(
-  { replicas }: World,
+  { replicas }: SimulatedMesh,
   who: number,
   what: number,
 ): { replica: SimReplica; lease: LeaseKey } | undefined {
@@ -159,7 +171,7 @@ export function chooseInstance(
   if (replica?.plane === undefined) return undefined;
   const records: { key: ServiceKey; record: InstanceRecord }[] = [];
   for (const { key, records: held } of replica.plane.replica.registry.services.values()) {
-    if (SERVICE_KEYS.includes(key))
+    if (SIM_SERVICE_KEYS.includes(key))
       for (const record of held.values()) records.push({ key, record });
   }
   const chosen = records[what % Math.max(1, records.length)];

@@ -1,12 +1,12 @@
-import type { Links } from "./links.ts";
+import type { NetworkLinks } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** The number of buffered messages at which a stream signals back-pressure, as in Node's object mode. */
 const HIGH_WATER = 16;
 
 /** One direction of a stream. Delivers messages in order, and buffers them while the link is cut. */
-export class Pipe {
-  readonly #network: Links;
+export class SimPipe {
+  readonly #network: NetworkLinks;
   readonly #from: string;
   readonly #to: string;
   readonly #receiver: () => SimProcess | undefined;
@@ -21,7 +21,7 @@ export class Pipe {
   #isCleared = false;
 
   constructor(
-    network: Links,
+    network: NetworkLinks,
     from: string,
     to: string,
     receiver: () => SimProcess | undefined,

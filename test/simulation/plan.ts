@@ -40,7 +40,7 @@ const OPERATIONS = ["pick", "start", "stop", "health", "drain", "undrain", "evic
 export type StepKind = SimFaultKind | (typeof OPERATIONS)[number];
 
 /** One action and the delay before it. `who` and `what` are random numbers that select its target at run time. */
-export interface Step {
+export interface PlanStep {
   /** The step's kind: a `StepKind`, or a kind that a feature defines. */
   readonly kind: string;
   readonly waitMs: number;
@@ -50,7 +50,7 @@ export interface Step {
 }
 
 /** The input of a simulation run. The same plan always produces the same run. */
-export interface Plan {
+export interface SimPlan {
   readonly seed: number;
   readonly replicaCount: number;
   readonly agentCount: number;
@@ -58,7 +58,7 @@ export interface Plan {
   readonly settleAfterMs: number;
   /** The names of the enabled features. */
   readonly features: readonly string[];
-  readonly steps: readonly Step[];
+  readonly steps: readonly PlanStep[];
 }
 
 /** The number of steps in a run without long outages. Fewer steps would test too little per seed. */
@@ -107,7 +107,7 @@ export function generatePlan(
   seed: number,
   replicaCount = 0,
   hasLongSilences = isLongSilenceSeed(seed),
-): Plan {
+): SimPlan {
   const random = seededRandom(seed);
   const share = 0.15 + random() * 0.6;
   const drawnFaults = SIM_FAULT_KINDS.filter(
@@ -127,7 +127,7 @@ export function generatePlan(
     clientCount: 2 + whole(4),
     settleAfterMs: random() < 0.5 ? 30_000 : 5_000,
     features: [],
-    steps: Array.from({ length: hasLongSilences ? SLOW_STEPS : STEPS_PER_RUN }, (): Step => {
+    steps: Array.from({ length: hasLongSilences ? SLOW_STEPS : STEPS_PER_RUN }, (): PlanStep => {
       const isOperation = faults.length === 0 || random() < OPERATION_SHARE;
       const kinds: readonly StepKind[] = isOperation ? operations : faults;
       return randomStep(kinds[whole(kinds.length)] ?? "pick", random, hasLongSilences);
@@ -135,7 +135,7 @@ export function generatePlan(
   };
 }
 
-export function randomStep(kind: string, random: Random, hasLongSilences: boolean): Step {
+export function randomStep(kind: string, random: Random, hasLongSilences: boolean): PlanStep {
   return {
     kind,
     waitMs: waitMs(random, hasLongSilences ? 0.85 : 0.97),

@@ -1,10 +1,10 @@
 import { type LinkFaults, NO_LINK_FAULTS } from "../support/replication/fake-bus-network.ts";
-import type { SimFaultKind, Step } from "./plan.ts";
+import type { PlanStep, SimFaultKind } from "./plan.ts";
 import type { SimReplica } from "./sim-replica.ts";
-import type { World } from "./world.ts";
+import type { SimulatedMesh } from "./world.ts";
 
 /** Performs a step. @returns false if the step is not applicable */
-export type StepAction = (world: World, step: Step) => boolean | undefined;
+export type StepAction = (world: SimulatedMesh, step: PlanStep) => boolean | undefined;
 
 /** Faults of the replicas' machines. */
 export const REPLICA_ACTIONS = {
@@ -90,14 +90,14 @@ export const BUS_ACTIONS = {
   },
 } satisfies Partial<Record<SimFaultKind, StepAction>>;
 
-export function replicaOf({ replicas }: World, who: number): SimReplica {
+export function replicaOf({ replicas }: SimulatedMesh, who: number): SimReplica {
   const replica = replicas[who % replicas.length];
   if (replica === undefined) throw new Error("the world is empty");
   return replica;
 }
 
 /** Partitions the bus into two groups of replicas for the duration of the step. */
-function cut(world: World, { who, durationMs }: Step, isBothWays: boolean): boolean {
+function cut(world: SimulatedMesh, { who, durationMs }: PlanStep, isBothWays: boolean): boolean {
   const names = world.replicas.map(({ name }) => name);
   if (names.length === 1) return false;
   const mask = 1 + (who % (2 ** names.length - 2));
@@ -120,14 +120,14 @@ function cut(world: World, { who, durationMs }: Step, isBothWays: boolean): bool
 }
 
 /** Derives a fraction between 1 and 30 % from the step. */
-function share({ what }: Step): number {
+function share({ what }: PlanStep): number {
   return 0.01 + (what / 1_000) * 0.29;
 }
 
 /** Applies a fault to all bus links, or to one replica's links, for the duration of the step. */
 function degradeLinks<K extends keyof LinkFaults>(
-  world: World,
-  { who, what, durationMs }: Step,
+  world: SimulatedMesh,
+  { who, what, durationMs }: PlanStep,
   fault: K,
   value: LinkFaults[K],
 ): boolean {

@@ -2,7 +2,7 @@ import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { InstanceRecord } from "../../src/registry/core/record.ts";
 import { digestsEqual } from "../../src/shared/core/digest.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
-import { SERVICE_KEYS } from "./services.ts";
+import { SIM_SERVICE_KEYS } from "./services.ts";
 import type { SimReplica } from "./sim-replica.ts";
 
 /** Invariant I2: all replicas hold the same records, and send agents the same digest. */
@@ -10,7 +10,7 @@ export function whyReplicasDiffer([first, ...others]: readonly SimReplica[]): st
   if (first?.plane === undefined) return `${first?.name} is away`;
   for (const other of others) {
     if (other.plane === undefined) return `${other.name} is away`;
-    for (const key of SERVICE_KEYS) {
+    for (const key of SIM_SERVICE_KEYS) {
       const difference = differenceOf(first.plane, other.plane, key);
       if (difference !== undefined) {
         const { mine, theirs } = difference;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { RELEASES, type ReleaseKind } from "./simulated-release.ts";
+import { RELEASES, type ReleaseScenarioName } from "./simulated-release.ts";
 import { simulateRollout, simulateRollouts } from "./simulated-rollout.ts";
 
 /** The release kinds with an expected verdict. `npm run e2e -- rollout` runs 1,000 of each kind. */
-const KINDS = (Object.keys(RELEASES) as ReleaseKind[]).filter(
+const KINDS = (Object.keys(RELEASES) as ReleaseScenarioName[]).filter(
   (kind) => RELEASES[kind].verdict !== undefined,
 );
 

@@ -1,10 +1,10 @@
 import { executePlanStep } from "./actions.ts";
 import type { PlantedFault } from "./breaks.ts";
-import { FEATURES } from "./features/all.ts";
+import { SIM_FEATURES } from "./features/all.ts";
 import type { FeatureRun } from "./features/feature.ts";
 import { clearAllFaults, whyNotConverged } from "./healed.ts";
-import type { Plan } from "./plan.ts";
-import { World } from "./world.ts";
+import type { SimPlan } from "./plan.ts";
+import { SimulatedMesh } from "./world.ts";
 
 /**
  * The time limit for convergence after the last fault. A restarted replica settles after 30 s, and clients wait at most
@@ -33,10 +33,10 @@ export interface SimRunResult {
 
 /** Runs a plan's steps, then clears all faults and waits for convergence. */
 export async function runPlan(
-  plan: Plan,
+  plan: SimPlan,
   options: { readonly planted?: PlantedFault | undefined; readonly isTracing?: boolean } = {},
 ): Promise<SimRunResult> {
-  const world = new World(plan, {
+  const world = new SimulatedMesh(plan, {
     isTracing: options.isTracing ?? false,
     planted: options.planted,
   });
@@ -45,7 +45,7 @@ export async function runPlan(
   let stepCount = 0;
   const features: FeatureRun[] = [];
   try {
-    for (const { name, open } of FEATURES)
+    for (const { name, open } of SIM_FEATURES)
       if (plan.features.includes(name)) features.push(open(world));
     for (const feature of features) await feature.prepare?.();
     world.hooks.push(...features);
@@ -79,12 +79,12 @@ export async function runPlan(
   };
 }
 
-async function advance(world: World, byMs: number): Promise<void> {
+async function advance(world: SimulatedMesh, byMs: number): Promise<void> {
   await world.timeline.runUntil(world.timeline.nowMs + byMs, () => world.violation !== undefined);
 }
 
 /** Clears all faults and waits for convergence. @returns the time to converge, in milliseconds */
-async function converge(world: World, features: readonly FeatureRun[]): Promise<number> {
+async function converge(world: SimulatedMesh, features: readonly FeatureRun[]): Promise<number> {
   for (const feature of features) feature.heal?.();
   clearAllFaults(world);
   const startMs = world.timeline.nowMs;

@@ -1,12 +1,12 @@
 import { isOlderProcess } from "../../src/discovery/core/older-state.ts";
-import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval } from "../../src/shared/core/endpoint.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
 
 /**
  * The drains and removals that one agent process has received. Tracked independently of the agent's own state, so that
  * the agent can be checked against them.
  */
-export class SeenByAgent {
+export class AgentObservations {
   /** Operator revision at which a registration was seen draining. */
   readonly #draining = new Map<string, number>();
   /** The operator revision of each removed registration. Only a higher revision revives the registration. */
@@ -37,7 +37,7 @@ export class SeenByAgent {
   }
 
   /** Records removals. An upsert of the same registration in the same update overrides its removal. */
-  removals(removals: readonly Removal[], upserts: readonly Endpoint[]): void {
+  removals(removals: readonly EndpointRemoval[], upserts: readonly Endpoint[]): void {
     for (const { registrationId, reason } of removals) {
       if (reason === "expired") continue;
       if (upserts.some((endpoint) => endpoint.registrationId === registrationId)) continue;

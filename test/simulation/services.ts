@@ -1,12 +1,12 @@
 import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
 
-export const NAMESPACE = "default";
+export const SIM_NAMESPACE = "default";
 
 /** Two services, to detect updates that are applied to the wrong service. */
-export const SERVICES = ["orders", "users"] as const;
+export const SIM_SERVICES = ["orders", "users"] as const;
 
-export const SERVICE_KEYS: readonly ServiceKey[] = SERVICES.map((name) =>
-  serviceKey(NAMESPACE, name),
+export const SIM_SERVICE_KEYS: readonly ServiceKey[] = SIM_SERVICES.map((name) =>
+  serviceKey(SIM_NAMESPACE, name),
 );
 
 /** The weight that marks an endpoint as unreadable by old agents. */

@@ -1,5 +1,5 @@
 import type { PlantedFault } from "./breaks.ts";
-import type { Plan, Step } from "./plan.ts";
+import type { PlanStep, SimPlan } from "./plan.ts";
 import { runPlan, type SimRunResult } from "./run.ts";
 import { violationKindOf } from "./violation-kind.ts";
 
@@ -8,7 +8,7 @@ const MAX_ATTEMPTS = 200;
 
 /** A minimized plan and the result of running it. */
 export interface ShrunkPlan {
-  readonly plan: Plan;
+  readonly plan: SimPlan;
   readonly result: SimRunResult;
 }
 
@@ -17,7 +17,7 @@ export interface ShrunkPlan {
  * on. Source: Zeller, "Simplifying and Isolating Failure-Inducing Input", 2002.
  */
 export async function shrinkPlan(
-  plan: Plan,
+  plan: SimPlan,
   planted: PlantedFault | undefined,
 ): Promise<ShrunkPlan> {
   let best: ShrunkPlan = { plan, result: await runPlan(plan, { planted, isTracing: true }) };
@@ -26,7 +26,7 @@ export async function shrinkPlan(
   if (violation === undefined) return best;
   const kind = violationKindOf(violation);
   let attempts = 0;
-  const tries = async (steps: readonly Step[]): Promise<boolean> => {
+  const tries = async (steps: readonly PlanStep[]): Promise<boolean> => {
     if (attempts++ >= MAX_ATTEMPTS || steps.length === best.plan.steps.length) return false;
     const shorter = { ...plan, steps };
     const result = await runPlan(shorter, { planted, isTracing: true });

@@ -4,7 +4,7 @@ import { dataPlaneConfig } from "../support/mesh/data-plane-config.ts";
 import { AgentCheck } from "./agent-check.ts";
 import { simAttachSource } from "./attach-link.ts";
 import { AgentDisk } from "./disks.ts";
-import { SERVICE_KEYS, SERVICES } from "./services.ts";
+import { SIM_SERVICE_KEYS, SIM_SERVICES } from "./services.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { simWatchSource } from "./watch-link.ts";
@@ -35,7 +35,7 @@ export class SimAgent {
     const plane = new DataPlane(
       {
         id: () => this.name,
-        config: dataPlaneConfig(world.addresses, SERVICES),
+        config: dataPlaneConfig(world.addresses, SIM_SERVICES),
         routes: [],
       },
       {
@@ -67,7 +67,7 @@ export class SimAgent {
   /** Simulates a request that lasts `takesMs`. */
   pick(what: number, takesMs: number): void {
     const { plane, process } = this;
-    const key = SERVICE_KEYS[what % SERVICE_KEYS.length];
+    const key = SIM_SERVICE_KEYS[what % SIM_SERVICE_KEYS.length];
     const upstream = key && plane?.table.entry(key)?.upstream;
     if (!upstream || !process.isRunning) return;
     const startedMs = process.clock.nowMs();

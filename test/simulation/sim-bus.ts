@@ -1,26 +1,26 @@
 import type {
   Bus,
-  BusChange,
   BusMessage,
   BusState,
+  BusStateChange,
   BusSubscription,
 } from "../../src/shared/nats/bus.ts";
 import type { FakeBus } from "../support/replication/fake-bus.ts";
 import type { SimProcess } from "./sim-process.ts";
-import type { Timeline } from "./timeline.ts";
+import type { SimTimeline } from "./timeline.ts";
 
 /** One process's bus. Incoming messages are queued while the process is paused, and dropped once it is dead. */
 export class SimBus implements Bus {
   readonly #bus: FakeBus;
   readonly #process: SimProcess;
-  readonly #timeline: Timeline;
+  readonly #timeline: SimTimeline;
   readonly #threw: (error: unknown) => void;
 
   /** @param threw called if a listener throws. Listeners should not throw, but the bus must survive it. */
   constructor(
     bus: FakeBus,
     process: SimProcess,
-    timeline: Timeline,
+    timeline: SimTimeline,
     threw: (error: unknown) => void,
   ) {
     this.#bus = bus;
@@ -64,7 +64,7 @@ export class SimBus implements Bus {
     });
   }
 
-  onState(listener: (change: BusChange) => void): () => void {
+  onState(listener: (change: BusStateChange) => void): () => void {
     return this.#bus.onState((change) => this.#run(() => listener(change)));
   }
 

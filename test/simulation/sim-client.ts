@@ -6,7 +6,7 @@ import { type InstanceId, serviceKey } from "../../src/shared/core/names.ts";
 import { quietLog } from "../support/control-plane/control-plane.ts";
 import { dataPlaneConfig } from "../support/mesh/data-plane-config.ts";
 import { simAttachSource } from "./attach-link.ts";
-import { NAMESPACE, SERVICES, UNREADABLE_WEIGHT } from "./services.ts";
+import { SIM_NAMESPACE, SIM_SERVICES, UNREADABLE_WEIGHT } from "./services.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { SimWorld } from "./sim-world.ts";
 import { simWatchSource } from "./watch-link.ts";
@@ -80,12 +80,12 @@ export class SimClient {
 
   /** Registers an instance. If the instance is already registered, replaces it with a new process. */
   registerInstance(what: number, isUnreadable: boolean): void {
-    const service = SERVICES[what % SERVICES.length] ?? SERVICES[0];
+    const service = SIM_SERVICES[what % SIM_SERVICES.length] ?? SIM_SERVICES[0];
     const id = `${this.#ids}-${what % MAX_INSTANCES}` as InstanceId;
     const local: LocalInstance = {
-      key: `${NAMESPACE}/${service}/${id}`,
+      key: `${SIM_NAMESPACE}/${service}/${id}`,
       instance: {
-        namespace: NAMESPACE,
+        namespace: SIM_NAMESPACE,
         service,
         id,
         address: { kind: "ip", value: this.host },
@@ -144,9 +144,9 @@ export class SimClient {
   }
 
   /** Returns a distinct port for each instance id. */
-  #portOf(service: (typeof SERVICES)[number], what: number): number {
+  #portOf(service: (typeof SIM_SERVICES)[number], what: number): number {
     const block = 100 * Number(this.#ids.slice(1));
-    return 8_000 + block + 10 * SERVICES.indexOf(service) + (what % MAX_INSTANCES);
+    return 8_000 + block + 10 * SIM_SERVICES.indexOf(service) + (what % MAX_INSTANCES);
   }
 
   #add(plane: DataPlane, local: LocalInstance): void {

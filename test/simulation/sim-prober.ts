@@ -1,5 +1,5 @@
 import type { ProbeResult, Prober, TcpProbeTarget } from "../../src/shared/probe/prober.ts";
-import type { Links } from "./links.ts";
+import type { NetworkLinks } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Looks up simulated ports. A listening port accepts connections even while its process is frozen. */
@@ -14,7 +14,7 @@ const ACCEPTED: ProbeResult = { ok: true, detail: "" };
 
 /** Simulates a replica's TCP probes of instances, over the same links as the clients' connections. */
 export function simProber(
-  links: Links,
+  links: NetworkLinks,
   listeners: PortLookup,
   process: SimProcess,
 ): Prober<TcpProbeTarget> {

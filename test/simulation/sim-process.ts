@@ -1,5 +1,5 @@
 import type { Clock } from "../../src/shared/timing/clock.ts";
-import type { Timeline } from "./timeline.ts";
+import type { SimTimeline } from "./timeline.ts";
 
 /** The arbitrary wall-clock time at which a simulation starts, in milliseconds since 1970. */
 export const WALL_START_MS = 1_700_000_000_000;
@@ -16,14 +16,14 @@ interface Due {
 export class SimProcess {
   readonly name: string;
   readonly clock: Clock;
-  readonly #timeline: Timeline;
+  readonly #timeline: SimTimeline;
   #isAlive = true;
   #isPaused = false;
   #timers: Due[] = [];
   #messages: Due[] = [];
 
   /** @param wallStepMs returns the offset of the machine's wall clock, which may jump while the process runs */
-  constructor(name: string, timeline: Timeline, wallStepMs: () => number) {
+  constructor(name: string, timeline: SimTimeline, wallStepMs: () => number) {
     this.name = name;
     this.#timeline = timeline;
     const bootedAtMs = timeline.nowMs - 1_000;

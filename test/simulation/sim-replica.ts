@@ -1,6 +1,6 @@
 import type { ControlPlaneOptions } from "../../src/apps/control-plane/assemble.ts";
 import { type ControlPlane, startControlPlane } from "../../src/apps/control-plane/start.ts";
-import { LOST_AGENT_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
+import { DISCONNECT_GRACE_MS } from "../../src/discovery/core/drain-state/drain-barrier.ts";
 import { updateEncoder } from "../../src/discovery/wire/update.ts";
 import type { OpenAttachSession } from "../../src/registry/attach-sessions.ts";
 import { ReplicationWire } from "../../src/replication/wire/replication.ts";
@@ -157,7 +157,7 @@ export class SimReplica {
       if (subscribed.has(key)) counted.set(agentId, sinceMs);
     }
     for (const { end, atMs } of this.#lost) {
-      const isCounted = nowMs - atMs < LOST_AGENT_MS && end.subscribed.has(key);
+      const isCounted = nowMs - atMs < DISCONNECT_GRACE_MS && end.subscribed.has(key);
       if (isCounted) counted.set(end.agentId, Number.NEGATIVE_INFINITY);
     }
     return counted;

@@ -6,11 +6,11 @@ import type { Random } from "../../src/shared/core/random.ts";
 import type { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { PlantedFault } from "./breaks.ts";
 import type { RegistrationLedger } from "./ledger.ts";
-import type { Network } from "./network.ts";
-import type { Plan } from "./plan.ts";
+import type { SimNetwork } from "./network.ts";
+import type { SimPlan } from "./plan.ts";
 import type { PortLookup } from "./sim-prober.ts";
 import type { SimProcess } from "./sim-process.ts";
-import type { Timeline } from "./timeline.ts";
+import type { SimTimeline } from "./timeline.ts";
 
 /** A feature's hooks into each replica process. */
 export interface ReplicaHooks {
@@ -23,12 +23,12 @@ export interface ReplicaHooks {
 
 /** The view of the simulated world that is shared by all its components. */
 export interface SimWorld {
-  readonly plan: Plan;
+  readonly plan: SimPlan;
   readonly planted: PlantedFault | undefined;
-  readonly timeline: Timeline;
+  readonly timeline: SimTimeline;
   readonly random: Random;
   /** The network between agents, clients and replicas. */
-  readonly network: Network;
+  readonly network: SimNetwork;
   /** The message bus between replicas. */
   readonly bus: FakeBusNetwork;
   readonly ledger: RegistrationLedger;

@@ -1,10 +1,10 @@
-import { resultOfStatus } from "../../src/proxy/core/outcome.ts";
+import { resultOfHttpStatus } from "../../src/proxy/core/outcome.ts";
 import type { Endpoint } from "../../src/shared/core/endpoint.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import {
-  ABANDONED,
-  isAnswered,
+  ABANDONED_RESULT,
   type RequestResult,
+  wasHandledByService,
 } from "../../src/shared/core/request-outcome.ts";
 import { RequestCounter } from "../../src/telemetry/core/request-counter.ts";
 import type { ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
@@ -62,17 +62,17 @@ export const RELEASES = {
   no_traffic: { verdict: undefined, perSecond: 0.01 },
 } satisfies Record<string, Release>;
 
-export type ReleaseKind = keyof typeof RELEASES;
+export type ReleaseScenarioName = keyof typeof RELEASES;
 
 function resultsOf(isGrpc: boolean) {
   const of = (status: number, code: string): RequestResult =>
-    isGrpc ? { ...resultOfStatus(status), cause: code } : resultOfStatus(status);
+    isGrpc ? { ...resultOfHttpStatus(status), cause: code } : resultOfHttpStatus(status);
   return {
-    success: resultOfStatus(200),
+    success: resultOfHttpStatus(200),
     error: of(500, "INTERNAL"),
     refusal: of(404, "UNAUTHENTICATED"),
     reset: { outcome: "no_response", cause: "reset" } as RequestResult,
-    hang: ABANDONED,
+    hang: ABANDONED_RESULT,
     retried: undefined,
   };
 }
@@ -96,7 +96,7 @@ export class SimulatedService {
   #reports = 0;
   #secondsAtFull = 0;
 
-  constructor(random: Random, kind: ReleaseKind) {
+  constructor(random: Random, kind: ReleaseScenarioName) {
     const release: Release = RELEASES[kind];
     const between = (least: number, most: number): number => least * (most / least) ** random();
     const isGrpc = random() < 0.5;
@@ -180,5 +180,5 @@ export class SimulatedService {
 /** @param result `undefined` for a first attempt that is retried */
 function attemptOf(result: RequestResult | undefined): "succeeded" | "failed" | "cancelled" {
   if (result?.outcome === "abandoned") return "cancelled";
-  return result !== undefined && isAnswered(result.outcome) ? "succeeded" : "failed";
+  return result !== undefined && wasHandledByService(result.outcome) ? "succeeded" : "failed";
 }

@@ -1,13 +1,13 @@
 import { advanceRollout } from "../../src/apps/control-plane/rollouts/core/rollout.ts";
 import {
-  DEFAULT_PLAN,
+  DEFAULT_SETTINGS,
   isRolloutFinished,
   type RolloutSpec,
 } from "../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { toStartedRollout } from "../../src/apps/control-plane/rollouts/core/transitions.ts";
 import { FollowedRollout } from "../../src/apps/control-plane/rollouts/followed-rollout.ts";
 import { newFastRandom } from "../../src/shared/core/fast-random.ts";
-import { RELEASES, type ReleaseKind, SimulatedService } from "./simulated-release.ts";
+import { RELEASES, type ReleaseScenarioName, SimulatedService } from "./simulated-release.ts";
 
 /** Simulates rollouts in virtual time, using the production decision logic and request counters. */
 
@@ -19,14 +19,14 @@ const [MIN_TICK_S, MIN_TICK_REQUESTS] = [3, 100];
 
 /** Returns the default rollout steps, without those that would get too few requests at this request rate. */
 function stepsFor(perSecond: number): number[] {
-  return DEFAULT_PLAN.steps.filter((percent) => percent >= 50 || percent * perSecond >= 30);
+  return DEFAULT_SETTINGS.steps.filter((percent) => percent >= 50 || percent * perSecond >= 30);
 }
 
 /** @returns the rollout's last state, which is unfinished if a step stalled */
-export function simulateRollout(seed: number, kind: ReleaseKind): RolloutSpec {
+export function simulateRollout(seed: number, kind: ReleaseScenarioName): RolloutSpec {
   const service = new SimulatedService(newFastRandom(seed), kind);
   const { members, perSecond } = service;
-  const plan = { ...DEFAULT_PLAN, steps: stepsFor(perSecond), to: { version: "v2" } };
+  const plan = { ...DEFAULT_SETTINGS, steps: stepsFor(perSecond), to: { version: "v2" } };
   const rollout = new FollowedRollout(toStartedRollout(plan, undefined, { members, wallMs: 0 }), 0);
   const seconds = Math.max(MIN_TICK_S, Math.ceil(MIN_TICK_REQUESTS / perSecond));
   rollout.poll(members, 0);
@@ -44,14 +44,14 @@ export function simulateRollout(seed: number, kind: ReleaseKind): RolloutSpec {
   }
 }
 
-export interface VerdictCounts {
+export interface RolloutVerdictCounts {
   right: number;
   wrong: number;
   stalled: number;
 }
 
 /** Simulates rollouts with the seeds 1 to `count`, and counts the verdicts. */
-export function simulateRollouts(count: number, kind: ReleaseKind): VerdictCounts {
+export function simulateRollouts(count: number, kind: ReleaseScenarioName): RolloutVerdictCounts {
   const verdicts = { right: 0, wrong: 0, stalled: 0 };
   for (let seed = 1; seed <= count; seed++) {
     const spec = simulateRollout(seed, kind);

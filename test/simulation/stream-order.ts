@@ -1,18 +1,18 @@
 import type { EndpointsUpdate } from "../../src/discovery/core/update.ts";
-import type { Endpoint, Removal } from "../../src/shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval } from "../../src/shared/core/endpoint.ts";
 import type { ServiceKey } from "../../src/shared/core/names.ts";
 
 /** An update reassembled from its chunks. */
 export interface ReassembledUpdate {
   readonly upserts: readonly Endpoint[];
-  readonly removals: readonly Removal[];
+  readonly removals: readonly EndpointRemoval[];
 }
 
 interface Collected {
   readonly version: number;
   nextChunk: number;
   readonly upserts: Endpoint[];
-  readonly removals: Removal[];
+  readonly removals: EndpointRemoval[];
 }
 
 /** Checks the order of versions, deltas and chunks on a Watch stream. */

@@ -9,7 +9,7 @@ interface Entry {
 }
 
 /** The simulation's virtual clock and event queue. */
-export class Timeline {
+export class SimTimeline {
   #entries = new TinyQueue<Entry>([], inOrder);
   #cancelsSincePurge = 0;
   #nowMs = 0;

@@ -5,7 +5,7 @@ import type {
   WatchSource,
   WatchStream,
 } from "../../src/client/watch-source.ts";
-import type { Update } from "../../src/discovery/core/update.ts";
+import type { WatchUpdate } from "../../src/discovery/core/update.ts";
 import type { WatchSession, WatchSink } from "../../src/discovery/watch-service.ts";
 import { updateFromWire } from "../../src/discovery/wire/update.ts";
 import { WatchResponse } from "../../src/gen/weir/v1/discovery.ts";
@@ -13,16 +13,16 @@ import type { LimitShares } from "../../src/routing/core/limits/limit-spec.ts";
 import { AGENT_CAPABILITIES } from "../../src/shared/core/capabilities.ts";
 import { MeshError } from "../../src/shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
-import type { Connection, ServerEnd } from "./connection.ts";
-import type { Network } from "./network.ts";
+import type { ServerStreamHandlers, SimStreamConnection } from "./connection.ts";
+import type { SimNetwork } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** The server side of a Watch stream. Mirrors the gRPC handler, without gRPC. */
-export class WatchServerEnd implements ServerEnd, WatchSink {
+export class WatchServerEnd implements ServerStreamHandlers, WatchSink {
   /** `""` until the agent's first message arrives. */
   agentId = "";
   readonly subscribed = new Set<ServiceKey>();
-  readonly connection: Connection;
+  readonly connection: SimStreamConnection;
   session: WatchSession | undefined;
   listener: WatchListener | undefined;
   isOpen = true;
@@ -30,7 +30,11 @@ export class WatchServerEnd implements ServerEnd, WatchSink {
   readonly #plane: ControlPlane;
   readonly #ended: (end: WatchServerEnd) => void;
 
-  constructor(plane: ControlPlane, connection: Connection, ended: (end: WatchServerEnd) => void) {
+  constructor(
+    plane: ControlPlane,
+    connection: SimStreamConnection,
+    ended: (end: WatchServerEnd) => void,
+  ) {
     this.#plane = plane;
     this.connection = connection;
     this.#ended = ended;
@@ -100,7 +104,7 @@ export class WatchServerEnd implements ServerEnd, WatchSink {
   }
 }
 
-function decoded(frame: Uint8Array): Update {
+function decoded(frame: Uint8Array): WatchUpdate {
   const { message } = WatchResponse.decode(frame);
   if (message?.$case !== "update") throw new Error("a frame holds something else than an update");
   return updateFromWire(message.value);
@@ -108,7 +112,7 @@ function decoded(frame: Uint8Array): Update {
 
 /** Opens Watch streams over the simulated network. */
 export function simWatchSource(
-  network: Network,
+  network: SimNetwork,
   process: SimProcess,
   observed: (listener: WatchListener) => WatchListener,
 ): WatchSource {
@@ -127,7 +131,7 @@ export function simWatchSource(
   };
 }
 
-function clientEnd(connection: Connection): WatchStream {
+function clientEnd(connection: SimStreamConnection): WatchStream {
   const send = (step: (end: WatchServerEnd, session: WatchSession) => void): void =>
     connection.send((end) => {
       const server = end as WatchServerEnd;

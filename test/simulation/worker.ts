@@ -4,7 +4,7 @@ import { ALL_PLANTED_FAULTS, planWithFeatures } from "./features/all.ts";
 import { runPlan } from "./run.ts";
 
 /** A worker's task: a range of seeds, the number of workers (`every`), and this worker's index (`place`). */
-export interface WorkerTask {
+export interface SimWorkerTask {
   readonly first: number;
   readonly count: number;
   readonly every: number;
@@ -27,7 +27,7 @@ export interface SeedOutcome {
 /** Exit when the parent does, because nothing would read the results. */
 process.once("disconnect", () => process.exit(1));
 
-process.once("message", (order: WorkerTask) => {
+process.once("message", (order: SimWorkerTask) => {
   work(order).then(
     () => process.exit(0),
     (error: unknown) => {
@@ -37,7 +37,14 @@ process.once("message", (order: WorkerTask) => {
   );
 });
 
-async function work({ first, count, every, place, planted, replicas }: WorkerTask): Promise<void> {
+async function work({
+  first,
+  count,
+  every,
+  place,
+  planted,
+  replicas,
+}: SimWorkerTask): Promise<void> {
   for (let seed = first; seed < first + count; seed++) {
     // Workers take seeds in pairs to balance the load, because every second seed takes twice as long.
     if (Math.floor((seed - first) / 2) % every !== place) continue;

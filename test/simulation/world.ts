@@ -5,25 +5,25 @@ import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { PlantedFault } from "./breaks.ts";
 import { RegistrationLedger } from "./ledger.ts";
-import { Network } from "./network.ts";
-import type { Plan } from "./plan.ts";
+import { SimNetwork } from "./network.ts";
+import type { SimPlan } from "./plan.ts";
 import { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
 import type { PortLookup } from "./sim-prober.ts";
 import { SimReplica } from "./sim-replica.ts";
 import type { ReplicaHooks, SimWorld } from "./sim-world.ts";
-import { Timeline } from "./timeline.ts";
+import { SimTimeline } from "./timeline.ts";
 
 /** The maximum number of trace lines. Older lines are dropped. */
 const MAX_TRACE = 2000;
 
 /** A simulated mesh: replicas, agents and clients that share a virtual clock and an unreliable network. */
-export class World implements SimWorld {
-  readonly plan: Plan;
+export class SimulatedMesh implements SimWorld {
+  readonly plan: SimPlan;
   readonly planted: PlantedFault | undefined;
-  readonly timeline = new Timeline();
+  readonly timeline = new SimTimeline();
   readonly random: Random;
-  readonly network: Network;
+  readonly network: SimNetwork;
   readonly bus: FakeBusNetwork;
   readonly ledger = new RegistrationLedger();
   readonly resources = memoryStore(clockOf(this.timeline));
@@ -43,7 +43,7 @@ export class World implements SimWorld {
   #ids = 0;
 
   constructor(
-    plan: Plan,
+    plan: SimPlan,
     options: { readonly isTracing: boolean; readonly planted?: PlantedFault | undefined },
   ) {
     this.plan = plan;
@@ -51,7 +51,7 @@ export class World implements SimWorld {
     this.#isTracing = options.isTracing;
     // Do not share the plan's random sequence, so that shortening a plan does not change its remaining steps.
     this.random = seededRandom(plan.seed ^ 0x5eed);
-    this.network = new Network(this.timeline, this.random);
+    this.network = new SimNetwork(this.timeline, this.random);
     const { timeline, random } = this;
     this.bus = new FakeBusNetwork({ clock: clockOf(timeline), random });
     this.replicas = Array.from(
@@ -117,7 +117,7 @@ export class World implements SimWorld {
 }
 
 /** A clock that belongs to no machine. The bus uses it only for durations and timers. */
-function clockOf(timeline: Timeline): Clock {
+function clockOf(timeline: SimTimeline): Clock {
   return {
     nowMs: () => timeline.nowMs,
     wallMs: () => timeline.nowMs,

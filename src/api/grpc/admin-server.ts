@@ -2,13 +2,13 @@ import { AGENT_CONVERTER } from "../../discovery/agent-status.ts";
 import type { AdminServiceServer } from "../../gen/weir/v1/admin.ts";
 import { CLUSTER_MESSAGE, STANDALONE_CLUSTER_SUMMARY } from "../../replication/cluster-status.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import { unary } from "../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../shared/grpc/server/handler.ts";
 import { msToDuration } from "../../shared/wire/duration.ts";
-import { ALARMS, type AlarmReport } from "../alarms.ts";
-import { SERVICE_CALLERS } from "../callers.ts";
+import { ALARM_REPORT_CODEC, type AlarmReport } from "../alarms.ts";
+import { SERVICE_CALLERS_CODEC } from "../callers.ts";
 import type { AdminService, RegistryService } from "../registry-service.ts";
-import { SERVER_STATUS } from "../server.ts";
-import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "../traffic.ts";
+import { SERVER_STATUS_CODEC } from "../server.ts";
+import { SERVICE_TRAFFIC_CODEC, TRAFFIC_DETAIL_CODEC } from "../traffic.ts";
 import type { TrafficService } from "../traffic-service.ts";
 import {
   leaseKeyFromWire,
@@ -24,7 +24,7 @@ export function adminHandlers(
   alarms: () => AlarmReport = () => ({ alarms: [], channels: [], isSending: false }),
 ): AdminServiceServer {
   return {
-    listAgents: unary((request, { principal }) => {
+    listAgents: unaryHandler((request, { principal }) => {
       const page = admin.agents(principal, pageFromWire(request));
       const { nextPageToken } = page;
       return {
@@ -33,25 +33,28 @@ export function adminHandlers(
         replicaId: admin.replicaId,
       };
     }),
-    evict: unary(async ({ lease }, { principal }) => ({
+    evict: unaryHandler(async ({ lease }, { principal }) => ({
       registrationId: await registry.evict(principal, leaseKeyFromWire(lease, "lease")),
     })),
-    getStatus: unary((_request, { principal }) =>
-      SERVER_STATUS.write({ ...admin.status(principal), ...admin.resources(principal) }),
+    getStatus: unaryHandler((_request, { principal }) =>
+      SERVER_STATUS_CODEC.write({ ...admin.status(principal), ...admin.resources(principal) }),
     ),
-    listMembers: unary((_request, { principal }) =>
+    listMembers: unaryHandler((_request, { principal }) =>
       CLUSTER_MESSAGE.write(admin.cluster(principal) ?? STANDALONE_CLUSTER_SUMMARY),
     ),
-    listAlarms: unary((_request, { principal }) => {
+    listAlarms: unaryHandler((_request, { principal }) => {
       // Only checks the permission: `status` throws if the caller may not read the server's status.
       admin.status(principal);
-      return ALARMS.write(alarms());
+      return ALARM_REPORT_CODEC.write(alarms());
     }),
-    listTraffic: unary((request, { principal }) => {
+    listTraffic: unaryHandler((request, { principal }) => {
       const page = traffic.list(principal, namespaceFromWire(request), pageFromWire(request));
-      return { services: page.items.map(SERVICE_TRAFFIC.write), nextPageToken: page.nextPageToken };
+      return {
+        services: page.items.map(SERVICE_TRAFFIC_CODEC.write),
+        nextPageToken: page.nextPageToken,
+      };
     }),
-    listCallers: unary((request, { principal }) => {
+    listCallers: unaryHandler((request, { principal }) => {
       const all = { namespace: namespaceFromWire(request), service: "" };
       const of = request.service === "" ? all : serviceNameFromWire(request);
       const { items, nextPageToken, observedMs } = traffic.callers(
@@ -60,14 +63,14 @@ export function adminHandlers(
         pageFromWire(request),
       );
       return {
-        services: items.map(SERVICE_CALLERS.write),
+        services: items.map(SERVICE_CALLERS_CODEC.write),
         nextPageToken,
         observed: msToDuration(observedMs),
       };
     }),
-    getTraffic: unary((request, { principal }) => {
+    getTraffic: unaryHandler((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
-      return TRAFFIC_DETAIL.write(traffic.detail(principal, serviceKey(namespace, service)));
+      return TRAFFIC_DETAIL_CODEC.write(traffic.detail(principal, serviceKey(namespace, service)));
     }),
   };
 }

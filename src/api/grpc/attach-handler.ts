@@ -14,14 +14,14 @@ import type { LeaseKey } from "../../registry/core/registry.ts";
 import {
   type RegistrationBatch,
   readRegistration,
-  registeredToWire,
+  toRegisterResponse,
 } from "../../registry/wire/registration.ts";
 import { checkBatchLimit } from "../../shared/core/batch-limit.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
 import {
-  duplex,
+  duplexHandler,
   type OutgoingStream,
   type StreamListener,
 } from "../../shared/grpc/server/handler.ts";
@@ -41,7 +41,9 @@ export function attachHandler(
   registry: RegistryService,
   peers: () => readonly ReplicaAddress[],
 ): handleBidiStreamingCall<LazyAttachRequest, AttachResponse> {
-  return duplex((stream, { principal }) => new AttachStream(stream, principal, registry, peers));
+  return duplexHandler(
+    (stream, { principal }) => new AttachStream(stream, principal, registry, peers),
+  );
 }
 
 class AttachStream implements AttachSink, StreamListener<LazyAttachRequest> {
@@ -157,7 +159,7 @@ class AttachStream implements AttachSink, StreamListener<LazyAttachRequest> {
       const { code, message } = result;
       return { accepted: undefined, code: grpcCode(code), reason: code, message };
     }
-    const accepted = registeredToWire(result, this.#registry.warningsFor(this.#caller, result));
+    const accepted = toRegisterResponse(result, this.#registry.warningsFor(this.#caller, result));
     return { accepted, code: 0, reason: "", message: "" };
   }
 

@@ -11,7 +11,7 @@ import type {
   WatchSession,
 } from "../../discovery/watch-service.ts";
 import { simpleModeFromWire } from "../../discovery/wire/endpoint-list.ts";
-import { ackFromWire, inFlightFromWire, resumeFromWire } from "../../discovery/wire/update.ts";
+import { ackFromWire, inFlightFromWire, resumeTokenFromWire } from "../../discovery/wire/update.ts";
 import {
   DiscoveryServiceService,
   type ExplainRequest,
@@ -35,19 +35,19 @@ import { hasMetadata } from "../../shared/core/has-metadata.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../shared/core/names.ts";
 import {
-  duplex,
+  duplexHandler,
   type OutgoingStream,
   type StreamListener,
-  serverStream,
-  unary,
+  serverStreamHandler,
+  unaryHandler,
 } from "../../shared/grpc/server/handler.ts";
 import type { Principal } from "../../shared/listener/authorizer.ts";
 import { encodeEndpoint } from "../../shared/wire/endpoint.ts";
 import { defaultsToWire } from "../../shared/wire/instance.ts";
 import { localityFromWire, safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import { positionsFromWire } from "../../shared/wire/positions.ts";
-import type { TapQuestion } from "../../telemetry/core/tap/tap.ts";
-import { answerFromWire, questionToWire } from "../../telemetry/wire/tap.ts";
+import type { AgentTapRequest } from "../../telemetry/core/tap/tap.ts";
+import { tapRequestToWire, tapResponseFromWire } from "../../telemetry/wire/tap.ts";
 import { trafficFromWire } from "../../telemetry/wire/traffic.ts";
 import type { RegistryService } from "../registry-service.ts";
 import { EndpointsStream } from "./endpoints-stream.ts";
@@ -80,11 +80,11 @@ export function discoveryHandlers(
   registry: RegistryService,
 ): DiscoveryHandlers {
   return {
-    watch: duplex((stream, { principal }) => new WatchStream(stream, principal, watches)),
-    watchEndpoints: serverStream(
+    watch: duplexHandler((stream, { principal }) => new WatchStream(stream, principal, watches)),
+    watchEndpoints: serverStreamHandler(
       (stream, { principal }) => new EndpointsStream(stream, principal, watches),
     ),
-    resolve: unary((request, { principal }) => {
+    resolve: unaryHandler((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
       const key = serviceKey(namespace, service);
       const { view, epoch, isComplete } = registry.resolve(principal, key);
@@ -111,7 +111,7 @@ export function discoveryHandlers(
       });
       return encodeLongResponse(head.finish(), ENDPOINTS, endpoints, encodeEndpoint);
     }),
-    explain: unary((request, { principal }) => {
+    explain: unaryHandler((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
       const state = registry.resolve(principal, serviceKey(namespace, service));
       return encodeExplainResponse(state, request.key, registry);
@@ -166,8 +166,8 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     this.write({ $case: "limits", value: { shares: [...shares], toWatch: [...toWatch] } });
   }
 
-  tap(question: TapQuestion): void {
-    this.write({ $case: "tap", value: questionToWire(question) });
+  tap(question: AgentTapRequest): void {
+    this.write({ $case: "tap", value: tapRequestToWire(question) });
   }
 
   refuse(requests: readonly SubscriptionRequest[], reason: string): void {
@@ -220,7 +220,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     } else if (message.$case === "demands") {
       const demands = message.value.demands.slice(0, MAX_DEMANDS) as LimitDemand[];
       session.reportDemand(demands.filter(({ key }) => LIMIT_KEY.test(key)));
-    } else if (message.$case === "tap") session.answerTap(answerFromWire(message.value));
+    } else if (message.$case === "tap") session.answerTap(tapResponseFromWire(message.value));
   }
 
   #subscribe(session: WatchSession, { all, subscriptions }: Subscribe): void {
@@ -239,7 +239,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
 function requestsFrom(subscriptions: Subscribe["subscriptions"]): SubscriptionRequest[] {
   return subscriptions.map((subscription, i) => ({
     ...serviceNameFromWire(subscription, `subscriptions[${i}].`),
-    resume: resumeFromWire(subscription.resume),
+    resume: resumeTokenFromWire(subscription.resume),
   }));
 }
 

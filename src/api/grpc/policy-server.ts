@@ -4,9 +4,9 @@ import { policyRevisionToWire, policyToWire } from "../../routing/policy-wire.ts
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { checkRegistrationId } from "../../shared/core/validate-names.ts";
 import { invalidArgument } from "../../shared/core/violations.ts";
-import { unary } from "../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../shared/grpc/server/handler.ts";
 import { safeIntegerFromWire } from "../../shared/wire/parts.ts";
-import type { PolicyChangeFields, PolicyService } from "../policy-service.ts";
+import type { PolicyChangeInput, PolicyService } from "../policy-service.ts";
 import { pageFromWire, serviceNameFromWire } from "./lease-keys.ts";
 
 interface ChangeFields {
@@ -17,27 +17,27 @@ interface ChangeFields {
 
 export function policyHandlers(policies: PolicyService): PolicyServiceServer {
   return {
-    applyPolicy: unary(async ({ policy, ...request }, { principal }) => {
+    applyPolicy: unaryHandler(async ({ policy, ...request }, { principal }) => {
       const change = changeFromWire({ ...request, etag: policy?.etag ?? "" });
       const stored = await policies.apply(principal, policyFromWire(policy), change);
       return { policy: policyToWire(stored), warning: policies.warning };
     }),
-    getPolicy: unary((request, { principal }) => ({
+    getPolicy: unaryHandler((request, { principal }) => ({
       policy: policyToWire(policies.get(principal, keyFromWire(request))),
     })),
-    listPolicies: unary((request, { principal }) => {
+    listPolicies: unaryHandler((request, { principal }) => {
       const page = policies.list(principal, request.namespace, pageFromWire(request));
       return { policies: page.items.map(policyToWire), nextPageToken: page.nextPageToken };
     }),
-    deletePolicy: unary(async (request, { principal }) => {
+    deletePolicy: unaryHandler(async (request, { principal }) => {
       await policies.delete(principal, keyFromWire(request), changeFromWire(request));
       return {};
     }),
-    listPolicyRevisions: unary(async (request, { principal }) => {
+    listPolicyRevisions: unaryHandler(async (request, { principal }) => {
       const history = await policies.history(principal, keyFromWire(request));
       return { revisions: history.map(policyRevisionToWire) };
     }),
-    rollbackPolicy: unary(async (request, { principal }) => {
+    rollbackPolicy: unaryHandler(async (request, { principal }) => {
       const key = keyFromWire(request);
       const revision = safeIntegerFromWire(request.revision, "revision");
       const stored = await policies.rollback(principal, key, revision, changeFromWire(request));
@@ -61,11 +61,7 @@ function policyFromWire(message: Policy | undefined): ServicePolicy {
 }
 
 /** @throws MeshError INVALID_ARGUMENT */
-export function changeFromWire({
-  etag,
-  validateOnly,
-  requestId,
-}: ChangeFields): PolicyChangeFields {
+export function changeFromWire({ etag, validateOnly, requestId }: ChangeFields): PolicyChangeInput {
   const violations = checkRegistrationId(undefined, "request_id", requestId);
   if (violations !== undefined) throw invalidArgument(violations);
   return { etag, isValidateOnly: validateOnly, requestId };

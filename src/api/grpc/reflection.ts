@@ -6,9 +6,9 @@ import {
   ServerReflectionService as V1,
 } from "../../gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionService as V1Alpha } from "../../gen/grpc/reflection/v1alpha/reflection.ts";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import { quoteUntrusted } from "../../shared/core/text.ts";
-import { duplex, type UnexpectedErrorHandler } from "../../shared/grpc/server/handler.ts";
+import { duplexHandler, type UnexpectedErrorHandler } from "../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../shared/grpc/server/server.ts";
 import {
   requestTooSlowError,
@@ -33,11 +33,13 @@ export function reflectionServices(
   );
   const names = new Set<string>(methods.map(({ path }) => path.split("/")[1]));
   const index = new DescriptorIndex(readFileSync(DESCRIPTORS), names);
-  const serverReflectionInfo = duplex<ServerReflectionRequest, ServerReflectionResponse>(
+  const serverReflectionInfo = duplexHandler<ServerReflectionRequest, ServerReflectionResponse>(
     (stream) => {
       // Idle streams time out. Clients open a new stream for further requests.
       const awaitMessage = () =>
-        peerTimeout(systemClock, SMALL_CALL_TIMEOUT_MS, () => stream.fail(requestTooSlowError()));
+        startPeerTimeout(systemClock, SMALL_CALL_TIMEOUT_MS, () =>
+          stream.fail(requestTooSlowError()),
+        );
       let cancelTimeout = awaitMessage();
       return {
         message(request) {

@@ -10,16 +10,16 @@ import type { Service } from "../../gen/weir/v1/types.ts";
 import { hlcWallMs } from "../../registry/core/hlc.ts";
 import type { InstanceRecord, RegisteredService } from "../../registry/core/record.ts";
 import type { LeaseResult } from "../../registry/core/registry.ts";
-import { registeredToWire, registrationFromWire } from "../../registry/wire/registration.ts";
+import { registrationFromWire, toRegisterResponse } from "../../registry/wire/registration.ts";
 import type { Protocol } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
-import { unary } from "../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../shared/grpc/server/handler.ts";
 import { durationToMs, msToDuration } from "../../shared/wire/duration.ts";
 import { endpointStateToWire } from "../../shared/wire/endpoint.ts";
 import { defaultsToWire, instanceToWire } from "../../shared/wire/instance.ts";
 import { protocolToWire } from "../../shared/wire/parts.ts";
-import { DRAIN_REPORT, RENEW_RESPONSE } from "../registry.ts";
+import { DRAIN_REPORT_CODEC, RENEW_RESPONSE_CODEC } from "../registry.ts";
 import type { RegistryService } from "../registry-service.ts";
 import { attachHandler } from "./attach-handler.ts";
 import {
@@ -43,35 +43,35 @@ export function registryHandlers(
   peers: () => readonly ReplicaAddress[],
 ): RegistryHandlers {
   const renewedToWire = (results: readonly LeaseResult[]): RenewResponse =>
-    RENEW_RESPONSE.write({ results, partitioned: registry.isCutOff });
+    RENEW_RESPONSE_CODEC.write({ results, partitioned: registry.isCutOff });
   return {
-    register: unary((request, { principal }) => {
+    register: unaryHandler((request, { principal }) => {
       const record = registry.register(principal, () => registrationFromWire(request, ""));
-      return registeredToWire(record, registry.warningsFor(principal, record), registry.isCutOff);
+      return toRegisterResponse(record, registry.warningsFor(principal, record), registry.isCutOff);
     }),
-    renew: unary(({ leases }, { principal }) => {
+    renew: unaryHandler(({ leases }, { principal }) => {
       const keys = leaseKeysFromWire(leases, "leases");
       const results = registry.renew(principal, keys);
       return results instanceof Promise ? results.then(renewedToWire) : renewedToWire(results);
     }),
-    deregister: unary(async ({ lease }, { principal }) => ({
+    deregister: unaryHandler(async ({ lease }, { principal }) => ({
       registrationId: await registry.deregister(principal, leaseKeyFromWire(lease, "lease")),
     })),
-    drain: unary(async ({ lease, deadline }, { principal, signal }) => {
+    drain: unaryHandler(async ({ lease, deadline }, { principal, signal }) => {
       const key = leaseKeyFromWire(lease, "lease");
       return drainToWire(await registry.drain(principal, key, durationToMs(deadline), signal));
     }),
-    undrain: unary(async ({ lease }, { principal }) => {
+    undrain: unaryHandler(async ({ lease }, { principal }) => {
       const revision = await registry.undrain(principal, leaseKeyFromWire(lease, "lease"));
       return { operatorRevision: BigInt(revision) };
     }),
     attach: attachHandler(registry, peers),
-    listServices: unary((request, { principal }) => {
+    listServices: unaryHandler((request, { principal }) => {
       const namespace = namespaceFromWire(request);
       const page = registry.listServices(principal, namespace, pageFromWire(request));
       return { services: page.items.map(serviceToWire), nextPageToken: page.nextPageToken };
     }),
-    listInstances: unary((request, { principal }) => {
+    listInstances: unaryHandler((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
       const page = registry.listInstances(
         principal,
@@ -89,7 +89,7 @@ export function registryHandlers(
 
 function drainToWire(result: DrainResult): DrainResponse {
   const pending = result.pending.map((agent) => ({ ...agent, reason: agent.kind }));
-  return DRAIN_REPORT.write({ ...result, pending });
+  return DRAIN_REPORT_CODEC.write({ ...result, pending });
 }
 
 export function serviceToWire(service: RegisteredService): Service {

@@ -14,7 +14,7 @@ import { reflectionServices } from "./reflection.ts";
 import { registryDefinition } from "./registry-definition.ts";
 import { registryHandlers } from "./registry-server.ts";
 
-export function weirServices(options: {
+export function weirGrpcServices(options: {
   readonly registry: RegistryService;
   readonly watches: WatchService;
   /** Additional gRPC services, from features that have their own protocol. */

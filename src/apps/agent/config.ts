@@ -14,7 +14,7 @@ import type { StandaloneConfig } from "./standalone/config.ts";
 export type AgentConfig = StandaloneConfig | SidecarConfig | MachineConfig;
 
 /** The schemas from which the flags of `weir agent` and `weir gateway` are generated. */
-export const SCHEMAS = {
+export const SETTINGS_SCHEMAS = {
   agent: [serviceFlagsSchema, machineSchema],
   gateway: [gatewaySchema],
 } as const;

@@ -1,5 +1,5 @@
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import { sendRequest, trustContext } from "../../shared/http/http-request.ts";
+import { clientSecureContext, sendHttpRequest } from "../../shared/http/http-request.ts";
 import type { ClientCertificate } from "../../shared/tls/certificates.ts";
 
 /** An agent that takes longer to respond is considered unhealthy. */
@@ -25,10 +25,10 @@ export async function fetchAgentPage(
 ): Promise<{ readonly status: number; readonly body: string }> {
   const { certificate, serverName, authorization } = access;
   const tls = certificate && {
-    secureContext: trustContext(certificate),
+    secureContext: clientSecureContext(certificate),
     ...(serverName && { servername: serverName }),
   };
-  const { status, body } = await sendRequest(`${tls ? "https" : "http"}://${address}${path}`, {
+  const { status, body } = await sendHttpRequest(`${tls ? "https" : "http"}://${address}${path}`, {
     headers: authorization === undefined ? {} : { authorization },
     timeoutMs: TIMEOUT_MS,
     maxBodyBytes: MAX_PAGE_BYTES,

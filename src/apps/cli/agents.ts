@@ -9,7 +9,7 @@ import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { otherLiveReplicas, queryOtherReplicas } from "./other-replicas.ts";
 import { printJson } from "./output.ts";
-import { type Column, table } from "./table.ts";
+import { type Column, formatTable } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
 interface AgentsOptions extends ConnectionOptions {
@@ -85,7 +85,7 @@ async function ask(
 function print(context: CliContext, options: AgentsOptions, agents: readonly AgentSummary[]): void {
   if (options.output === "json") printJson(context, { agents: agents.map(asJson) });
   else if (agents.length > 0) {
-    context.terminal.out(table(COLUMNS, agents, context.terminal.hasColours));
+    context.terminal.out(formatTable(COLUMNS, agents, context.terminal.hasColours));
   } else {
     context.terminal.say("no agents are connected; start one with: weir agent");
   }

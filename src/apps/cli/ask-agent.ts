@@ -14,7 +14,7 @@ const CODES: Readonly<Record<number, MeshErrorCode>> = {
   404: "SERVICE_NOT_FOUND",
 };
 
-export function withAgentOption(command: Command, description: string): Command {
+export function addAgentOption(command: Command, description: string): Command {
   return command.addOption(new Option("--agent <host:port>", description).argParser(parseHostPort));
 }
 

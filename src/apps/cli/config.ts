@@ -6,16 +6,16 @@ import { printJson } from "./output.ts";
 import { loadProgramFlags } from "./programs/program-flags.ts";
 import {
   type ConfiguredProgram,
-  type Flags,
-  type Programs,
-  readSettings,
-  type Setting,
+  configureOrReport,
+  type EffectiveSetting,
+  type ParsedFlags,
+  type ProgramLoader,
 } from "./programs/programs.ts";
 import type { UnitSettings } from "./systemd/systemd.ts";
-import { type Column, printable, table } from "./table.ts";
+import { type Column, formatTable, printable } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
-const COLUMNS: readonly Column<Setting>[] = [
+const COLUMNS: readonly Column<EffectiveSetting>[] = [
   { title: "SETTING", text: ({ name }) => name },
   { title: "VALUE", text: ({ value, text = value }) => text },
   { title: "SOURCE", text: ({ source }) => source },
@@ -30,7 +30,7 @@ const COMMAND_VARIABLES: readonly string[] = ["WEIR_IDENTITY", "WEIR_SERVER"];
 async function unitToShow(
   { env, systemd, terminal }: CliContext,
   name: string,
-  flags: Flags,
+  flags: ParsedFlags,
 ): Promise<UnitSettings | undefined> {
   const hasVariables = Object.keys(env).some(
     (one) => one.startsWith("WEIR_") && !COMMAND_VARIABLES.includes(one),
@@ -55,21 +55,21 @@ export async function defineConfig() {
     config: Command,
     context: CliContext,
     verdict: CommandExitStatus,
-    programs: Programs,
+    programs: ProgramLoader,
   ): void => {
     for (const [name, withFlags] of all) {
       const command = withFlags(
         config.command(name).description(`print the effective settings of \`weir ${name}\``),
       );
-      addOutputOption(command).action(async ({ output }: Flags) => {
-        const configured = await readSettings(context, verdict, () =>
+      addOutputOption(command).action(async ({ output }: ParsedFlags) => {
+        const configured = await configureOrReport(context, verdict, () =>
           configure(context, programs, name, command),
         );
         if (configured === undefined) return;
         const { settings } = configured;
         if (output === "json") printJson(context, { settings });
         else {
-          context.terminal.out(table(COLUMNS, settings, context.terminal.hasColours));
+          context.terminal.out(formatTable(COLUMNS, settings, context.terminal.hasColours));
           context.terminal.say(
             "ports, and files that these settings name, are checked only at the start",
           );
@@ -81,12 +81,12 @@ export async function defineConfig() {
 
 async function configure(
   context: CliContext,
-  programs: Programs,
+  programs: ProgramLoader,
   name: (typeof NAMES)[number],
   command: Command,
 ): Promise<ConfiguredProgram> {
-  const flags = (): Flags => {
-    const { output: _format, ...settings } = command.opts<Flags>();
+  const flags = (): ParsedFlags => {
+    const { output: _format, ...settings } = command.opts<ParsedFlags>();
     return settings;
   };
   const unit = await unitToShow(context, name, flags());

@@ -12,9 +12,9 @@ import { UsageError } from "./exit-code.ts";
 /** The default address of `weir server` and `weir dev`. */
 export const DEFAULT_SERVER = "127.0.0.1:7400";
 
-export const GENERAL_OPTIONS = "General options:";
+export const GENERAL_HELP_GROUP = "General options:";
 
-export const CONNECTION_OPTIONS = "Connection options:";
+export const CONNECTION_HELP_GROUP = "Connection options:";
 
 export interface AccessOptions {
   readonly server?: readonly string[];
@@ -41,14 +41,14 @@ export function addOutputOption(command: Command): Command {
     new Option("-o, --output <format>", "output format")
       .choices(["table", "json"])
       .default("table")
-      .helpGroup(GENERAL_OPTIONS),
+      .helpGroup(GENERAL_HELP_GROUP),
   );
 }
 
 /** Adds the connection options without `--output`, for long-running programs. */
 export function addControlPlaneOptions(command: Command): Command {
   return command
-    .optionsGroup(CONNECTION_OPTIONS)
+    .optionsGroup(CONNECTION_HELP_GROUP)
     .option(
       "--server <host:port,...>",
       "addresses of the control plane replicas; repeatable (alias: --control-plane, env: WEIR_SERVER)",
@@ -73,7 +73,7 @@ export function addControlPlaneOptions(command: Command): Command {
       "file with the bearer token to send (env: WEIR_TOKEN_FILE, or the token itself in WEIR_TOKEN)",
     )
     .option("--insecure", "allow sending the bearer token to another machine without TLS")
-    .optionsGroup(GENERAL_OPTIONS)
+    .optionsGroup(GENERAL_HELP_GROUP)
     .option("-n, --namespace <name>", "namespace of the service (env: WEIR_NAMESPACE)")
     .optionsGroup("Options:");
 }
@@ -94,7 +94,7 @@ export async function connectToAnyReplica(
   context: CliContext,
   options: AccessOptions,
 ): Promise<ControlPlaneApi> {
-  const addresses = serversOf(context, options);
+  const addresses = controlPlaneAddresses(context, options);
   const access = await context.withIdentity(addresses, accessSettingsOf(context, options));
   const replicas = await Promise.all(addresses.map((one) => context.connect(one, access)));
   return withElectionRetries(withFailover(replicas), context.clock);
@@ -114,7 +114,10 @@ export async function withApi<T>(
 }
 
 /** The addresses of the control plane, from flag, variable, identity or default. @throws UsageError */
-export function serversOf(context: CliContext, options: AccessOptions): readonly string[] {
+export function controlPlaneAddresses(
+  context: CliContext,
+  options: AccessOptions,
+): readonly string[] {
   return configuredServers(context, options) ?? [DEFAULT_SERVER];
 }
 

@@ -1,7 +1,7 @@
 import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
 import type { ControlPlaneClient } from "../../client/control-plane-client.ts";
-import type { CheckProbe } from "../../diagnosis/check-probe.ts";
+import type { PortInspector } from "../../diagnosis/check-probe.ts";
 import type { StopSignal } from "../../shared/core/signals.ts";
 import type { KubernetesApi } from "../../shared/kubernetes/kubernetes-api-types.ts";
 import type { LocalNetwork } from "../../shared/network/local-network-types.ts";
@@ -10,7 +10,7 @@ import type { SendResult } from "../control-plane/alarms/alarm-channel.ts";
 import type { Revision } from "../control-plane/resources/core/revision.ts";
 import type { BackupFolder } from "./backup/backup-folder.ts";
 import type { MethodCaller } from "./call/method-caller.ts";
-import type { LocalIdentity } from "./identity/local-identity.ts";
+import type { LocalIdentityStore } from "./identity/local-identity.ts";
 import type { Systemd } from "./systemd/systemd.ts";
 
 /**
@@ -21,7 +21,7 @@ export interface CliContext {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly terminal: Terminal;
   readonly clock: Clock;
-  readonly signals: Signals;
+  readonly signals: ProcessSignals;
   readonly systemd: Systemd;
   readonly version: string;
   /** The commit that this program was built from, or `unknown`. */
@@ -40,14 +40,14 @@ export interface CliContext {
     service: { readonly namespace: string; readonly service: string },
   ): Promise<MethodCaller>;
   /** Returns the probe with which `weir check` examines ports and certificates. */
-  checkProbe(): Promise<CheckProbe>;
+  checkProbe(): Promise<PortInspector>;
   /** For `weir check --kubernetes`. @throws MeshError INVALID_ARGUMENT if no cluster is configured */
   kubernetes(choice: {
     readonly kubeconfig?: string;
     readonly context?: string;
   }): Promise<KubernetesApi>;
   network(): Promise<LocalNetwork>;
-  localIdentity(): Promise<LocalIdentity>;
+  localIdentity(): Promise<LocalIdentityStore>;
   /** Loads the configured or default identity. `connect` and `client` load it automatically. @throws MeshError */
   withIdentity(
     addresses: readonly string[],
@@ -84,7 +84,7 @@ export interface Terminal {
 }
 
 /** Access to process signals. Until a command calls `stop`, a signal terminates the process as usual. */
-export interface Signals {
+export interface ProcessSignals {
   /** Resolves at the first of these signals, by default `STOP_SIGNALS`; a second one ends the process at once. */
   stop(signals?: readonly StopSignal[]): Promise<StopSignal>;
   onHangup(listener: () => void): void;

@@ -1,8 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { DrainBlocker, DrainReport } from "../../api/control-plane-api.ts";
-import type { LeaseName } from "../../client/attach-source.ts";
+import type { LeaseIdentifier } from "../../client/attach-source.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
-import { durationText, formatDuration, parseDuration } from "../../shared/core/duration-text.ts";
+import {
+  formatDuration,
+  formatExactDuration,
+  parseDuration,
+} from "../../shared/core/duration-text.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
@@ -12,7 +16,7 @@ import {
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { printJson } from "./output.ts";
-import { type Column, table } from "./table.ts";
+import { type Column, formatTable } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
 /** Matches the server's default deadline, which is twice a typical request timeout. */
@@ -44,7 +48,7 @@ export function defineDrain(
         "maximum time to wait for agents to confirm the drain, up to 10m; 0 returns immediately",
       )
         .argParser(parseDeadline)
-        .default(DEFAULT_DEADLINE_MS, durationText(DEFAULT_DEADLINE_MS)),
+        .default(DEFAULT_DEADLINE_MS, formatExactDuration(DEFAULT_DEADLINE_MS)),
     )
     .action(async (service: string, instanceId: string, options: DrainOptions) => {
       const lease = leaseOf(context, options, service, instanceId);
@@ -99,7 +103,7 @@ function withInstance(command: Command): Command {
 async function withServer(
   context: CliContext,
   options: DrainOptions,
-  lease: LeaseName,
+  lease: LeaseIdentifier,
 ): Promise<DrainOptions> {
   if (options.server !== undefined) return options;
   const { serverOfInstance } = await import("./local-agents.ts");
@@ -116,16 +120,16 @@ function leaseOf(
   options: ConnectionOptions & { readonly registrationId?: string },
   text: string,
   instanceId: string,
-): LeaseName {
+): LeaseIdentifier {
   const { namespace, service } = parseServiceArgument(context, options, text);
   return { namespace, service, instanceId, registrationId: options.registrationId ?? "" };
 }
 
-function instanceJsonFields({ namespace, service, instanceId }: LeaseName): object {
+function instanceJsonFields({ namespace, service, instanceId }: LeaseIdentifier): object {
   return { namespace, service, instance: instanceId };
 }
 
-function asJson(lease: LeaseName, report: DrainReport): object {
+function asJson(lease: LeaseIdentifier, report: DrainReport): object {
   return {
     ...instanceJsonFields(lease),
     outcome: report.outcome === "safe" ? "SAFE" : "DEADLINE",
@@ -148,7 +152,7 @@ function printReport({ terminal }: CliContext, report: DrainReport, deadlineMs: 
     return;
   }
   terminal.out(`DEADLINE after ${waited}\n`);
-  terminal.out(table(PENDING_COLUMNS, report.pending, terminal.hasColours));
+  terminal.out(formatTable(PENDING_COLUMNS, report.pending, terminal.hasColours));
   const again = deadlineMs === 0 ? "with a --deadline" : "again";
   terminal.say(`the instance is still draining; run the command ${again} to keep waiting`);
 }

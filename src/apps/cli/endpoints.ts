@@ -12,7 +12,7 @@ import type { CliContext } from "./context.ts";
 import { collectPair, formatPairs } from "./filters.ts";
 import { printJson } from "./output.ts";
 import { fetchOperatorPolicies } from "./policy/operator-policies.ts";
-import { type Column, table } from "./table.ts";
+import { type Column, formatTable } from "./table.ts";
 import { waitForHealthyInstances } from "./when-healthy.ts";
 
 interface EndpointsOptions extends ConnectionOptions {
@@ -62,7 +62,7 @@ export function defineEndpoints(command: Command, context: CliContext): void {
       if (options.output === "json") {
         printJson(context, { namespace, service, operatorPolicy, endpoints: list.map(asJson) });
       } else if (list.length > 0) {
-        context.terminal.out(table(COLUMNS, list, context.terminal.hasColours));
+        context.terminal.out(formatTable(COLUMNS, list, context.terminal.hasColours));
         if (operatorPolicy !== null) {
           context.terminal.say(`balanced by ${operatorPolicy}, as set by an operator`);
         }

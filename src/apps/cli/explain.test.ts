@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
-import type { ResponseOf } from "../../api/control-plane-api.ts";
+import type { ApiResponse } from "../../api/control-plane-api.ts";
 import type { EndpointExplanation, ServiceExplanation } from "../../api/service-explanation.ts";
 
 let cli: FakeCli;
@@ -47,7 +47,7 @@ function explained({ id, weight, probability, reason }: EndpointExplanation) {
   return { endpoint: { ...anEndpoint(id), address, ports, weight }, probability, ...why };
 }
 
-const RESPONSE: ResponseOf<"discovery", "explain"> = {
+const RESPONSE: ApiResponse<"discovery", "explain"> = {
   policy: "adaptive",
   hashOn: "",
   session: "",

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import { z } from "zod";
-import type { ResponseOf } from "../../api/control-plane-api.ts";
+import type { ApiResponse } from "../../api/control-plane-api.ts";
 import type { ServiceExplanation } from "../../api/service-explanation.ts";
 import type { ExplainRouteResponse } from "../../gen/weir/v1/route.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import { fetchAgentPage, withAgentOption } from "./ask-agent.ts";
+import { addAgentOption, fetchAgentPage } from "./ask-agent.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
@@ -18,14 +18,14 @@ import { explanationNotes, explanationTable } from "./explanation-text.ts";
 import { printJson } from "./output.ts";
 import {
   addRequestFlags,
+  type ExplainRequestFlags,
   fetchRouteExplanation,
   hasRequestFlags,
-  type RequestOptions,
-  routeJson,
-  routeText,
+  routeExplanationJson,
+  routeExplanationText,
 } from "./routes/explain-route.ts";
 
-interface ExplainOptions extends ConnectionOptions, RequestOptions {
+interface ExplainOptions extends ConnectionOptions, ExplainRequestFlags {
   /** The key for the hashing policy. Not named `--key`, which is the private key file in every command. */
   readonly client?: string;
   readonly agent?: string;
@@ -77,7 +77,7 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
 });
 
 export function defineExplain(command: Command, context: CliContext): void {
-  withAgentOption(
+  addAgentOption(
     addRequestFlags(addClientOptions(command)),
     "query the agent at this admin address, to include the agent's live statistics",
   )
@@ -97,7 +97,11 @@ export function defineExplain(command: Command, context: CliContext): void {
       }
       const [explanation, route] = await ask(context, options, text);
       if (options.output === "table") print(context, options, explanation, route);
-      else printJson(context, { ...explanation, ...(route && { route: routeJson(route) }) });
+      else
+        printJson(context, {
+          ...explanation,
+          ...(route && { route: routeExplanationJson(route) }),
+        });
     });
 }
 
@@ -107,7 +111,7 @@ function print(
   explanation: ServiceExplanation,
   route: ExplainRouteResponse | undefined,
 ): void {
-  if (route !== undefined) terminal.out(routeText(route, terminal.hasColours));
+  if (route !== undefined) terminal.out(routeExplanationText(route, terminal.hasColours));
   // A route rule handles the described request, so the table of service-wide traffic shares would be misleading.
   if (route?.steps.length && hasRequestFlags(options)) return;
   if (route?.steps.length)
@@ -142,7 +146,7 @@ async function ask(
 
 function explanationOf(
   service: string,
-  response: ResponseOf<"discovery", "explain">,
+  response: ApiResponse<"discovery", "explain">,
 ): ServiceExplanation {
   const { policy, picks, weights, replicaId } = response;
   const problem = response.settled ? "" : "it may still lack instances: it has not settled yet";

@@ -1,10 +1,10 @@
 import type {
   EndpointExplanation,
-  ListSource,
+  EndpointListSource,
   ServiceExplanation,
 } from "../../api/service-explanation.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
-import { type Column, printable, table } from "./table.ts";
+import { type Column, formatTable, printable } from "./table.ts";
 
 type ExplanationColumn = Column<EndpointExplanation>;
 
@@ -34,7 +34,7 @@ export function explanationTable({ endpoints }: ServiceExplanation, hasColours: 
   const isMeasured = endpoints.some(({ measured }) => measured !== null);
   const sources = endpoints.some(({ weightWhy }) => weightWhy) ? [WEIGHT_SOURCE] : [];
   const columns = [...FIRST, ...(isMeasured ? MEASURED : []), ...sources, REASON];
-  return table(columns, endpoints, hasColours);
+  return formatTable(columns, endpoints, hasColours);
 }
 
 export function explanationNotes(
@@ -95,7 +95,7 @@ function hashedText(hashOn: string): string {
   return hashOn === "ip" ? "the client's address" : `the ${hashOn.replace(":", " ")}`;
 }
 
-function sourceText({ source, replicaId, ageMs, problem }: ListSource): string {
+function sourceText({ source, replicaId, ageMs, problem }: EndpointListSource): string {
   const trouble = problem === "" ? "" : `; ${problem}`;
   const age = ageMs === null ? "" : formatDuration(ageMs);
   if (source === "disk") return `saved on disk${age && ` ${age} ago`}${trouble}`;

@@ -5,14 +5,14 @@ import {
   type AccessOptions,
   accessSettingsOf,
   addControlPlaneOptions,
+  controlPlaneAddresses,
   parseHostPort,
   parseServiceArgument,
-  serversOf,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { addLogFlags } from "./programs/program-flags.ts";
-import { type Programs, runProgram } from "./programs/programs.ts";
+import { type ProgramLoader, runProgram } from "./programs/programs.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
 const BACKEND = /^[-\w.:]+$/;
@@ -29,7 +29,7 @@ export function defineHaproxy(
   command: Command,
   context: CliContext,
   verdict: CommandExitStatus,
-  programs: Programs,
+  programs: ProgramLoader,
 ): void {
   addLogFlags(
     addControlPlaneOptions(
@@ -53,7 +53,7 @@ export function defineHaproxy(
     ),
   ).action((services: readonly string[], flags: HaproxyFlags) => {
     const settings: HaproxySettings = {
-      controlPlane: serversOf(context, flags),
+      controlPlane: controlPlaneAddresses(context, flags),
       access: accessSettingsOf(context, flags),
       sockets: flags.socket,
       backends: services.map((text) => backendOf(context, flags, text)),

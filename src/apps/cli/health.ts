@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import type { ServerState } from "../../api/control-plane-api.ts";
+import type { ServerStatusResponse } from "../../api/control-plane-api.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
-import { withAgentOption } from "./ask-agent.ts";
+import { addAgentOption } from "./ask-agent.ts";
 import {
   accessSettingsOf,
   addClientOptions,
@@ -27,7 +27,7 @@ export function defineHealth(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  withAgentOption(
+  addAgentOption(
     addClientOptions(command),
     "check the agent at this admin address instead of the control plane",
   ).action(async (options: HealthOptions) => {
@@ -63,7 +63,7 @@ async function serverHealth(context: CliContext, options: HealthOptions): Promis
   return degraded.every((what) => what === ofNats);
 }
 
-function serverStateLines(state: ServerState): string[] {
+function serverStateLines(state: ServerStatusResponse): string[] {
   const { serviceCount, instanceCount, watchCount, sessionCount } = state;
   return [
     `replica ${state.replicaId}, Weir ${state.softwareVersion}, up ${formatDuration(state.uptimeMs)}`,

@@ -1,7 +1,7 @@
 import type { Terminal } from "./context.ts";
-import { styled } from "./table.ts";
+import { styleForTerminal } from "./table.ts";
 
-export class LiveText {
+export class RedrawnText {
   readonly #terminal: Terminal;
   #lineCount = 0;
 
@@ -18,7 +18,7 @@ export class LiveText {
       .split("\n")
       .slice(0, Math.max(1, rows - 1));
     const [heading = "", ...others] = lines.map((line) => line.slice(0, columns));
-    const first = this.#terminal.hasColours ? styled("bold", heading) : heading;
+    const first = this.#terminal.hasColours ? styleForTerminal("bold", heading) : heading;
     // Move the cursor to the first line of the previous text, then erase to the end of the screen.
     const back = this.#lineCount === 0 ? "" : `\u001b[${this.#lineCount}A\r\u001b[J`;
     this.#terminal.out(`${back}${[first, ...others].join("\n")}\n`);

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { CheckProbe } from "../../diagnosis/check-probe.ts";
+import type { PortInspector } from "../../diagnosis/check-probe.ts";
 import { parseHostPort } from "../../shared/core/host-port.ts";
 import { DEFAULT_AGENT_ADMIN, parseJsonOrUndefined } from "./ask-agent.ts";
 import {
@@ -20,7 +20,7 @@ const ENDPOINTS = z.object({
 
 const INSTANCES = z.object({ instances: z.array(z.object({ key: z.string() })) });
 
-export interface FoundServer {
+export interface AgentControlPlane {
   readonly server: string;
   /** The admin address of the agent that uses this control plane. */
   readonly agent: string;
@@ -30,7 +30,7 @@ export interface FoundServer {
  * Lists the admin addresses of local agents. The default address is probed and listed first, because older agents do
  * not announce themselves.
  */
-export async function localAgents(probe: CheckProbe): Promise<string[]> {
+export async function localAgents(probe: PortInspector): Promise<string[]> {
   const announced = await probe.announcedAgents();
   const others = announced.filter((address) => address !== DEFAULT_AGENT_ADMIN);
   const hasDefault =
@@ -42,10 +42,10 @@ export async function localAgents(probe: CheckProbe): Promise<string[]> {
  * Finds the control plane of a local agent. @returns `undefined` if a control plane is configured or runs at the
  * default address, or if no agent knows another address
  */
-export async function findAgentsServer(
+export async function findLocalAgentServer(
   context: CliContext,
   options: AccessOptions & { readonly agent?: string },
-): Promise<FoundServer | undefined> {
+): Promise<AgentControlPlane | undefined> {
   const probe = await probeIfUnnamed(context, options);
   if (probe === undefined) return undefined;
   const agents = options.agent === undefined ? await localAgents(probe) : [options.agent];
@@ -54,12 +54,12 @@ export async function findAgentsServer(
   return found?.server === DEFAULT_SERVER ? undefined : found;
 }
 
-/** For read-only commands: finds the control plane with `findAgentsServer`, and prints its address. */
-export async function useServerOfAgents(
+/** For read-only commands: finds the control plane with `findLocalAgentServer`, and prints its address. */
+export async function announceAgentsServer(
   context: CliContext,
-  options: Parameters<typeof findAgentsServer>[1],
-): Promise<FoundServer | undefined> {
-  const found = await findAgentsServer(context, options);
+  options: Parameters<typeof findLocalAgentServer>[1],
+): Promise<AgentControlPlane | undefined> {
+  const found = await findLocalAgentServer(context, options);
   if (found !== undefined) sayFound(context, found);
   return found;
 }
@@ -76,7 +76,7 @@ export async function serverOfInstance(
 ): Promise<string | undefined> {
   const probe = await probeIfUnnamed(context, options);
   if (probe === undefined) return undefined;
-  const ifOwner = async (agent: string): Promise<FoundServer[]> => {
+  const ifOwner = async (agent: string): Promise<AgentControlPlane[]> => {
     const page = await probe.page(agent, "/instances");
     const listed =
       INSTANCES.safeParse(parseJsonOrUndefined(page?.body ?? "")).data?.instances ?? [];
@@ -99,7 +99,7 @@ export async function serverOfInstance(
 async function probeIfUnnamed(
   context: CliContext,
   options: AccessOptions,
-): Promise<CheckProbe | undefined> {
+): Promise<PortInspector | undefined> {
   if (configuredServers(context, options) !== undefined) return undefined;
   // If system CAs are trusted, a fake local agent could redirect the command to any host with a public certificate.
   if (accessSettingsOf(context, options).ca === "system") return undefined;
@@ -107,11 +107,11 @@ async function probeIfUnnamed(
   return (await probe.port(DEFAULT_SERVER)).kind === "closed" ? probe : undefined;
 }
 
-function sayFound({ terminal }: CliContext, { server, agent }: FoundServer): void {
+function sayFound({ terminal }: CliContext, { server, agent }: AgentControlPlane): void {
   terminal.say(`using ${server}, the control plane of the agent at ${agent}`);
 }
 
-async function stateOf(probe: CheckProbe, agent: string) {
+async function stateOf(probe: PortInspector, agent: string) {
   // No service is named "-", so the response is small.
   const page = await probe.page(agent, "/endpoints?service=-");
   const state = ENDPOINTS.safeParse(parseJsonOrUndefined(page?.body ?? "")).data?.controlPlane;

@@ -6,7 +6,10 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
  * Returns the machine's only external IPv4 address, or else the address of the interface with the default route.
  * @throws MeshError INVALID_ARGUMENT when there is no such address
  */
-export function mainAddress(interfaces = networkInterfaces(), routes = routeTable()): string {
+export function defaultAdvertiseHost(
+  interfaces = networkInterfaces(),
+  routes = routeTable(),
+): string {
   const all = Object.entries(interfaces).flatMap(([name, entries = []]) =>
     entries
       .filter(({ internal, family }) => !internal && family === "IPv4")

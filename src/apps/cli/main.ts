@@ -12,16 +12,16 @@ import { NO_IDENTITY } from "../../shared/core/trust.ts";
 import { keepNextTickFast } from "../../shared/process/fast-next-tick.ts";
 import { makePerformanceGlobalFast } from "../../shared/process/fast-performance-global.ts";
 import { waitForStopSignal } from "../../shared/process/stop-signals.ts";
-import { isJournal, journalText } from "../../shared/process/systemd-journal.ts";
+import { logsToJournal, withJournalPriority } from "../../shared/process/systemd-journal.ts";
 import { hasTerminal, isInForeground, isTerminalGone } from "../../shared/process/terminal.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import type { MethodCaller } from "./call/method-caller.ts";
 import type { CliContext } from "./context.ts";
 import { ensureReaper, originalEnvironment } from "./first-process.ts";
 import { joinedServers } from "./identity/io/joined-servers.ts";
-import { loadablePrograms } from "./programs/loadable-programs.ts";
+import { createProgramLoader } from "./programs/loadable-programs.ts";
 import { runCli } from "./programs/program.ts";
-import { localSystemd } from "./systemd/io/local-systemd.ts";
+import { createSystemdClient } from "./systemd/io/local-systemd.ts";
 
 /** How long the process waits for open connections to close after the command ends. */
 const LINGER_MS = 1_000;
@@ -54,7 +54,7 @@ async function connect(
   address: string,
   settings: ControlPlaneAccessSettings,
 ): Promise<ControlPlaneApi> {
-  const [{ connectApi }, { controlPlaneAccess }] = await Promise.all([
+  const [{ connectApi }, { openControlPlaneAccess: controlPlaneAccess }] = await Promise.all([
     import("../../client/grpc/api-client.ts"),
     import("../../client/open-control-plane-access.ts"),
   ]);
@@ -73,10 +73,11 @@ async function withIdentity(addresses: readonly string[], settings: ControlPlane
 
 /** Creates a client with a silent log, because commands report the connection state themselves. */
 async function client(addresses: readonly string[], settings: ControlPlaneAccessSettings) {
-  const [{ ControlPlaneClient }, { clientDependencies }] = await Promise.all([
-    import("../../client/control-plane-client.ts"),
-    import("../../client/system-dependencies.ts"),
-  ]);
+  const [{ ControlPlaneClient }, { createClientDependencies: clientDependencies }] =
+    await Promise.all([
+      import("../../client/control-plane-client.ts"),
+      import("../../client/system-dependencies.ts"),
+    ]);
   const dependencies = clientDependencies(
     await withIdentity(addresses, settings),
     context.version,
@@ -133,7 +134,9 @@ async function agentPage(address: string, path: string, settings: ControlPlaneAc
 /** Returns the Authorization header. A token is not sent to another machine in plaintext unless `insecure` is set. */
 async function authorizationFor(address: string, settings: ControlPlaneAccessSettings) {
   if (settings.token === undefined && settings.tokenFile === undefined) return undefined;
-  const { controlPlaneAccess } = await import("../../client/open-control-plane-access.ts");
+  const { openControlPlaneAccess: controlPlaneAccess } = await import(
+    "../../client/open-control-plane-access.ts"
+  );
   const { metadata } = controlPlaneAccess(settings, systemClock, await log());
   return metadata(address).get("authorization")[0]?.toString();
 }
@@ -147,7 +150,7 @@ async function readText(path: string, maxMib?: number): Promise<string> {
 }
 
 async function log(level = "warn") {
-  const { textLog } = await import("../../shared/log/text-log.ts");
+  const { createTextLog: textLog } = await import("../../shared/log/text-log.ts");
   const write = (line: string): void => void process.stderr.write(`${line}\n`);
   return textLog({ level, name: "weir", hasColours: false, now: () => new Date(), write });
 }
@@ -165,10 +168,10 @@ const context: CliContext = {
     out: (text) => void process.stdout.write(text),
     say: (line, level) =>
       void process.stderr.write(
-        `${level && isJournal(process.env) ? journalText(level, line) : line}\n`,
+        `${level && logsToJournal(process.env) ? withJournalPriority(level, line) : line}\n`,
       ),
   },
-  systemd: localSystemd(process.env),
+  systemd: createSystemdClient(process.env),
   signals: {
     stop: (signals = STOP_SIGNALS) =>
       waitForStopSignal(signals, process.env["npm_lifecycle_event"] === "npx"),
@@ -180,7 +183,7 @@ const context: CliContext = {
   withIdentity,
   joinedServers,
   localIdentity: async () =>
-    (await import("./identity/io/local-identity.ts")).localIdentity(systemClock, await log()),
+    (await import("./identity/io/local-identity.ts")).createIdentityStore(systemClock, await log()),
   checkProbe: async () => (await import("./check/system-check-probe.ts")).socketCheckProbe,
   kubernetes: async (choice) =>
     (await import("../../shared/kubernetes/kubernetes-api.ts")).openKubernetes(
@@ -189,7 +192,7 @@ const context: CliContext = {
     ),
   network: async () => (await import("../../shared/network/local-network.ts")).systemNetwork,
   testAlarms: async (path) =>
-    (await import("../control-plane/alarms/io/alarm-channels.ts")).testAlarms({
+    (await import("../control-plane/alarms/io/alarm-channels.ts")).sendTestAlarm({
       path,
       text: await readText(path),
     }),
@@ -198,7 +201,8 @@ const context: CliContext = {
     (await import("./resources/io/source-files.ts")).readSourceFiles(path, maxMib),
   readPolicies: async (path) =>
     (await import("../control-plane/resources/io/file-store.ts")).readResourceFile(path),
-  backupFolder: async (path) => (await import("./backup/io/backup-folder.ts")).backupFolder(path),
+  backupFolder: async (path) =>
+    (await import("./backup/io/backup-folder.ts")).openBackupFolder(path),
   agentPage,
 };
 
@@ -229,7 +233,7 @@ makePerformanceGlobalFast();
 if (process.argv[2] === "kubernetes")
   (await import("../../shared/process/release-memory.ts")).keepHeapSmall();
 
-const programs = loadablePrograms({
+const programs = createProgramLoader({
   context,
   readText: readTextFile,
   own: {

@@ -10,7 +10,7 @@ import { formatDuration } from "../../shared/core/duration-text.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
-import { type Column, printable, table } from "./table.ts";
+import { type Column, formatTable, printable } from "./table.ts";
 
 interface Row extends ClusterMember {
   readonly isLeader: boolean;
@@ -53,7 +53,7 @@ export function defineMembers(command: Command, context: CliContext): void {
         ...one,
         isLeader: one.id === cluster.leader,
       }));
-      terminal.out(table(COLUMNS, rows, terminal.hasColours));
+      terminal.out(formatTable(COLUMNS, rows, terminal.hasColours));
       for (const line of linesOf(cluster)) terminal.out(`${printable(line)}\n`);
     }
   });

@@ -1,21 +1,21 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
 import type { MigrationConfig, SourceRegistry } from "../mirror/config.ts";
-import type { ServicePlan } from "../mirror/core/service-move.ts";
+import type { ServiceMigrationPlan } from "../mirror/core/service-move.ts";
 import type { MigrationPlan } from "../mirror/main.ts";
 import {
   accessSettingsOf,
   addClientOptions,
   type ConnectionOptions,
+  controlPlaneAddresses,
   namespaceOf,
-  serversOf,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { printJson } from "./output.ts";
 import { addLogFlags } from "./programs/program-flags.ts";
-import { type Programs, runProgram } from "./programs/programs.ts";
-import { type Column, table } from "./table.ts";
+import { type ProgramLoader, runProgram } from "./programs/programs.ts";
+import { type Column, formatTable } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
 interface MigrateOptions extends ConnectionOptions {
@@ -34,7 +34,7 @@ type Kind = SourceRegistry["kind"];
 
 const DEFAULT_URLS = { consul: "http://127.0.0.1:8500", eureka: "http://127.0.0.1:8761/eureka" };
 
-const COLUMNS = (there: string): readonly Column<ServicePlan>[] => [
+const COLUMNS = (there: string): readonly Column<ServiceMigrationPlan>[] => [
   { title: there.toUpperCase(), text: ({ path }) => path },
   { title: "WEIR", text: ({ service }) => service },
   { title: "ONLY THERE", text: (move) => String(move.there), isNumeric: true },
@@ -47,7 +47,7 @@ export function defineMigrate(
   migrate: Command,
   context: CliContext,
   verdict: CommandExitStatus,
-  programs: Programs,
+  programs: ProgramLoader,
 ): void {
   const action = (kind: Kind) => async (services: readonly string[], options: MigrateOptions) => {
     const config = configOf(context, kind, services, options);
@@ -106,7 +106,7 @@ function configOf(
   const user = decodeURIComponent(from.username);
   const path = kind === "eureka" && from.pathname === "/" ? "/eureka" : from.pathname;
   return {
-    servers: serversOf(context, options),
+    servers: controlPlaneAddresses(context, options),
     access: accessSettingsOf(context, options),
     from: {
       kind,
@@ -137,12 +137,12 @@ function printPlan(
     printJson(context, { services, leftBehind, isWeirKnown });
     return;
   }
-  if (services.length > 0) terminal.out(table(COLUMNS(kind), services, terminal.hasColours));
+  if (services.length > 0) terminal.out(formatTable(COLUMNS(kind), services, terminal.hasColours));
   else terminal.say(`no services at ${options.from}, or none that this login may read`);
   for (const { path, reason } of leftBehind) terminal.say(`${path} stays behind: ${reason}`);
   if (!isWeirKnown)
     terminal.say(
-      `no control plane at ${serversOf(context, options).join(", ")} yet; start one: weir server --${kind} HOST:PORT`,
+      `no control plane at ${controlPlaneAddresses(context, options).join(", ")} yet; start one: weir server --${kind} HOST:PORT`,
     );
   terminal.say("Nothing was changed. Next, the same command with --run lets both sides find all.");
 }

@@ -6,14 +6,14 @@ import {
   accessSettingsOf,
   addControlPlaneOptions,
   type ConnectionOptions,
+  controlPlaneAddresses,
   parseHostPort,
   parseServiceArgument,
-  serversOf,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
 import { addLogFlags } from "./programs/program-flags.ts";
-import { type Programs, runProgram } from "./programs/programs.ts";
+import { type ProgramLoader, runProgram } from "./programs/programs.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
 interface MirrorOptions extends ConnectionOptions {
@@ -40,7 +40,7 @@ export function defineMirror(
   mirror: Command,
   context: CliContext,
   verdict: CommandExitStatus,
-  programs: Programs,
+  programs: ProgramLoader,
 ): void {
   const run = (kind: StoreConfig["kind"]) => (pairs: readonly string[], options: MirrorOptions) =>
     runProgram(context, verdict, async () =>
@@ -113,7 +113,7 @@ function configOf(
 ): MirrorConfig {
   const { to, only, name, remove, format, logFormat = "auto" } = options;
   return {
-    servers: serversOf(context, options),
+    servers: controlPlaneAddresses(context, options),
     access: accessSettingsOf(context, options),
     store: { kind, servers: to.servers, tls: tlsOf(options), user: userOf(options) },
     pairs: pairs.map((text) => pairOf(context, kind, options, text)),

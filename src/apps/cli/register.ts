@@ -2,8 +2,12 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { parseBalancing } from "../../balancing/core/balancing.ts";
 import { POLICY_NAMES } from "../../balancing/core/policy.ts";
 import type { Registration } from "../../client/attach-source.ts";
-import { AUTO, chooseOwnAddress } from "../../client/own-address.ts";
-import { durationText, formatDuration, parseDuration } from "../../shared/core/duration-text.ts";
+import { AUTO_ADDRESS, chooseOwnAddress } from "../../client/own-address.ts";
+import {
+  formatDuration,
+  formatExactDuration,
+  parseDuration,
+} from "../../shared/core/duration-text.ts";
 import {
   DEFAULT_WEIGHT,
   formatAddress,
@@ -19,8 +23,8 @@ import { DEFAULT_LEASE_MS } from "../../shared/core/validate-instance.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
+  controlPlaneAddresses,
   parseServiceArgument,
-  serversOf,
   withApi,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
@@ -87,7 +91,7 @@ export function defineRegister(
         "time after which the registration expires unless it is renewed",
       )
         .argParser(parseLease)
-        .default(DEFAULT_LEASE_MS, durationText(DEFAULT_LEASE_MS)),
+        .default(DEFAULT_LEASE_MS, formatExactDuration(DEFAULT_LEASE_MS)),
     )
     .option(
       "--once",
@@ -126,8 +130,8 @@ async function withOwnAddress(
   where: string,
 ): Promise<string> {
   const { address, port } = parseArgument(where);
-  const servers = serversOf(context, options);
-  if (address.kind === "hostname" && address.value === AUTO) {
+  const servers = controlPlaneAddresses(context, options);
+  if (address.kind === "hostname" && address.value === AUTO_ADDRESS) {
     const value = await chooseOwnAddress("auto", servers, await context.network());
     return formatAddress({ kind: "ip", value }, port);
   }

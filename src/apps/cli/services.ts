@@ -4,7 +4,7 @@ import { addClientOptions, type ConnectionOptions, namespaceOf, withApi } from "
 import type { CliContext } from "./context.ts";
 import { NO_SERVICES, printJson } from "./output.ts";
 import { fetchOperatorPolicies } from "./policy/operator-policies.ts";
-import { type Column, table } from "./table.ts";
+import { type Column, formatTable } from "./table.ts";
 
 type Row = ServiceSummary & { readonly operatorPolicy: string | null };
 
@@ -38,7 +38,7 @@ export function defineServices(command: Command, context: CliContext): void {
     const services = await withApi(context, options, (api) => ask(api, namespace));
     if (options.output === "json") printJson(context, { services });
     else if (services.length > 0) {
-      context.terminal.out(table(COLUMNS, services, context.terminal.hasColours));
+      context.terminal.out(formatTable(COLUMNS, services, context.terminal.hasColours));
     } else {
       context.terminal.say(NO_SERVICES);
     }

@@ -4,7 +4,7 @@ import { renewIntervalMs } from "../../registry/core/lease.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
 import type { RegistrationWarning } from "../../shared/core/registration-warning.ts";
-import { type AccessOptions, accessSettingsOf, serversOf } from "./connection.ts";
+import { type AccessOptions, accessSettingsOf, controlPlaneAddresses } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 import { createOutageReporter } from "./outage-report.ts";
@@ -45,7 +45,7 @@ export async function stayRegistered(
     trouble = view.reason;
   };
   const client = await context.client(
-    serversOf(context, options),
+    controlPlaneAddresses(context, options),
     accessSettingsOf(context, options),
   );
   const session = client.registrations({

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
-import { type Column, printable, table } from "./table.ts";
+import { type Column, formatTable, printable } from "./table.ts";
 
 interface Fruit {
   readonly name: string;
@@ -19,7 +19,7 @@ const FRUITS = [
 ];
 
 test("table columns fit their widest cell, and numbers are right-aligned", () => {
-  expect(table(COLUMNS, FRUITS, false)).toBe(
+  expect(formatTable(COLUMNS, FRUITS, false)).toBe(
     ["NAME         COUNT  NOTE", "fig              3  -", "blackberry  120000  many", ""].join(
       "\n",
     ),
@@ -27,18 +27,18 @@ test("table columns fit their widest cell, and numbers are right-aligned", () =>
 });
 
 test("colours do not change a table's text", () => {
-  const plain = table(COLUMNS, FRUITS, false);
-  const coloured = table(COLUMNS, FRUITS, true);
+  const plain = formatTable(COLUMNS, FRUITS, false);
+  const coloured = formatTable(COLUMNS, FRUITS, true);
   expect(coloured).not.toBe(plain);
   expect(stripVTControlCharacters(coloured)).toBe(plain);
 });
 
 test("a table without rows prints only the heading", () => {
-  expect(table(COLUMNS, [], false)).toBe("NAME  COUNT  NOTE\n");
+  expect(formatTable(COLUMNS, [], false)).toBe("NAME  COUNT  NOTE\n");
 });
 
 test("control characters in table cells are replaced", () => {
   expect(printable("a\u001b[2Jb\u0007c\nd\u009be")).toBe("a?[2Jb?c?d?e");
-  const cell = table(COLUMNS, [{ name: "\u001b[31mred", count: 1 }], false);
+  const cell = formatTable(COLUMNS, [{ name: "\u001b[31mred", count: 1 }], false);
   expect(cell).toContain("?[31mred");
 });

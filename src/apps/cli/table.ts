@@ -14,7 +14,7 @@ const GAP = "  ";
 const CONTROL_CHARACTERS = /[\u0000-\u001f\u007f-\u009f]/g;
 
 /** Formats rows below a heading, each column as wide as its widest cell; ends with a line break. */
-export function table<Row>(
+export function formatTable<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
   hasColours: boolean,
@@ -33,7 +33,7 @@ export function table<Row>(
       .join(GAP)
       .trimEnd();
   const heading = format(titles);
-  const lines = [hasColours ? styled("bold", heading) : heading, ...cells.map(format)];
+  const lines = [hasColours ? styleForTerminal("bold", heading) : heading, ...cells.map(format)];
   return `${lines.join("\n")}\n`;
 }
 
@@ -43,6 +43,9 @@ export function printable(text: string): string {
 }
 
 /** The caller must first check that the terminal supports colours. */
-export function styled(format: "bold" | "red" | "green" | "yellow", text: string): string {
+export function styleForTerminal(
+  format: "bold" | "red" | "green" | "yellow",
+  text: string,
+): string {
   return styleText(format, text, { validateStream: false });
 }

@@ -1,28 +1,28 @@
 import type { Command } from "commander";
 import type { CliContext } from "./context.ts";
-import type { Programs } from "./programs/programs.ts";
+import type { ProgramLoader } from "./programs/programs.ts";
 import type { CommandExitStatus } from "./verdict.ts";
 
 /** Gives a command its arguments, its options and its action. */
-export type DefineVerb = (
+export type DefineCommand = (
   command: Command,
   context: CliContext,
   verdict: CommandExitStatus,
-  programs: Programs,
+  programs: ProgramLoader,
 ) => void;
 
-export interface Verb {
+export interface CliCommand {
   readonly name: string;
   /** Empty for a hidden verb that only completion scripts use. */
   readonly description: string;
   /** Marks a read-only command. If no server is configured, such a command may use a local agent's control plane. */
   readonly findsServer?: true;
   /** Imports the command on demand, so that other commands do not load its dependencies. */
-  readonly load: () => Promise<DefineVerb>;
+  readonly load: () => Promise<DefineCommand>;
 }
 
 /** The commands grouped by task, in the order of `weir --help`. */
-export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
+export const COMMAND_GROUPS: Readonly<Record<string, readonly CliCommand[]>> = {
   Run: [
     {
       name: "dev",
@@ -243,7 +243,7 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
       findsServer: true,
       description:
         "check whether an identity has a permission on the control plane, and show the reason",
-      load: async () => (await import("./rights/can.ts")).defineCan,
+      load: async () => (await import("./rights/can.ts")).defineCanCommand,
     },
     {
       name: "access",
@@ -283,7 +283,7 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     {
       name: "kubernetes-secret",
       description: "create a Secret with credentials for the Helm chart, unless the Secret exists",
-      load: async () => (await import("./inject/secrets.ts")).defineSecret,
+      load: async () => (await import("./inject/secrets.ts")).defineKubernetesSecret,
     },
   ],
   Operate: [
@@ -333,18 +333,18 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
     {
       name: "__complete",
       description: "",
-      load: async () => (await import("./completion/completion.ts")).defineCandidates,
+      load: async () => (await import("./completion/completion.ts")).defineCompleteCommand,
     },
   ],
 };
 
-export const VERBS: readonly Verb[] = Object.values(VERB_GROUPS).flat();
+export const CLI_COMMANDS: readonly CliCommand[] = Object.values(COMMAND_GROUPS).flat();
 
 /** Returns the commands that must be loaded for a command line. `completion` needs all commands. */
-export function verbsFor(args: readonly string[]): readonly Verb[] {
+export function commandsToLoad(args: readonly string[]): readonly CliCommand[] {
   const [first, second] = args.filter((arg) => !arg.startsWith("-"));
-  if (first === "completion") return VERBS;
+  if (first === "completion") return CLI_COMMANDS;
   // `help` and `__complete` also need the command named in their argument.
   const names = first === "help" || first === "__complete" ? [first, second] : [first];
-  return VERBS.filter(({ name }) => names.includes(name));
+  return CLI_COMMANDS.filter(({ name }) => names.includes(name));
 }

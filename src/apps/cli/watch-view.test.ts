@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { EndpointSet } from "../../discovery/core/endpoint-set.ts";
 import type { EndpointsUpdate } from "../../discovery/core/update.ts";
 import { EMPTY_DIGEST } from "../../shared/core/digest.ts";
-import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import { type Metadata, NO_LOCALITY } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import { type WatchEvent, WatchView } from "./watch-view.ts";
@@ -41,7 +41,7 @@ function endpoint(id: string, changes: Partial<Endpoint> = {}): Endpoint {
   };
 }
 
-function removal(id: string, reason: Removal["reason"]): Removal {
+function removal(id: string, reason: EndpointRemoval["reason"]): EndpointRemoval {
   return { id: id as InstanceId, registrationId: "r1" as RegistrationId, reason };
 }
 
@@ -74,7 +74,7 @@ function snapshot(...upserts: Endpoint[]): EndpointsUpdate {
   return update({ kind: "snapshot", upserts });
 }
 
-test("`weir watch` marks only the endpoints of the first snapshot as \"already registered\"", () => {
+test('`weir watch` marks only the endpoints of the first snapshot as "already registered"', () => {
   expect(notes(view.apply(snapshot(endpoint("a"))))).toEqual(["+a already registered"]);
   expect(notes(view.apply(update({ upserts: [endpoint("b")] })))).toEqual(["+b registered"]);
 });

@@ -71,13 +71,13 @@ function difference(former: Endpoint, now: Endpoint): string {
   if (former.priority !== now.priority) {
     changes.push(`priority ${former.priority} -> ${now.priority}`);
   }
-  if (addressOf(former) !== addressOf(now)) {
-    changes.push(`address ${addressOf(former)} -> ${addressOf(now)}`);
+  if (formatEndpointAddress(former) !== formatEndpointAddress(now)) {
+    changes.push(`address ${formatEndpointAddress(former)} -> ${formatEndpointAddress(now)}`);
   }
   if (changes.length === 0 && former.hash !== now.hash) changes.push("labels, ports or locality");
   return changes.join(", ");
 }
 
-export function addressOf({ address, ports }: Endpoint): string {
+export function formatEndpointAddress({ address, ports }: Endpoint): string {
   return formatAddress(address, ports[0]?.port ?? 0);
 }

@@ -11,18 +11,18 @@ import {
   accessSettingsOf,
   addClientOptions,
   type ConnectionOptions,
+  controlPlaneAddresses,
   namespaceOf,
   parseServiceArgument,
-  serversOf,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT, UsageError } from "./exit-code.ts";
 import { collectPair } from "./filters.ts";
 import { createOutageReporter } from "./outage-report.ts";
 import { printJsonLine } from "./output.ts";
-import { printable, styled } from "./table.ts";
+import { printable, styleForTerminal } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
-import { addressOf, type WatchEvent, WatchView } from "./watch-view.ts";
+import { formatEndpointAddress, type WatchEvent, WatchView } from "./watch-view.ts";
 
 interface WatchOptions extends ConnectionOptions {
   readonly all?: boolean;
@@ -78,7 +78,7 @@ async function watch(
     again = "connected again, ";
   };
   const client = await context.client(
-    serversOf(context, options),
+    controlPlaneAddresses(context, options),
     accessSettingsOf(context, options),
   );
   const stream = client.watch({ agentId: `watch-${context.newId()}` }, { services, onConnection });
@@ -116,13 +116,20 @@ function print(context: CliContext, options: WatchOptions, event: WatchEvent): v
   const time = new Date(clock.wallMs()).toISOString();
   if (options.output === "json") {
     const { id, registrationId, state, weight, priority } = endpoint;
-    const what = { id, registrationId, address: addressOf(endpoint), state, weight, priority };
+    const what = {
+      id,
+      registrationId,
+      address: formatEndpointAddress(endpoint),
+      state,
+      weight,
+      priority,
+    };
     printJsonLine(context, { time, event: kind, namespace, service, ...what, reason });
     return;
   }
   const name = `${namespace}/${service} ${endpoint.id}`;
   const line = printable(
-    `${SIGNS[kind]} ${time} ${name} ${addressOf(endpoint)} ${endpoint.state} (${reason})`,
+    `${SIGNS[kind]} ${time} ${name} ${formatEndpointAddress(endpoint)} ${endpoint.state} (${reason})`,
   );
-  terminal.out(`${terminal.hasColours ? styled(COLOURS[kind], line) : line}\n`);
+  terminal.out(`${terminal.hasColours ? styleForTerminal(COLOURS[kind], line) : line}\n`);
 }

@@ -1,17 +1,17 @@
-import type { ServerHost } from "../../api/server-host.ts";
-import { runEpoch } from "../../discovery/core/run-epoch.ts";
+import type { ServerHostState } from "../../api/server-host.ts";
+import { epochOfRun } from "../../discovery/core/run-epoch.ts";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../discovery/core/settling.ts";
-import type { Update } from "../../discovery/core/update.ts";
+import type { WatchUpdate } from "../../discovery/core/update.ts";
 import { Discovery } from "../../discovery/discovery.ts";
 import { partitionRepublisher } from "../../discovery/partition-versions.ts";
 import type { UpdateEncoder } from "../../discovery/update-encoder.ts";
 import type { WaitForCatchUp } from "../../discovery/watch/deferred-subscriptions.ts";
 import { WatchSessions } from "../../discovery/watch/watch-sessions.ts";
-import { DrainWaits } from "../../drains/drain-waits.ts";
-import { OperatorDrains } from "../../drains/operator-drains.ts";
+import { DrainWaiter } from "../../drains/drain-waits.ts";
+import { DrainRecorder } from "../../drains/operator-drains.ts";
 import { AttachSessions } from "../../registry/attach-sessions.ts";
 import { type PeerContact, STANDALONE_CONTACT } from "../../registry/contact.ts";
-import type { OtherReplicas } from "../../registry/core/registry-options.ts";
+import type { PeerReachability } from "../../registry/core/registry-options.ts";
 import { JournaledRegistry } from "../../registry/journaled-registry.ts";
 import { Renewals } from "../../registry/renewals.ts";
 import type { LoadedState, RegistryStore } from "../../registry/store/registry-store.ts";
@@ -21,7 +21,7 @@ import { ClusterMembers } from "../../replication/cluster-members.ts";
 import { NO_PEERS } from "../../replication/peers.ts";
 import type { ReplicaCapability } from "../../shared/core/capabilities.ts";
 import { newFastRandom } from "../../shared/core/fast-random.ts";
-import type { Trust } from "../../shared/core/trust.ts";
+import type { ClusterTrust } from "../../shared/core/trust.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
 import type { Authorizer } from "../../shared/listener/authorizer.ts";
@@ -30,7 +30,7 @@ import type { NameResolver } from "../../shared/network/name-resolver.ts";
 import { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
-import type { StateCopy } from "./backup/backup-service.ts";
+import type { StateFilesCopy } from "./backup/backup-service.ts";
 import { MeshEvents } from "./events/mesh-events.ts";
 import { assembleFeatures, RESOURCE_KINDS } from "./features.ts";
 import { LimitDivider } from "./limits/limit-divider.ts";
@@ -43,7 +43,7 @@ import { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
 import { hasSeenPosition, storePositions } from "./resources/store-position.ts";
 import { followRights } from "./rights/follow-rights.ts";
-import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
+import { MeshTraffic, type TrafficPeers } from "./traffic/traffic.ts";
 
 export interface ControlPlaneOptions {
   readonly replicaId: string;
@@ -57,11 +57,11 @@ export interface ControlPlaneOptions {
   /** Returns problems with the features' state files. Default: none. */
   readonly fileProblems?: () => readonly string[];
   /** Reads the state files for a backup. Default: no files. */
-  readonly copyState?: () => Promise<StateCopy>;
+  readonly copyState?: () => Promise<StateFilesCopy>;
   readonly encoder: UpdateEncoder;
   /** Resolves the host names of instances for xDS clients. */
   readonly resolver: NameResolver;
-  readonly host: ServerHost;
+  readonly host: ServerHostState;
   readonly settleAfterMs?: number;
   /** How long tombstones and services without instances are kept. */
   readonly retentionMs?: number;
@@ -79,7 +79,7 @@ export interface ControlPlaneOptions {
    */
   readonly whenCaughtUp?: WaitForCatchUp;
   /** Returns `undefined` if the cluster's trust was never initialised. Callers then have all rights. */
-  readonly trust?: () => Trust | undefined;
+  readonly trust?: () => ClusterTrust | undefined;
   /** The names of the `reader` identities that have the role `controller`. */
   readonly controllers?: readonly string[];
   /** An additional check that can deny calls that the rights allow. */
@@ -110,7 +110,7 @@ export function assembleReplica(
   const rules = { self, asksUnowned, retentionMs, recoversUntilMs: settlesAtMs };
   const known = options.cluster && { others: othersIn(() => cluster) };
   const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
-  const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
+  const discovery = new Discovery(clock, epochOfRun(replicaId, epoch));
   const deps = { members, registry, discovery, softwareVersion, clock, log, epoch, loaded };
   const hasResources = (seen: OriginPosition): boolean =>
     hasSeenPosition(options.resourceStore, seen);
@@ -127,7 +127,12 @@ export function assembleReplica(
   const turnover = newTurnover(options, epoch, others.peers);
   const sessions = new AttachSessions(registry, turnover, clock, contact);
   const encoder = encoderOf(options.encoder, others.positions);
-  const traffic = new Traffic(clock, replicaId, registry.records, trafficPeers(options.cluster));
+  const traffic = new MeshTraffic(
+    clock,
+    replicaId,
+    registry.records,
+    trafficPeers(options.cluster),
+  );
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
@@ -144,10 +149,10 @@ export function assembleReplica(
   limits.follow(delivery);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);
-  const operatorDrains = new OperatorDrains(registry, peers);
+  const operatorDrains = new DrainRecorder(registry, peers);
   const { records } = registry;
   const waits = { clock, discovery, registry: records, replicaId, settlesAtMs, peers, delivery };
-  const drains = new DrainWaits(waits);
+  const drains = new DrainWaiter(waits);
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
   const replica = new RegistryReplica({ clock: sharedClock, peers, contact, ...operations });
   return {
@@ -170,7 +175,7 @@ export function assembleReplica(
 }
 
 /** @param cluster a getter, because the cluster is created after the registry */
-function othersIn(cluster: () => Cluster | undefined): OtherReplicas {
+function othersIn(cluster: () => Cluster | undefined): PeerReachability {
   return {
     hearsAll: () => cluster()?.contact.hearsAll ?? false,
     hearsEveryone: () => cluster()?.contact.hearsEveryone ?? false,
@@ -248,7 +253,7 @@ function encoderOf(
   positions: (() => readonly OriginPosition[]) | undefined,
 ): UpdateEncoder {
   if (positions === undefined) return encoder;
-  const placed = (update: Update): Update =>
+  const placed = (update: WatchUpdate): WatchUpdate =>
     update.type === "endpoints" ? { ...update, positions: positions() } : update;
   return {
     encode: (update) => encoder.encode(placed(update)),

@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { z } from "zod";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../discovery/core/settling.ts";
 import { parseJoinToken } from "../../identity/core/token-text.ts";
-import { joinToken } from "../../identity/identity-fields.ts";
+import { joinTokenSchema } from "../../identity/identity-fields.ts";
 import { DEFAULT_RETENTION_MS } from "../../registry/core/retention.ts";
 import {
   addressField,
@@ -20,8 +20,8 @@ import {
   settingsError,
 } from "../../shared/config/parse-settings.ts";
 import {
-  filePath,
-  openPortViolations,
+  filePathField,
+  plaintextPortViolations,
   securityShape,
   securityViolations,
 } from "../../shared/config/security-fields.ts";
@@ -49,7 +49,7 @@ export const schema = z.object({
   ),
   stateDir: setting(z.string().min(1).optional(), STATE_DIR),
   join: setting(
-    joinToken.optional(),
+    joinTokenSchema.optional(),
     "<token> join an existing cluster with this replica token and obtain the cluster's CA; needed only at the first start (env: WEIR_JOIN)",
   ),
   requireCa: setting(
@@ -98,12 +98,12 @@ export const schema = z.object({
     "<names> public DNS names that the Consul, Eureka and Nacos HTTP listeners accept in the Host header",
   ),
   alarms: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> YAML file that configures alarm notifications about faults in the mesh",
     RELOADABLE,
   ),
   natsProgram: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> nats-server executable that the replica runs in a cluster created by `weir init --cluster`",
     { default: "the bundled nats-server, or nats-server on PATH" },
   ),
@@ -208,7 +208,7 @@ export function serverConfigFrom(
     ...ofOwnNats,
     ...joinViolations(settings, (folder) => isInitialised(folder) && !natsMemberIn(folder)),
     ...kubernetesViolations(settings, hasCa),
-    ...openPortViolations(settings, { dns }),
+    ...plaintextPortViolations(settings, { dns }),
     ...natsViolations(settings),
     ...nacosViolations(settings),
   ];

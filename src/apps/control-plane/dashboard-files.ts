@@ -6,7 +6,7 @@ import { dirname, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { AdminFiles } from "../../shared/http/admin-http.ts";
+import type { StaticFileHandler } from "../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../shared/http/http-answer.ts";
 
 /** The dashboard's directory. The relative path is the same in the sources and in the package. */
@@ -35,7 +35,7 @@ const TYPES: Readonly<Record<string, string>> = {
 const compress = promisify(gzip);
 
 /** Serves the dashboard: its page at `/`, and its assets below `/dashboard/`. Files are read on demand. */
-export function dashboardFiles(): AdminFiles {
+export function dashboardFiles(): StaticFileHandler {
   let files: ReadonlyMap<string, string> | undefined;
   return (path, acceptsGzip) => {
     if (path !== "/" && !path.startsWith("/dashboard/")) return undefined;

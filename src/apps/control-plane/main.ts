@@ -1,4 +1,4 @@
-import { weirServices } from "../../api/grpc/weir-services.ts";
+import { weirGrpcServices } from "../../api/grpc/weir-services.ts";
 import { updateEncoder } from "../../discovery/wire/update.ts";
 import { openRegistryStore } from "../../registry/store/file-registry-store.ts";
 import { noRegistryStore } from "../../registry/store/no-registry-store.ts";
@@ -6,33 +6,33 @@ import { type ClusterBus, openClusterBus } from "../../replication/bus/cluster-b
 import { LeaderLease } from "../../replication/leader/leader-lease.ts";
 import { ReplicationWire } from "../../replication/wire/replication.ts";
 import { planReload, type SettingsReloadResult } from "../../shared/config/reload.ts";
-import { liveKeysOf } from "../../shared/config/setting.ts";
+import { reloadableKeysOf } from "../../shared/config/setting.ts";
 import type { CompatListenerAddresses } from "../../shared/core/compat-listeners.ts";
-import { RepeatedMessages } from "../../shared/core/repeated-messages.ts";
-import { Tally } from "../../shared/core/tally.ts";
-import { FinishedCalls } from "../../shared/grpc/server/finished-calls.ts";
+import { RepeatedLogFilter } from "../../shared/core/repeated-messages.ts";
+import { EventCounter } from "../../shared/core/tally.ts";
+import { FinishedCallCounter } from "../../shared/grpc/server/finished-calls.ts";
 import { HealthRegistry } from "../../shared/grpc/server/health.ts";
 import { startGrpcServer } from "../../shared/grpc/server/server.ts";
-import { startAdmin } from "../../shared/http/admin-listener.ts";
-import { ProgramAdmission } from "../../shared/listener/admission.ts";
+import { startAdminPort } from "../../shared/http/admin-listener.ts";
+import { AdmissionQueues } from "../../shared/listener/admission.ts";
 import {
   type OpenListenerSecurity,
   openListenerSecurity,
 } from "../../shared/listener/open-listener-security.ts";
 import type { Log } from "../../shared/log/log.ts";
-import { programLog } from "../../shared/log/program-log.ts";
+import { createProgramLog } from "../../shared/log/program-log.ts";
 import { systemNameResolver } from "../../shared/network/host-lookup.ts";
 import { tcpProber } from "../../shared/probe/tcp-prober.ts";
 import { CleanupStack, startWithCleanup } from "../../shared/process/cleanup-stack.ts";
 import { reserveOpenFiles } from "../../shared/process/open-files.ts";
-import { repeat } from "../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../shared/timing/repeat.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { trafficCodec } from "../../telemetry/wire/traffic.ts";
 import { adminPostRoutes } from "./admin/admin-changes.ts";
-import { adminPages, serverProbes } from "./admin/admin-pages.ts";
+import { adminPages, createProbeRoutes } from "./admin/admin-pages.ts";
 import { NodeServerHost } from "./admin/node-server-host.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
-import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
+import type { DnsResponseCode } from "./compat/dns/core/dns-answer.ts";
 import { type ServerConfig, schema } from "./config.ts";
 import { dashboardFiles } from "./dashboard-files.ts";
 import { runStep, type StartContext, type StartedFeatures } from "./features.ts";
@@ -72,7 +72,7 @@ export function runServer(
   signal?: AbortSignal,
 ): Promise<RunningServer> {
   return startWithCleanup(signal, async (cleanup) => {
-    const log = programLog({ env: process.env, name: "server", format: given.logFormat });
+    const log = createProgramLog({ env: process.env, name: "server", format: given.logFormat });
     reserveOpenFiles(log);
     const security = await cleanup.open(
       () => openListenerSecurity({ ...given, token: process.env["WEIR_TOKEN"] }, systemClock, log),
@@ -112,7 +112,7 @@ function clusterOf({
 
 /** The logger is rate-limited, because any bus client can send a flood. */
 function refusalLog(log: Log): (problem: { kind: string; message: string }) => void {
-  const logged = new RepeatedMessages();
+  const logged = new RepeatedLogFilter();
   return ({ kind, message }) => {
     if (logged.isDue(kind, systemClock.nowMs()))
       log.warn({ kind }, `a message on the bus was refused: ${message}`);
@@ -154,10 +154,10 @@ function startPlane(
   const { config, log, ca, ownNats } = started;
   const { stateDir, replicaId, settleAfter, advertise: address = "" } = config;
   const store = stateDir === undefined ? noRegistryStore : openRegistryStore(stateDir);
-  const calls = new FinishedCalls();
-  const dnsAnswers = new Tally<DnsCode>([]);
+  const calls = new FinishedCallCounter();
+  const dnsAnswers = new EventCounter<DnsResponseCode>([]);
   const finishedCalls = () => calls.list();
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   const facts = { admission, finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
   const host = new NodeServerHost(stateDir, { ...facts, redundancy: ownNats?.redundancy });
   cleanup.defer(() => host.stop());
@@ -204,7 +204,7 @@ function startPlane(
 function publishHealth(whyNotReady: () => string[], health: HealthRegistry): () => void {
   const recheck = (): void => health.set(whyNotReady().length === 0);
   recheck();
-  return repeat(systemClock, READINESS_CHECK_MS, recheck);
+  return repeatEvery(systemClock, READINESS_CHECK_MS, recheck);
 }
 
 /** Validates new settings for one feature. @returns a function that applies them and lists the changed settings */
@@ -232,7 +232,7 @@ async function startServer(
   );
   const health = new HealthRegistry();
   let isDraining = false;
-  const probes = serverProbes(plane, () => isDraining);
+  const probes = createProbeRoutes(plane, () => isDraining);
   const background = new CleanupStack();
   replica.defer(background.close);
   const reloads: PrepareReload[] = [];
@@ -242,10 +242,10 @@ async function startServer(
   const pages = { ...probes.pages, ...adminPages(plane, alarms) };
   background.defer(publishHealth(probes.whyNotReady, health));
   const others = [...plane.features.grpc(), resourceService(plane.access.resources)];
-  const services = weirServices({ ...plane.access, health, others, alarms: alarms.report });
+  const services = weirGrpcServices({ ...plane.access, health, others, alarms: alarms.report });
   const [changes, files] = [adminPostRoutes(plane.access), dashboardFiles()];
   const admin = await cleanup.open(
-    () => startAdmin(config.admin, pages, { security, changes, files }),
+    () => startAdminPort(config.admin, pages, { security, changes, files }),
     (port) => port.stop(),
   );
   const grpc = await cleanup.open(
@@ -277,7 +277,7 @@ async function startServer(
     reload(wanted = config) {
       const commits = reloads.map((prepare) => prepare(wanted));
       security.reload();
-      const { needRestart } = planReload(config, wanted, liveKeysOf(schema.shape));
+      const { needRestart } = planReload(config, wanted, reloadableKeysOf(schema.shape));
       return { applied: commits.flatMap((commit) => commit()), needRestart };
     },
     stop: cleanup.close,

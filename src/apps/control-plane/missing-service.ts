@@ -7,6 +7,6 @@ export function isMissingService(error: unknown): boolean {
 }
 
 /** Returns the error for a replica that cannot verify the caller yet, and so has not looked up the service. */
-export function callerUnverifiableError(why: string): MeshError {
+export function cannotVerifyCallerError(why: string): MeshError {
   return new MeshError("NOT_SYNCED", why, { retryAfterMs: 1_000, info: { unsureOf: "caller" } });
 }

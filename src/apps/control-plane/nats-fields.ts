@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { wordsField } from "../../shared/config/fields.ts";
 import type { SettingViolation } from "../../shared/config/parse-settings.ts";
-import { filePath } from "../../shared/config/security-fields.ts";
+import { filePathField } from "../../shared/config/security-fields.ts";
 import { setting } from "../../shared/config/setting.ts";
 import { nameField } from "../../shared/config/word-fields.ts";
 
@@ -25,26 +25,29 @@ export const natsShape = {
     nameField.default("weir"),
     "<name> name of the Weir cluster; clusters with different names can share NATS servers",
   ),
-  natsCreds: setting(filePath.optional(), "<file> authenticate to NATS with this .creds file"),
+  natsCreds: setting(filePathField.optional(), "<file> authenticate to NATS with this .creds file"),
   natsNkey: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> authenticate to NATS with the NKey seed in this file",
   ),
   natsUser: setting(
     z.string().min(1).optional(),
     "<name> authenticate to NATS as this user; requires --nats-password-file",
   ),
-  natsPasswordFile: setting(filePath.optional(), "<file> file with the password for --nats-user"),
+  natsPasswordFile: setting(
+    filePathField.optional(),
+    "<file> file with the password for --nats-user",
+  ),
   natsTokenFile: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> authenticate to NATS with the token in this file",
   ),
   natsCa: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> connect to NATS with TLS and trust this CA certificate (PEM); `system` trusts the system's CAs",
   ),
-  natsCert: setting(filePath.optional(), "<file> client certificate for NATS"),
-  natsKey: setting(filePath.optional(), "<file> private key for --nats-cert"),
+  natsCert: setting(filePathField.optional(), "<file> client certificate for NATS"),
+  natsKey: setting(filePathField.optional(), "<file> private key for --nats-cert"),
   policyCopies: setting(
     z.coerce
       .number()

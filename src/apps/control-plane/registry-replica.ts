@@ -1,17 +1,17 @@
 import type { ServiceView } from "../../discovery/core/service-view.ts";
 import type { Discovery } from "../../discovery/discovery.ts";
-import type { DrainResult, DrainWaits } from "../../drains/drain-waits.ts";
-import type { OperatorDrains } from "../../drains/operator-drains.ts";
+import type { DrainResult, DrainWaiter } from "../../drains/drain-waits.ts";
+import type { DrainRecorder } from "../../drains/operator-drains.ts";
 import type { AttachSessions, OpenAttachSession } from "../../registry/attach-sessions.ts";
 import type { AttachSink } from "../../registry/attach-sink.ts";
 import type { PeerContact } from "../../registry/contact.ts";
 import type { RegisterInput } from "../../registry/core/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../../registry/core/record.ts";
 import type { LeaseKey, LeaseResult, Registry } from "../../registry/core/registry.ts";
-import { findRecord, notSynced } from "../../registry/find-record.ts";
+import { findRecord, notSyncedError } from "../../registry/find-record.ts";
 import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
 import { LateDeregistrations } from "../../registry/late-deregistrations.ts";
-import { instancesOf, servicesOf, unknownService } from "../../registry/listing.ts";
+import { instancesOf, servicesOf, unknownServiceError } from "../../registry/listing.ts";
 import type { Page, PageRequest } from "../../registry/page.ts";
 import type { Renewals } from "../../registry/renewals.ts";
 import type { Peers } from "../../replication/peers.ts";
@@ -26,8 +26,8 @@ export interface RegistryReplicaOptions {
   readonly sessions: AttachSessions;
   readonly discovery: Discovery;
   readonly renewals: Renewals;
-  readonly operatorDrains: OperatorDrains;
-  readonly drains: DrainWaits;
+  readonly operatorDrains: DrainRecorder;
+  readonly drains: DrainWaiter;
   readonly peers: Peers;
   readonly contact: PeerContact;
 }
@@ -99,7 +99,7 @@ export class RegistryReplica {
 
   /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED if this replica may lack records */
   listInstances(key: ServiceKey, metadata: Metadata, page: PageRequest): Page<InstanceRecord> {
-    if (!this.registry.services.get(key)?.records.size && this.mayLack) throw notSynced(key);
+    if (!this.registry.services.get(key)?.records.size && this.mayLack) throw notSyncedError(key);
     return instancesOf(this.registry, key, metadata, page);
   }
 
@@ -107,7 +107,7 @@ export class RegistryReplica {
   resolve(key: ServiceKey): ServiceView {
     const view = this.#options.discovery.find(key);
     if (view?.exists === true) return view;
-    throw this.mayLack ? notSynced(key) : unknownService(key);
+    throw this.mayLack ? notSyncedError(key) : unknownServiceError(key);
   }
 
   /** Whether the registration has reached the other replicas. A record that a peer owns is already replicated. */

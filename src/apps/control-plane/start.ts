@@ -17,7 +17,7 @@ import type { Log } from "../../shared/log/log.ts";
 import type { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { pause } from "../../shared/timing/pause.ts";
-import { type GuardedServices, openAccess } from "./access/access.ts";
+import { createGuardedServices, type GuardedServices } from "./access/access.ts";
 import { AdminViews } from "./admin/admin-views.ts";
 import { assembleReplica, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
 import { type OpenedFeatures, openFeatures, type StepResults } from "./features.ts";
@@ -26,7 +26,7 @@ import { startLeaderWork } from "./resources/leader-work.ts";
 import type { Resources } from "./resources/resources.ts";
 import { Guard, type GuardOptions } from "./rights/guard.ts";
 import type { Rights } from "./rights/rights.ts";
-import type { Traffic } from "./traffic/traffic.ts";
+import type { MeshTraffic } from "./traffic/traffic.ts";
 
 /** Agents are asked to leave this long before streams end, so that they do not all reconnect at once. */
 const DRAIN_NOTICE_MS = 500;
@@ -48,7 +48,7 @@ export interface ControlPlane extends StepResults<"assemble"> {
   readonly watches: WatchSessions;
   readonly admin: AdminViews;
   readonly resources: Resources;
-  readonly traffic: Traffic;
+  readonly traffic: MeshTraffic;
   readonly rights: Rights;
   readonly features: OpenedFeatures;
   /** Moves client streams to a replica that has newly joined the cluster. */
@@ -126,7 +126,7 @@ function openGuardedApis(
   const all = { ...options, ...parts, ...running, cluster: options.cluster };
   const guard = new Guard(all);
   const features = openFeatures({ ...all, guard });
-  return { access: { ...openAccess(guard, all), ...features.apis }, features };
+  return { access: { ...createGuardedServices(guard, all), ...features.apis }, features };
 }
 
 function restoreLastRun(

@@ -1,13 +1,13 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { SET_ASIDE_PHRASE } from "../../shared/core/problem-phrases.ts";
+import { CORRUPT_FILE_PHRASE } from "../../shared/core/problem-phrases.ts";
 import {
   readChecksummed,
   setAsideCorruptFile,
   writeChecksummed,
 } from "../../shared/files/checksummed.ts";
 import type { FileFormat } from "../../shared/files/formats.ts";
-import { errorCode, storageFailed } from "../../shared/files/storage-error.ts";
+import { errorCode, storageFailedError } from "../../shared/files/storage-error.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { RetriedSave } from "../../shared/timing/retried-save.ts";
@@ -54,7 +54,7 @@ export class StateFiles {
         const file = readChecksummed(path, format);
         if (file.kind === "corrupt") {
           this.reportDamage(
-            `${path} cannot be used: ${file.reason}; ${SET_ASIDE_PHRASE} ${setAsideCorruptFile(path)}`,
+            `${path} cannot be used: ${file.reason}; ${CORRUPT_FILE_PHRASE} ${setAsideCorruptFile(path)}`,
           );
         }
         return file.kind === "ok" ? file.body : undefined;
@@ -71,7 +71,7 @@ export class StateFiles {
       try {
         files.set(name, await readFile(path));
       } catch (error) {
-        if (errorCode(error) !== "ENOENT") throw storageFailed("read", path, error);
+        if (errorCode(error) !== "ENOENT") throw storageFailedError("read", path, error);
       }
     }
     return files;

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import type { Bus } from "../../shared/nats/bus.ts";
 import { ClusterSubjects } from "../../shared/nats/core/subjects.ts";
-import { Topic } from "./topic.ts";
+import { BroadcastTopic } from "./topic.ts";
 
 test("a malformed message from a peer is reported, but an empty message is ignored", () => {
   const [subscribe, unreadable, listener] = [vi.fn(), vi.fn(), vi.fn()];
@@ -11,7 +11,7 @@ test("a malformed message from a peer is reported, but an empty message is ignor
     subjects: new ClusterSubjects("weir"),
     unreadable,
   };
-  new Topic("traffic", z.number(), { replicaId: "a", peers }).subscribe(listener);
+  new BroadcastTopic("traffic", z.number(), { replicaId: "a", peers }).subscribe(listener);
   for (const text of ["1", "", "{"]) subscribe.mock.calls[0]?.[1]({ payload: Buffer.from(text) });
   expect([listener.mock.calls, unreadable.mock.calls]).toEqual([[[1]], [["traffic"]]]);
 });

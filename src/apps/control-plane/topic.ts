@@ -25,7 +25,7 @@ export function fromJsonBytes<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | u
  * A JSON topic on which each replica periodically broadcasts soft state. It does nothing on a standalone replica. For
  * compatibility across releases, unknown fields are dropped, and so are messages that fail the schema.
  */
-export class Topic<Message> {
+export class BroadcastTopic<Message> {
   readonly #kind: SubjectKind;
   readonly #schema: z.ZodType<Message>;
   readonly #replicaId: string;

@@ -1,7 +1,7 @@
 import { MeshError } from "../../shared/core/mesh-error.ts";
 
 /** Limits the long-polling queries on one port, so that connections remain for heartbeats and probes. */
-export class WaitingQueries {
+export class LongPollLimiter {
   readonly #max: number;
   #count = 0;
 

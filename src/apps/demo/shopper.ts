@@ -5,13 +5,13 @@ import { PlainClient } from "./plain-client.ts";
 const CUSTOMERS = 8;
 const PAUSE_MS = 20;
 
-export interface Tally {
+export interface RequestTally {
   requests: number;
   failed: number;
   readonly answers: Map<string, number>;
 }
 
-function newTally(): Tally {
+function newTally(): RequestTally {
   return { requests: 0, failed: 0, answers: new Map() };
 }
 
@@ -28,7 +28,7 @@ export class DemoLoadGenerator {
   }
 
   /** @returns the counts since the last call. */
-  takeRecent(): Tally {
+  takeRecent(): RequestTally {
     const recent = this.#recent;
     this.#recent = newTally();
     return recent;
@@ -51,7 +51,7 @@ export class DemoLoadGenerator {
 }
 
 /** @param answer the names of the processes that handled the request; `undefined` if it failed */
-function count(tally: Tally, answer: string | undefined): void {
+function count(tally: RequestTally, answer: string | undefined): void {
   tally.requests++;
   if (answer === undefined) {
     tally.failed++;

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { DrainReport } from "../../api/control-plane-api.ts";
-import { DemoLoadGenerator, type Tally } from "./shopper.ts";
+import { DemoLoadGenerator, type RequestTally } from "./shopper.ts";
 
 export interface ServiceProcess {
   readonly name: string;
@@ -71,7 +71,7 @@ function drainInWords(report: DrainReport | undefined): string {
   return `the control plane said SAFE after ${Math.round(report.waitedMs)} ms, so it could be stopped without losing a request.`;
 }
 
-function inWords({ requests, failed, answers }: Tally): string {
+function inWords({ requests, failed, answers }: RequestTally): string {
   const shares = [...answers]
     .sort(([a], [b]) => a.localeCompare(b))
     .map(([name, count]) => `${name} ${Math.round((100 * count) / requests)} %`);

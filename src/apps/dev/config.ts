@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { SettingSource } from "../../shared/config/parse-settings.ts";
 import { setting } from "../../shared/config/setting.ts";
 import { COMPAT_LISTENER_NAMES } from "../../shared/core/compat-listeners.ts";
-import { type AgentConfig, agentConfigFrom, SCHEMAS } from "../agent/config.ts";
+import { type AgentConfig, agentConfigFrom, SETTINGS_SCHEMAS } from "../agent/config.ts";
 import {
   type ServerConfig,
   serverConfigFrom,
@@ -43,7 +43,7 @@ const VARIABLES = {
 } as const;
 
 const { shape: ofServer } = serverSchema;
-const { shape: ofAgent } = SCHEMAS.agent[1];
+const { shape: ofAgent } = SETTINGS_SCHEMAS.agent[1];
 
 /** The server and the agent validate the values. */
 export const devSchema = z.object({

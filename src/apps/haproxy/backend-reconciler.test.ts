@@ -2,11 +2,11 @@ import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { LOST_AGENT_MS } from "../../discovery/core/drain-state/drain-barrier.ts";
+import { DISCONNECT_GRACE_MS } from "../../discovery/core/drain-state/drain-barrier.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { BackendReconciler } from "./backend-reconciler.ts";
-import type { HaproxyServer, PresentServer } from "./core/server.ts";
-import type { Haproxy } from "./haproxy.ts";
+import type { HaproxyServer, ObservedServer } from "./core/server.ts";
+import type { HaproxyRuntimeApi } from "./haproxy.ts";
 
 const A: HaproxyServer = { name: "weir:a", address: "10.0.0.1", port: 80, weight: 100 };
 const B: HaproxyServer = { ...A, name: "weir:b", address: "10.0.0.2" };
@@ -14,19 +14,19 @@ const B: HaproxyServer = { ...A, name: "weir:b", address: "10.0.0.2" };
 const SOON_MS = 500;
 
 /** An in-memory HAProxy that follows the real rules for changing servers. */
-class FakeHaproxy implements Haproxy {
+class FakeHaproxy implements HaproxyRuntimeApi {
   readonly name = "fake";
-  readonly list = new Map<string, PresentServer>();
+  readonly list = new Map<string, ObservedServer>();
   isAway = false;
 
   async check(): Promise<void> {}
 
-  async servers(): Promise<readonly PresentServer[]> {
+  async servers(): Promise<readonly ObservedServer[]> {
     if (this.isAway) throw new MeshError("UNREACHABLE", "connection refused");
     return [...this.list.values()];
   }
 
-  async change(...[, { action, server }]: Parameters<Haproxy["change"]>) {
+  async change(...[, { action, server }]: Parameters<HaproxyRuntimeApi["change"]>) {
     const { name } = server;
     const present = this.list.get(name);
     if (action === "add") this.list.set(name, { ...IDLE, ...server, state: "maint" });
@@ -96,7 +96,7 @@ test("after an HAProxy reload, a removed server counts as busy until a timeout, 
   want(A);
   await pass(SOON_MS);
   expect([haproxy.list.has(B.name), reconciler.requestsTo(B.name)]).toEqual([false, 1]);
-  await pass(LOST_AGENT_MS);
+  await pass(DISCONNECT_GRACE_MS);
   expect(reconciler.requestsTo(B.name)).toBe(0);
 });
 
@@ -108,7 +108,7 @@ test("while HAProxy is unreachable, an endpoint update is acknowledged only afte
   const applied = reconciler.applied().then(() => {
     isApplied = true;
   });
-  await pass(LOST_AGENT_MS - 2 * SOON_MS);
+  await pass(DISCONNECT_GRACE_MS - 2 * SOON_MS);
   expect([isApplied, reconciler.requestsTo(B.name)]).toEqual([false, 1]);
   await pass(3 * SOON_MS);
   await applied;

@@ -1,10 +1,10 @@
-import { LOST_AGENT_MS } from "../../discovery/core/drain-state/drain-barrier.ts";
+import { DISCONNECT_GRACE_MS } from "../../discovery/core/drain-state/drain-barrier.ts";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { planChanges, type ServerChange } from "./core/plan-changes.ts";
-import { type HaproxyServer, isOwnServer, type PresentServer } from "./core/server.ts";
-import type { Haproxy } from "./haproxy.ts";
+import { type HaproxyServer, isOwnServer, type ObservedServer } from "./core/server.ts";
+import type { HaproxyRuntimeApi } from "./haproxy.ts";
 
 /** The polling interval. A restarted HAProxy has no servers for up to this long. */
 const POLL_MS = 100;
@@ -19,7 +19,7 @@ export interface WantedServers {
 }
 
 export interface BackendReconcilerOptions {
-  readonly haproxy: Haproxy;
+  readonly haproxy: HaproxyRuntimeApi;
   readonly backend: string;
   readonly wanted: () => Promise<WantedServers>;
   readonly clock: Clock;
@@ -30,7 +30,7 @@ export interface BackendReconcilerOptions {
 export class BackendReconciler {
   readonly #options: BackendReconcilerOptions;
   /** The servers from the last poll, by name; `undefined` before the first response. */
-  #present: Map<string, PresentServer> | undefined;
+  #present: Map<string, ObservedServer> | undefined;
   #answeredAtMs: number;
   /** Until this time, the old process of a reloaded HAProxy may still be completing requests. */
   #formerUntilMs = Number.NEGATIVE_INFINITY;
@@ -67,7 +67,7 @@ export class BackendReconciler {
     this.#wake();
   }
 
-  /** Resolves when HAProxy has the currently desired servers, or has been unreachable for `LOST_AGENT_MS`. */
+  /** Resolves when HAProxy has the currently desired servers, or has been unreachable for `DISCONNECT_GRACE_MS`. */
   applied(): Promise<void> {
     this.changed();
     return new Promise((resolve) => this.#waiting.push(resolve));
@@ -121,13 +121,13 @@ export class BackendReconciler {
     return refusals.values().next().value;
   }
 
-  #saw(servers: readonly PresentServer[]): void {
+  #saw(servers: readonly ObservedServer[]): void {
     const { clock, log, haproxy, backend } = this.#options;
     this.#answeredAtMs = clock.nowMs();
     const former = [...(this.#present?.values() ?? [])];
     const hadRequests = former.some(({ state, requests }) => state === "ready" || requests > 0);
     if (servers.length === 0 && hadRequests) {
-      this.#formerUntilMs = clock.nowMs() + LOST_AGENT_MS;
+      this.#formerUntilMs = clock.nowMs() + DISCONNECT_GRACE_MS;
       const fields = { haproxy: haproxy.name, backend, servers: former.length };
       log.info(fields, "HAProxy was restarted or reloaded: it gets its servers again");
     }
@@ -136,7 +136,7 @@ export class BackendReconciler {
 
   #failed(message: string): void {
     this.#report(message);
-    if (this.#options.clock.nowMs() - this.#answeredAtMs < LOST_AGENT_MS) return;
+    if (this.#options.clock.nowMs() - this.#answeredAtMs < DISCONNECT_GRACE_MS) return;
     this.#present = new Map();
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
@@ -164,6 +164,6 @@ export class BackendReconciler {
 }
 
 /** Represents a newly ready server, which can receive requests before the next poll lists it. */
-function asAdded(server: HaproxyServer): PresentServer {
+function asAdded(server: HaproxyServer): ObservedServer {
   return { ...server, state: "ready", isUp: true, requests: 0, sinceSeconds: 0 };
 }

@@ -11,7 +11,7 @@ import type { ServingEndpoint } from "./core/serving-endpoints.ts";
 /** The DNS lookup timeout, so that a slow lookup does not delay other servers. A later poll gets the result. */
 const LOOKUP_MS = 200;
 
-export interface ServerDependencies {
+export interface HaproxyServerDeps {
   readonly clock: Clock;
   readonly nameResolver: NameResolver;
   /** The id of the machine that runs the HAProxy processes. Default: unknown. */
@@ -22,7 +22,7 @@ export interface ServerDependencies {
 export function whyUnusableByHaproxy(
   endpoint: Endpoint,
   port: string | undefined,
-  { machine = "" }: ServerDependencies,
+  { machine = "" }: HaproxyServerDeps,
 ): string | undefined {
   const { address, ports } = endpoint;
   if (isForeignLoopback(endpoint, machine)) return `it is at ${address.value} of another machine`;
@@ -31,10 +31,10 @@ export function whyUnusableByHaproxy(
   return undefined;
 }
 
-export async function serverOf(
+export async function toHaproxyServer(
   { endpoint, weight }: ServingEndpoint,
   port: string | undefined,
-  deps: ServerDependencies,
+  deps: HaproxyServerDeps,
 ): Promise<HaproxyServer> {
   return {
     name: serverName(endpoint),
@@ -45,7 +45,7 @@ export async function serverOf(
 }
 
 /** Resolves a host name, which HAProxy cannot do for added servers. Also normalizes IPv6 addresses for HAProxy. */
-async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerDependencies) {
+async function resolve({ kind, value }: Address, { clock, nameResolver }: HaproxyServerDeps) {
   if (kind === "ip" && !value.includes(":")) return value;
   // Sort, so that the chosen address does not depend on the order of the DNS response.
   const lookup = nameResolver.addresses(value).then(

@@ -1,8 +1,8 @@
 import type { ServerChange } from "./core/plan-changes.ts";
-import type { PresentServer } from "./core/server.ts";
+import type { ObservedServer } from "./core/server.ts";
 
 /** The runtime API of one HAProxy process. */
-export interface Haproxy {
+export interface HaproxyRuntimeApi {
   /** The socket address, for messages. */
   readonly name: string;
   /**
@@ -11,7 +11,7 @@ export interface Haproxy {
    */
   check(backend: string): Promise<void>;
   /** @throws MeshError as `check` does. */
-  servers(backend: string): Promise<readonly PresentServer[]>;
+  servers(backend: string): Promise<readonly ObservedServer[]>;
   /** @returns HAProxy's reason for a rejection, or `undefined`. @throws MeshError UNREACHABLE or TIMEOUT. */
   change(backend: string, change: ServerChange): Promise<string | undefined>;
 }

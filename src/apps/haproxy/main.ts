@@ -1,13 +1,13 @@
 import { hostname } from "node:os";
 import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
-import { clientDependencies } from "../../client/system-dependencies.ts";
+import { createClientDependencies } from "../../client/system-dependencies.ts";
 import { isLoopback } from "../../shared/core/loopback.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { hostPartOfId } from "../../shared/core/names.ts";
 import type { Log } from "../../shared/log/log.ts";
-import { programLog } from "../../shared/log/program-log.ts";
+import { createProgramLog } from "../../shared/log/program-log.ts";
 import { systemNetwork } from "../../shared/network/local-network.ts";
-import type { Haproxy } from "./haproxy.ts";
+import type { HaproxyRuntimeApi } from "./haproxy.ts";
 import { createHaproxyClient } from "./io/runtime-api.ts";
 import { type HaproxyOptions, startHaproxySync } from "./start.ts";
 
@@ -29,7 +29,7 @@ export async function runHaproxy(
   settings: HaproxySettings,
   softwareVersion: string,
 ): Promise<() => void> {
-  const log = programLog({ env: process.env, name: "haproxy", format: settings.logFormat });
+  const log = createProgramLog({ env: process.env, name: "haproxy", format: settings.logFormat });
   const haproxies = settings.sockets.map((socket) =>
     createHaproxyClient(socket, settings.serverOptions),
   );
@@ -37,14 +37,14 @@ export async function runHaproxy(
     for (const { backend } of settings.backends) await check(haproxy, backend, log);
   }
   return startHaproxySync(settings, {
-    ...clientDependencies(settings.access, softwareVersion, log),
+    ...createClientDependencies(settings.access, softwareVersion, log),
     agentId: `${hostPartOfId(hostname(), "host")}:haproxy`,
     haproxies,
     machine: settings.sockets.every(isHere) ? systemNetwork.machine : "",
   });
 }
 
-async function check(haproxy: Haproxy, backend: string, log: Log): Promise<void> {
+async function check(haproxy: HaproxyRuntimeApi, backend: string, log: Log): Promise<void> {
   try {
     await haproxy.check(backend);
   } catch (error) {

@@ -7,8 +7,12 @@ import type { Log } from "../../shared/log/log.ts";
 import { BackendReconciler, type WantedServers } from "./backend-reconciler.ts";
 import { serverName } from "./core/server.ts";
 import { servingEndpoints } from "./core/serving-endpoints.ts";
-import { type ServerDependencies, serverOf, whyUnusableByHaproxy } from "./endpoint-server.ts";
-import type { Haproxy } from "./haproxy.ts";
+import {
+  type HaproxyServerDeps,
+  toHaproxyServer,
+  whyUnusableByHaproxy,
+} from "./endpoint-server.ts";
+import type { HaproxyRuntimeApi } from "./haproxy.ts";
 
 export interface ServedBackend {
   readonly namespace: string;
@@ -22,8 +26,8 @@ export interface ServedServiceOptions extends ServedBackend {
   readonly onPoll: () => void;
 }
 
-export interface ServedServiceDependencies extends ServerDependencies {
-  readonly haproxies: readonly Haproxy[];
+export interface ServedServiceDependencies extends HaproxyServerDeps {
+  readonly haproxies: readonly HaproxyRuntimeApi[];
   readonly log: Log;
 }
 
@@ -96,7 +100,7 @@ export class HaproxyServiceSync {
       (endpoint) => whyUnusableByHaproxy(endpoint, port, this.#deps) === undefined,
     );
     const serving = servingEndpoints(usable, this.#rules);
-    const servers = await Promise.all(serving.map((one) => serverOf(one, port, this.#deps)));
+    const servers = await Promise.all(serving.map((one) => toHaproxyServer(one, port, this.#deps)));
     const listed = new Set(endpoints.map(serverName));
     return { servers, mayRemove: (name) => isComplete || listed.has(name) };
   }

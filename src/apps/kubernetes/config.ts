@@ -1,6 +1,6 @@
 import { z } from "zod";
 import {
-  type ControlPlaneOrigin,
+  type ControlPlaneDefaultFlag,
   controlPlaneAccessFields,
   identityFields,
   withTokenAddresses,
@@ -14,7 +14,7 @@ import {
   settingsError,
 } from "../../shared/config/parse-settings.ts";
 import {
-  filePath,
+  filePathField,
   securityShape,
   securityViolations,
 } from "../../shared/config/security-fields.ts";
@@ -29,7 +29,7 @@ export const controllerSchema = z.strictObject({
     "<host:port,...> addresses of the control plane replicas, which are tried in turn (alias: --server)",
   ),
   kubeconfig: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> kubeconfig file for connecting to the Kubernetes API",
     {
       default: "KUBECONFIG, the pod's service account, or ~/.kube/config",
@@ -58,7 +58,9 @@ export const controllerSchema = z.strictObject({
 /** The flags that `weir inject` shares with the controller. */
 export const agentFlagsSchema = z.object(agentFields);
 
-export interface ControllerConfig extends z.infer<typeof controllerSchema>, ControlPlaneOrigin {
+export interface ControllerConfig
+  extends z.infer<typeof controllerSchema>,
+    ControlPlaneDefaultFlag {
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];
 }

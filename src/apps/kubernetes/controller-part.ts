@@ -1,5 +1,5 @@
 import type { ClientDependencies } from "../../client/client-dependencies.ts";
-import type { MetricsText } from "../../shared/core/metrics-text.ts";
+import type { MetricsBuilder } from "../../shared/core/metrics-text.ts";
 import type { KubernetesApi } from "../../shared/kubernetes/kubernetes-api-types.ts";
 import type { CertificateCheck } from "./gateways/core/listeners.ts";
 import type { PodControlPlaneConfig } from "./injection/core/pod-access.ts";
@@ -14,7 +14,7 @@ export interface ControllerDependencies extends ClientDependencies {
 export interface ControllerPart {
   /** Returns the reasons why this part of the controller is not ready; empty if it is ready. */
   whyNotReady(): readonly string[];
-  writeMetrics(text: MetricsText): void;
+  writeMetrics(text: MetricsBuilder): void;
   /** Stops the part, and leaves its objects in place for the next controller. */
   stop(): void | Promise<void>;
 }

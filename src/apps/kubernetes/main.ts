@@ -1,12 +1,12 @@
-import { clientDependencies } from "../../client/system-dependencies.ts";
+import { createClientDependencies } from "../../client/system-dependencies.ts";
 import { openJoinedIdentity } from "../../identity/joined-identity.ts";
-import { startAdmin } from "../../shared/http/admin-listener.ts";
+import { startAdminPort } from "../../shared/http/admin-listener.ts";
 import { openKubernetes } from "../../shared/kubernetes/kubernetes-api.ts";
 import { openListenerSecurity } from "../../shared/listener/open-listener-security.ts";
-import { programLog } from "../../shared/log/program-log.ts";
+import { createProgramLog } from "../../shared/log/program-log.ts";
 import { systemClock as clock } from "../../shared/timing/system-clock.ts";
 import type { ControllerConfig } from "./config.ts";
-import { certificateCheck } from "./gateways/certificate-check.ts";
+import { createCertificateCheck } from "./gateways/certificate-check.ts";
 import type { InjectionOptions } from "./injection/core/inject.ts";
 import { openWebhook } from "./injection/open-webhook.ts";
 import { startController } from "./start.ts";
@@ -33,7 +33,7 @@ export async function runController(
   signal?: AbortSignal,
 ): Promise<RunningController> {
   const { env } = process;
-  const log = programLog({ env, name: "kubernetes", format: config.logFormat });
+  const log = createProgramLog({ env, name: "kubernetes", format: config.logFormat });
   const stops: (() => unknown)[] = [];
   const stop = async (): Promise<void> => {
     for (const one of stops.splice(0).reverse()) await one();
@@ -58,13 +58,18 @@ export async function runController(
       pin: joined?.identity.trust().pin,
     });
     stops.push(await openWebhook(config, { ofPods, whyUnusable, kubernetes, log }));
-    const checkCertificate = certificateCheck(clock);
+    const checkCertificate = createCertificateCheck(clock);
     const controller = startController(
       { ...config, controlPlane },
-      { ...clientDependencies(access, softwareVersion, log), kubernetes, ofPods, checkCertificate },
+      {
+        ...createClientDependencies(access, softwareVersion, log),
+        kubernetes,
+        ofPods,
+        checkCertificate,
+      },
     );
     stops.push(() => controller.stop());
-    const admin = await startAdmin(config.admin, controller.pages, { security });
+    const admin = await startAdminPort(config.admin, controller.pages, { security });
     stops.push(() => admin.stop());
     const scheme = security.certificates === undefined ? "http" : "https";
     return { server: kubernetes.server, adminUrl: `${scheme}://${admin.address}`, stop };

@@ -1,12 +1,12 @@
-import { METRICS_CONTENT_TYPE, MetricsText } from "../../shared/core/metrics-text.ts";
-import type { PlainRoutes } from "../../shared/http/admin-http.ts";
+import { METRICS_CONTENT_TYPE, MetricsBuilder } from "../../shared/core/metrics-text.ts";
+import type { SyncAdminRoutes } from "../../shared/http/admin-http.ts";
 import type { ControllerConfig } from "./config.ts";
 import type { ControllerDependencies, ControllerPart } from "./controller-part.ts";
 import { startGatewayController } from "./gateways/start.ts";
 import { startServiceSync } from "./services/start.ts";
 
-export interface Controller {
-  readonly pages: PlainRoutes;
+export interface KubernetesController {
+  readonly pages: SyncAdminRoutes;
   stop(): Promise<void>;
 }
 
@@ -14,7 +14,7 @@ export interface Controller {
 export function startController(
   config: ControllerConfig,
   deps: ControllerDependencies,
-): Controller {
+): KubernetesController {
   const services = startServiceSync(config, deps, { awaitsRequired: config.gatewayApi });
   const parts: ControllerPart[] = [
     services,
@@ -27,7 +27,7 @@ export function startController(
     return { status: missing.length === 0 ? 200 : 503, body: `${missing.join("\n") || "ready"}\n` };
   };
   const metrics = () => {
-    const text = new MetricsText();
+    const text = new MetricsBuilder();
     for (const part of parts) part.writeMetrics(text);
     return {
       status: 200,

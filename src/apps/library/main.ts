@@ -3,26 +3,26 @@ import { readFileSync } from "node:fs";
 import type { Server } from "node:http";
 import { hostname } from "node:os";
 import { getGlobalDispatcher } from "undici";
-import { openLastKnownGood } from "../../client/endpoint-file/endpoint-file.ts";
-import type { LastKnownGood } from "../../client/last-known-good.ts";
+import { openEndpointFile } from "../../client/endpoint-file/endpoint-file.ts";
+import type { AgentSnapshotStore } from "../../client/last-known-good.ts";
 import { proberByKind } from "../../client/prober-by-kind.ts";
-import { clientDependencies } from "../../client/system-dependencies.ts";
+import { createClientDependencies } from "../../client/system-dependencies.ts";
 import { openJoinedIdentity } from "../../identity/joined-identity.ts";
-import type { OpenIdentity } from "../../identity/member/open-identity.ts";
+import type { IdentityHandle } from "../../identity/member/open-identity.ts";
 import { TlsDialer } from "../../identity/tls/endpoint-tls.ts";
 import { ChannelBalancer } from "../../proxy/upstream/channel-balancer.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { hostPartOfId } from "../../shared/core/names.ts";
-import { ProgramAdmission } from "../../shared/listener/admission.ts";
+import { AdmissionQueues } from "../../shared/listener/admission.ts";
 import type { Log } from "../../shared/log/log.ts";
-import { pinoLog } from "../../shared/log/pino-log.ts";
+import { createPinoLog } from "../../shared/log/pino-log.ts";
 import { systemNetwork } from "../../shared/network/local-network.ts";
 import { grpcProber } from "../../shared/probe/grpc-prober.ts";
 import { httpProber } from "../../shared/probe/http-prober.ts";
 import { tcpProber } from "../../shared/probe/tcp-prober.ts";
 import { waitForStopSignal } from "../../shared/process/stop-signals.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
-import { sessionSigner } from "../../shared/tls/session-signer.ts";
+import { createSessionSigner } from "../../shared/tls/session-signer.ts";
 import { registerGrpcMesh } from "./io/grpc/mesh-scheme.ts";
 import { createLoadReportInterceptor, type ServerInterceptor } from "./io/grpc/report-load.ts";
 import { MeshDispatcher } from "./io/http/mesh-dispatcher.ts";
@@ -31,7 +31,7 @@ import { enableHttpLoadReports } from "./io/http/report-load.ts";
 import { UpstreamPools } from "./io/http/upstream-pools.ts";
 import { type HttpClients, type MeshDependencies, OpenMesh } from "./mesh.ts";
 import { type MeshConfig, type MeshSettings, meshConfigFrom } from "./options.ts";
-import { ServedPorts } from "./served-ports.ts";
+import { PortRequestCounters } from "./served-ports.ts";
 
 export type { RegistrationView } from "../../client/local-registration.ts";
 export type { InstanceOptions } from "./options.ts";
@@ -43,7 +43,7 @@ export { MeshError };
 /** A control plane responds in milliseconds. The timeout is long in case the control plane is still starting. */
 const CONNECT_TIMEOUT_MS = 10_000;
 
-const servedPorts = new ServedPorts();
+const servedPorts = new PortRequestCounters();
 
 export interface ConnectOptions extends MeshSettings {
   /** How long to wait for a control plane, in milliseconds. Defaults to 10 s. */
@@ -70,7 +70,7 @@ export const Mesh = {
     signal?.throwIfAborted();
     const given = meshConfigFrom(settings, process.env);
     const level = process.env["WEIR_LOG_LEVEL"] ?? "warn";
-    const ownLog = log ?? pinoLog(level, "weir-mesh");
+    const ownLog = log ?? createPinoLog(level, "weir-mesh");
     const joined = await openJoinedIdentity(given, ownLog, timeoutMs);
     const config = { ...given, controlPlane: joined?.controlPlane ?? given.controlPlane };
     const deps = meshDependencies(config, ownLog, joined);
@@ -101,16 +101,16 @@ export function reportLoadInterceptor(): ServerInterceptor {
 function meshDependencies(
   config: MeshConfig,
   log: Log,
-  joined: OpenIdentity | undefined,
+  joined: IdentityHandle | undefined,
 ): MeshDependencies<MeshFetch> {
   const { tls, token, tokenFile, insecure } = config;
   const member = joined?.identity;
   const access = { ...tls, token, tokenFile, insecure, member, program: "library" } as const;
-  const client = clientDependencies(access, version, log);
+  const client = createClientDependencies(access, version, log);
   const { random } = client;
   const dialer = new TlsDialer(member);
   const pools = new UpstreamPools(dialer);
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   return {
     ...client,
     hostName,
@@ -126,8 +126,8 @@ function meshDependencies(
     lastKnownGood:
       config.stateDir === ""
         ? NO_LAST_KNOWN_GOOD
-        : openLastKnownGood(config.stateDir, "stateDir", systemClock, log, member),
-    signer: sessionSigner(config.sessionKeyFile),
+        : openEndpointFile(config.stateDir, "stateDir", systemClock, log, member),
+    signer: createSessionSigner(config.sessionKeyFile),
     retirePool: (key) => pools.retire(key),
     cutPool: (key, why, graceMs) => pools.cut(key, why, graceMs),
     openHttp: (handler, identity): HttpClients<MeshFetch> => {
@@ -154,7 +154,7 @@ function meshDependencies(
 }
 
 /** A no-op endpoint cache for programs without `stateDir`, which need the control plane in order to start. */
-const NO_LAST_KNOWN_GOOD: LastKnownGood = {
+const NO_LAST_KNOWN_GOOD: AgentSnapshotStore = {
   load: () => undefined,
   save: () => Promise.resolve(),
 };

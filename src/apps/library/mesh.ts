@@ -14,9 +14,9 @@ import type { Pick } from "./pick.ts";
 import { Picker, type PickOptions } from "./picker.ts";
 import { whenReady } from "./ready.ts";
 import type { Registration } from "./registration.ts";
-import { Registrations } from "./registrations.ts";
+import { OwnRegistrations } from "./registrations.ts";
 import { openInstanceInboundPorts, type ServingDependencies } from "./served-instance.ts";
-import type { ServedPorts } from "./served-ports.ts";
+import type { PortRequestCounters } from "./served-ports.ts";
 
 /** How long `close` waits for drains, and then again for requests in flight. */
 const CLOSE_BUDGET_MS = 10_000;
@@ -37,7 +37,7 @@ export interface HttpClients<Fetch> {
 /** The I/O dependencies of a mesh. */
 export interface MeshDependencies<Fetch> extends ServingDependencies, DrainDependencies {
   readonly hostName: string;
-  readonly servedPorts: ServedPorts;
+  readonly servedPorts: PortRequestCounters;
   /** Called when the mesh has closed. */
   readonly release?: (() => Promise<void>) | undefined;
   /** Resolves at the first SIGTERM or SIGINT; a second one ends the process at once. */
@@ -77,7 +77,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   readonly #deps: MeshDependencies<Fetch>;
   readonly #plane: DataPlane;
   readonly #picker: Picker;
-  readonly #registrations: Registrations;
+  readonly #registrations: OwnRegistrations;
   readonly #http: HttpClients<Fetch>;
   readonly #closeGrpc: () => void;
   #news: ((news: ConnectionChange) => void) | undefined;
@@ -101,7 +101,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     );
     const { table, path, caller } = this.#plane;
     this.#picker = new Picker(table, deps.clock, deps.random, id, caller);
-    this.#registrations = new Registrations(this.#plane, deps);
+    this.#registrations = new OwnRegistrations(this.#plane, deps);
     this.#http = deps.openHttp(path, id);
     this.dispatcher = this.#http.dispatcher;
     this.fetch = this.#http.fetch;

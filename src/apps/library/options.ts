@@ -1,6 +1,6 @@
 import { z } from "zod";
 import {
-  type ControlPlaneOrigin,
+  type ControlPlaneDefaultFlag,
   controlPlaneAccessFields,
   identityFields,
   withTokenAddresses,
@@ -13,11 +13,11 @@ import {
   withAdvertisedAddress,
 } from "../../proxy/inbound-settings.ts";
 import { parseLocalInstances } from "../../proxy/local-instances.ts";
-import { type DataPlaneConfig, watchPlan } from "../../proxy/settings.ts";
+import { type DataPlaneConfig, toWatchPlan } from "../../proxy/settings.ts";
 import { dataPlaneShape } from "../../proxy/settings-schema.ts";
 import { flagField } from "../../shared/config/fields.ts";
 import { parseSettings, settingsError } from "../../shared/config/parse-settings.ts";
-import { filePath } from "../../shared/config/security-fields.ts";
+import { filePathField } from "../../shared/config/security-fields.ts";
 import { idField, nameField } from "../../shared/config/word-fields.ts";
 import type { Locality } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
@@ -34,9 +34,9 @@ const meshSchema = z.strictObject({
   tls: controlPlaneAccessFields.controlPlaneTls,
   ...identityFields,
   token: z.string().min(1).optional(),
-  tokenFile: filePath.optional(),
+  tokenFile: filePathField.optional(),
   // The key for sticky sessions. Use the agents' key, so that agents and this program accept the same sessions.
-  sessionKeyFile: filePath.optional(),
+  sessionKeyFile: filePathField.optional(),
   // Allows sending the token over a network in plaintext.
   insecure: flagField.default(false),
   // Off by default, because an instance that was killed may already have executed the call.
@@ -49,7 +49,7 @@ export type MeshSettings = z.input<typeof meshSchema>;
 /** The complete configuration of a mesh. */
 export type MeshConfig = Omit<z.output<typeof meshSchema>, "subscribe" | "services"> &
   DataPlaneConfig &
-  ControlPlaneOrigin;
+  ControlPlaneDefaultFlag;
 
 /** Options that can also come from environment variables. */
 const VARIABLES = {
@@ -79,7 +79,7 @@ export function meshConfigFrom(
     file: { values, placeOf: () => "Mesh.connect" },
   });
   const given = withTokenAddresses(parsed.settings, parsed.placeOf(["controlPlane"]) === "default");
-  return { ...given, ...watchPlan(given) };
+  return { ...given, ...toWatchPlan(given) };
 }
 
 const registrationSchema = inboundInstanceSchema

@@ -2,17 +2,17 @@ import { RequestRouting } from "../../proxy/request/request-routing.ts";
 import {
   createInProcessRouter,
   type InProcessRequest,
-  type Router,
+  type RequestRouter,
 } from "../../proxy/request/router.ts";
-import { RoutedEntries } from "../../proxy/upstream/routed-entries.ts";
+import { RoutedServiceWatcher } from "../../proxy/upstream/routed-entries.ts";
 import type { ServiceTable } from "../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../proxy/upstream/upstream-service.ts";
-import { whyNoEndpoint } from "../../proxy/upstream/why-empty.ts";
+import { explainUnroutable } from "../../proxy/upstream/why-empty.ts";
 import { hash32 } from "../../shared/core/hash.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
-import { NO_INSTANCE } from "../../shared/core/request-outcome.ts";
+import { NO_INSTANCE_RESULT } from "../../shared/core/request-outcome.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { Pick } from "./pick.ts";
 import { abortable } from "./waiting.ts";
@@ -46,7 +46,7 @@ export class Picker {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #identity: string;
-  readonly #router: Router<InProcessRequest>;
+  readonly #router: RequestRouter<InProcessRequest>;
 
   constructor(
     table: ServiceTable,
@@ -107,7 +107,7 @@ export class Picker {
     };
     const cancel = this.#clock.after(timeoutMs, () => {
       stop();
-      entry.upstream.stats.requests.add("", "", NO_INSTANCE, timeoutMs);
+      entry.upstream.stats.requests.add("", "", NO_INSTANCE_RESULT, timeoutMs);
       reject(this.#whyNot(namespace, name, options, timeoutMs));
     });
     const recheck = () => {
@@ -117,7 +117,7 @@ export class Picker {
       stop();
       resolve(pick);
     };
-    const entries = new RoutedEntries(this.#table, entry, recheck);
+    const entries = new RoutedServiceWatcher(this.#table, entry, recheck);
     signal?.addEventListener("abort", stop);
     return promise;
   }
@@ -128,7 +128,7 @@ export class Picker {
     const exists = this.#table.entry(key)?.exists === true;
     if (service !== undefined && exists) {
       const routing = this.#route(service, options, this.#clock.nowMs());
-      const why = whyNoEndpoint(routing?.service ?? service, routing?.decision);
+      const why = explainUnroutable(routing?.service ?? service, routing?.decision);
       return new MeshError("NO_ENDPOINT", `${why} (waited ${timeoutMs} ms)`);
     }
     return new MeshError(

@@ -7,7 +7,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 import { Registration } from "./registration.ts";
 import type { ServedInstance } from "./served-instance.ts";
-import type { ServedPorts } from "./served-ports.ts";
+import type { PortRequestCounters } from "./served-ports.ts";
 import { abortable } from "./waiting.ts";
 
 /** Longer than the control plane's 5 s watchdog, but shorter than a deployment's startup timeout. */
@@ -21,7 +21,7 @@ const FINAL: ReadonlySet<RegistrationView["status"]> = new Set([
 ]);
 
 /** The instances that this program registered. */
-export class Registrations {
+export class OwnRegistrations {
   readonly #plane: DataPlane;
   readonly #deps: DrainDependencies;
   readonly #open = new Map<string, Registration>();
@@ -73,7 +73,7 @@ export class Registrations {
   }
 
   /** Returns the traffic served since the last call. @param ports the counters for instances without inbound ports */
-  takeServed(ports: ServedPorts): ServiceTraffic[] {
+  takeServed(ports: PortRequestCounters): ServiceTraffic[] {
     const direct = this.instances().filter(({ key }) => !this.#served.has(key));
     return [
       ...ports.take(direct),

@@ -3,7 +3,7 @@ import type { DataPlane, DataPlaneDependencies } from "../../proxy/data-plane.ts
 import { type InboundInstance, withInboundAddress } from "../../proxy/inbound-address.ts";
 import type {
   InboundListenerSpec,
-  OpenInboundListeners,
+  RunningInboundListeners,
 } from "../../proxy/inbound-listener-spec.ts";
 import { InboundPorts } from "../../proxy/inbound-ports.ts";
 import type { DataPlaneConfig } from "../../proxy/settings.ts";
@@ -12,7 +12,7 @@ import { AccessLog } from "../../proxy/telemetry/access-log.ts";
 export interface ServingDependencies extends DataPlaneDependencies {
   readonly openListeners: (
     listeners: readonly InboundListenerSpec[],
-  ) => Promise<OpenInboundListeners>;
+  ) => Promise<RunningInboundListeners>;
 }
 
 /** An instance of this program that receives requests through the mesh's inbound ports. */

@@ -1,10 +1,10 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
-import { servedTraffic } from "../../proxy/telemetry/traffic-reporter.ts";
+import { takeServedTraffic } from "../../proxy/telemetry/traffic-reporter.ts";
 import { InboundCounter } from "../../telemetry/core/served-counter.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 
 /** Request counters by server port. The port is the only link between `reportLoad` and a registration. */
-export class ServedPorts {
+export class PortRequestCounters {
   readonly #counters = new Map<number, InboundCounter>();
 
   /** @param port `undefined` for a unix socket */
@@ -22,7 +22,7 @@ export class ServedPorts {
       const counters = isOnly
         ? [...this.#counters.values()]
         : local.instance.ports.flatMap(({ port }) => this.#counters.get(port) ?? []);
-      return counters.flatMap((counter) => servedTraffic(local, counter));
+      return counters.flatMap((counter) => takeServedTraffic(local, counter));
     });
   }
 

@@ -20,7 +20,7 @@ export interface StoreConfig {
 }
 
 /** The settings of a mirror that are independent of how it authenticates and connects. */
-export interface MirrorTask {
+export interface MirrorSettings {
   /** `host:port` of each control plane replica. */
   readonly servers: readonly string[];
   readonly pairs: readonly MirroredPair[];
@@ -34,7 +34,7 @@ export interface MirrorTask {
   readonly mesh: string;
 }
 
-export interface MirrorConfig extends MirrorTask {
+export interface MirrorConfig extends MirrorSettings {
   readonly access: ControlPlaneAccessSettings;
   readonly store: StoreConfig;
   readonly logFormat: LogFormat;

@@ -24,12 +24,12 @@ export interface StoreSession {
 }
 
 /** An external registry, in which each service is a folder and each instance is an entry. */
-export interface EntryStore {
+export interface ExternalRegistry {
   /** Connects, and watches the folders until the connection is lost. */
   open(folders: readonly StoreFolder[], listener: StoreListener): StoreSession;
 }
 
-export interface ServiceRegistry extends EntryStore {
+export interface ListableRegistry extends ExternalRegistry {
   /** @throws MeshError with advice on how to reach the registry */
   services(): Promise<readonly string[]>;
 }

@@ -1,13 +1,13 @@
-import { controlPlaneAccess } from "../../client/open-control-plane-access.ts";
-import { clientDependencies } from "../../client/system-dependencies.ts";
+import { openControlPlaneAccess } from "../../client/open-control-plane-access.ts";
+import { createClientDependencies } from "../../client/system-dependencies.ts";
 import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
 import { readTextFile } from "../../shared/files/text-file.ts";
 import type { Log } from "../../shared/log/log.ts";
-import { programLog } from "../../shared/log/program-log.ts";
+import { createProgramLog } from "../../shared/log/program-log.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { ClientCertificateFiles } from "../../shared/tls/client-certificates.ts";
 import type { MigrationConfig, MirrorConfig, SourceRegistry, StoreConfig } from "./config.ts";
-import type { EntryStore, ServiceRegistry } from "./entry-store.ts";
+import type { ExternalRegistry, ListableRegistry } from "./entry-store.ts";
 import { etcdStore } from "./io/etcd/etcd-store.ts";
 import { Migration, type MigrationPlan, planMigration, REGISTRY_NAMES } from "./migration.ts";
 import { Mirror } from "./start.ts";
@@ -19,7 +19,7 @@ export async function runMirror(config: MirrorConfig, softwareVersion: string): 
   const log = logOf(config);
   const store = await openStore(config.store, log);
   const mirror = new Mirror(config, {
-    ...clientDependencies(config.access, softwareVersion, log),
+    ...createClientDependencies(config.access, softwareVersion, log),
     store,
   });
   mirror.start();
@@ -34,7 +34,7 @@ export async function runMigration(
   const log = logOf(config);
   const store = await openFormer(config.from, log);
   const migration = new Migration(config, {
-    ...clientDependencies(config.access, softwareVersion, log),
+    ...createClientDependencies(config.access, softwareVersion, log),
     store,
   });
   await migration.start();
@@ -42,17 +42,17 @@ export async function runMigration(
 }
 
 /** Plans a migration without changing either registry. @throws MeshError */
-export async function runMigrationPlan(config: MigrationConfig): Promise<MigrationPlan> {
+export async function runMigrationDryRun(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
-  const { openApi } = clientDependencies(config.access, "", log);
+  const { openApi } = createClientDependencies(config.access, "", log);
   return planMigration(config, { openApi, store: await openFormer(config.from, log) });
 }
 
 function logOf({ logFormat }: Pick<MirrorConfig, "logFormat">): Log {
-  return programLog({ env: process.env, name: "mirror", format: logFormat });
+  return createProgramLog({ env: process.env, name: "mirror", format: logFormat });
 }
 
-async function openFormer(from: SourceRegistry, log: Log): Promise<ServiceRegistry> {
+async function openFormer(from: SourceRegistry, log: Log): Promise<ListableRegistry> {
   const { kind, url, ca, cert, key, user, secretFile, secret } = from;
   const secretNow = () => (secretFile === undefined ? secret : secretIn(secretFile)) ?? "";
   secretNow();
@@ -74,12 +74,15 @@ async function openFormer(from: SourceRegistry, log: Log): Promise<ServiceRegist
   return consulStore(access, systemClock);
 }
 
-async function openStore({ kind, servers, tls, user }: StoreConfig, log: Log): Promise<EntryStore> {
+async function openStore(
+  { kind, servers, tls, user }: StoreConfig,
+  log: Log,
+): Promise<ExternalRegistry> {
   if (kind === "zookeeper") {
     const { zookeeperStore } = await import("./io/zookeeper/zookeeper-store.ts");
     return zookeeperStore(servers, systemClock);
   }
-  const access = controlPlaneAccess({ ...tls, program: "mirror" }, systemClock, log);
+  const access = openControlPlaneAccess({ ...tls, program: "mirror" }, systemClock, log);
   const login = user && { name: user.name, password: secretIn(user.passwordFile) };
   return etcdStore({ servers, access, user: login, clock: systemClock });
 }

@@ -1,15 +1,19 @@
 import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import { withFailover } from "../../client/failover.ts";
-import { serviceNameOf } from "../../shared/core/consul-names.ts";
+import { consulNameToServiceName } from "../../shared/core/consul-names.ts";
 import { type Instance, NO_METADATA } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import type { MigrationConfig, MirrorTask } from "./config.ts";
+import type { MigrationConfig, MirrorSettings } from "./config.ts";
 import { consulNameOf } from "./core/consul-format.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
 import { eurekaNameOf } from "./core/eureka-format.ts";
-import { planServiceMigration, progressText, type ServicePlan } from "./core/service-move.ts";
+import {
+  formatMigrationProgress,
+  planServiceMigration,
+  type ServiceMigrationPlan,
+} from "./core/service-move.ts";
 import { pairServices, type ServicePair } from "./core/service-pairs.ts";
-import type { ServiceRegistry, StoreFolder } from "./entry-store.ts";
+import type { ListableRegistry, StoreFolder } from "./entry-store.ts";
 import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
 
 /** How often both registries are polled for new services. */
@@ -22,11 +26,11 @@ export const REGISTRY_NAMES = { consul: "Consul", eureka: "Eureka" } as const;
 const NAME_THERE = { consul: consulNameOf, eureka: eurekaNameOf };
 
 export interface MigrationDependencies extends MirrorDependencies {
-  readonly store: ServiceRegistry;
+  readonly store: ListableRegistry;
 }
 
 export interface MigrationPlan {
-  readonly services: readonly ServicePlan[];
+  readonly services: readonly ServiceMigrationPlan[];
   /** The source registry's services that cannot be migrated, each with the reason. */
   readonly left: ReadonlyMap<string, string>;
   /** False if the control plane was unreachable. The plan then lacks Weir's instances. */
@@ -107,7 +111,8 @@ export class Migration {
   #tellProgress(): void {
     const moves = this.#mirrors.at(-1)?.moves();
     const registry = REGISTRY_NAMES[this.#config.from.kind];
-    const progress = moves === undefined ? this.#progress : progressText(registry, moves);
+    const progress =
+      moves === undefined ? this.#progress : formatMigrationProgress(registry, moves);
     if (progress !== this.#progress) this.#deps.log.info({}, progress);
     this.#progress = progress;
     this.#cancelProgress = this.#deps.clock.after(PROGRESS_MS, () => this.#tellProgress());
@@ -125,7 +130,7 @@ export async function planMigration(
     const { pairs, left } = await pairsNow(config, { store }, isWeirKnown ? api : undefined);
     const mirrored = mirroredServices(taskOf(config, pairs));
     const entries = await listOnce(store, mirrored);
-    const services: ServicePlan[] = [];
+    const services: ServiceMigrationPlan[] = [];
     for (const one of mirrored) {
       const { namespace, service } = one;
       const own = isWeirKnown ? await instancesOf(api, namespace, service) : [];
@@ -145,7 +150,10 @@ async function pairsNow(
 ) {
   const { namespace, services: only, from } = config;
   const theirs = await store.services();
-  const paired = new Set([...theirs.map(serviceNameOf), ...known.map(({ service }) => service)]);
+  const paired = new Set([
+    ...theirs.map(consulNameToServiceName),
+    ...known.map(({ service }) => service),
+  ]);
   const ours: ServicePair[] = [];
   const listed = await api?.registry.listServices({ namespace });
   for (const { name: service, instanceCount } of listed?.services ?? []) {
@@ -171,7 +179,7 @@ async function instancesOf(
   }
 }
 
-function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorTask {
+function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorSettings {
   const { servers, namespace, from, isRemoval } = config;
   return {
     servers,
@@ -185,7 +193,7 @@ function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorT
 }
 
 /** Lists the folders' entries once. @throws MeshError UNREACHABLE */
-function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: readonly Folder[]) {
+function listOnce<Folder extends StoreFolder>(store: ListableRegistry, folders: readonly Folder[]) {
   const all = new Map<StoreFolder, ReadonlyMap<string, string>>();
   if (folders.length === 0) return Promise.resolve(all);
   return new Promise<typeof all>((resolve, reject) => {

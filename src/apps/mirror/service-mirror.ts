@@ -1,13 +1,13 @@
 import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
-import type { LeaseName } from "../../client/attach-source.ts";
+import type { LeaseIdentifier } from "../../client/attach-source.ts";
 import {
-  leaseOf,
+  leaseOfEndpoint,
   registerImportedInstance,
   renewImportedLeases,
   rethrowUnlessNotFound,
 } from "../../client/copied-instances.ts";
 import { type DesiredEntries, OneWayMirror } from "../../client/core/one-way.ts";
-import { OneWayCopy } from "../../client/one-way-copy.ts";
+import { MirrorRunner } from "../../client/one-way-copy.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Instance } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
@@ -15,10 +15,10 @@ import { serviceKey } from "../../shared/core/names.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import {
-  endpointsFromStore,
-  entriesForStore,
-  entriesFromWeir,
-  instancesForWeir,
+  entriesToExport,
+  exportedEntries,
+  importedEndpoints,
+  instancesToImport,
   type MirroredService,
   mirroredContentKey,
   type StoredEntries,
@@ -30,7 +30,7 @@ import type { StoreSession } from "./entry-store.ts";
 export type MirrorDirection = "to" | "from" | "both";
 
 /** The connections to both registries. Each method returns `undefined` while its registry is unreachable. */
-export interface Registries {
+export interface RegistryConnections {
   weir(): ControlPlaneApi | undefined;
   store(): StoreSession | undefined;
 }
@@ -40,7 +40,7 @@ export interface ServiceMirrorOptions {
   readonly direction: MirrorDirection;
   /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
-  readonly registries: Registries;
+  readonly registries: RegistryConnections;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -49,8 +49,8 @@ export interface ServiceMirrorOptions {
 export class ServiceMirror {
   readonly mirrored: MirroredService;
   readonly #options: ServiceMirrorOptions;
-  readonly #toStore: OneWayCopy;
-  readonly #toWeir: OneWayCopy;
+  readonly #toStore: MirrorRunner;
+  readonly #toWeir: MirrorRunner;
   #endpoints: readonly Endpoint[] | undefined;
   #entries: StoredEntries | undefined;
   /** Whether the cached entries come from the current session. */
@@ -64,10 +64,10 @@ export class ServiceMirror {
     this.mirrored = mirrored;
     this.#options = options;
     const { namespace, service, registry, path } = mirrored;
-    this.#toStore = new OneWayCopy(
+    this.#toStore = new MirrorRunner(
       {
         name: `${registry} ${path}`,
-        present: () => this.#inReach(entriesFromWeir(mirrored, this.#entries ?? new Map())),
+        present: () => this.#inReach(exportedEntries(mirrored, this.#entries ?? new Map())),
         write: (name) => this.#store.put(mirrored, name, this.#values.get(name) ?? ""),
         remove: (name) => this.#store.remove(mirrored, name),
       },
@@ -75,7 +75,7 @@ export class ServiceMirror {
       clock,
       log,
     );
-    this.#toWeir = new OneWayCopy(
+    this.#toWeir = new MirrorRunner(
       {
         name: serviceKey(namespace, service),
         present: () => this.#inReach(contents(this.#mirroredEndpoints())),
@@ -120,7 +120,7 @@ export class ServiceMirror {
   /** Whether neither registry lists anything that mirrors wrote. */
   get isGone(): boolean {
     const { direction } = this.#options;
-    const inStore = this.#entries && entriesFromWeir(this.mirrored, this.#entries).size;
+    const inStore = this.#entries && exportedEntries(this.mirrored, this.#entries).size;
     const inWeir = this.#endpoints && this.#mirroredEndpoints().size;
     return (direction === "from" || inStore === 0) && (direction === "to" || inWeir === 0);
   }
@@ -147,7 +147,7 @@ export class ServiceMirror {
     if (weir === undefined || isRemoval || direction === "to") return;
     const endpoints = [...this.#mirroredEndpoints()];
     const names = new Map(endpoints.map(([name, endpoint]) => [this.#leaseOf(endpoint), name]));
-    const restore = (lease: LeaseName) => this.#register(names.get(lease) ?? "");
+    const restore = (lease: LeaseIdentifier) => this.#register(names.get(lease) ?? "");
     // A failure needs no retry, because a lease lasts for five renewal intervals.
     await renewImportedLeases(weir, [...names.keys()], restore, this.#options.log);
   }
@@ -156,16 +156,16 @@ export class ServiceMirror {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
     if (endpoints === undefined || entries === undefined) return;
     if (!this.#options.isRemoval) {
-      this.#values = entriesForStore(this.mirrored, endpoints, entries);
+      this.#values = entriesToExport(this.mirrored, endpoints, entries);
       this.#toStore.list(this.#values, true);
-      this.#instances = instancesForWeir(this.mirrored, endpoints, entries);
+      this.#instances = instancesToImport(this.mirrored, endpoints, entries);
       this.#toWeir.list(contents(this.#instances), isGapless);
     }
     this.work();
   }
 
   #mirroredEndpoints(): ReadonlyMap<string, Endpoint> {
-    return endpointsFromStore(this.mirrored, this.#endpoints ?? []);
+    return importedEndpoints(this.mirrored, this.#endpoints ?? []);
   }
 
   /** Returns `present`, or `undefined` while either registry's data is stale, because stale data must cause no write. */
@@ -196,8 +196,8 @@ export class ServiceMirror {
       .catch(rethrowUnlessNotFound);
   }
 
-  #leaseOf(endpoint: Endpoint): LeaseName {
-    return leaseOf(serviceKey(this.mirrored.namespace, this.mirrored.service), endpoint);
+  #leaseOf(endpoint: Endpoint): LeaseIdentifier {
+    return leaseOfEndpoint(serviceKey(this.mirrored.namespace, this.mirrored.service), endpoint);
   }
 }
 

@@ -5,13 +5,13 @@ import type { EndpointWatch } from "../../client/endpoint-watch.ts";
 import { WatchedReplica } from "../../client/watched-replica.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { pause } from "../../shared/timing/pause.ts";
-import { repeat } from "../../shared/timing/repeat.ts";
-import type { MirrorTask } from "./config.ts";
+import { repeatEvery } from "../../shared/timing/repeat.ts";
+import type { MirrorSettings } from "./config.ts";
 import { type MirroredService, mirrorEntryPrefix } from "./core/mirrored-service.ts";
 import type { ServiceMigrationProgress } from "./core/service-move.ts";
-import type { EntryStore } from "./entry-store.ts";
+import type { ExternalRegistry } from "./entry-store.ts";
 import { ServiceMirror } from "./service-mirror.ts";
-import { StoreLink } from "./store-link.ts";
+import { RegistryReconnector } from "./store-link.ts";
 
 /** How often the mirror checks for differences between the registries that no event reported. */
 const CHECK_MS = 1_000;
@@ -22,7 +22,7 @@ const REMOVED_CHECK_MS = 100;
 const RENEW_MS = 60_000;
 
 export interface MirrorDependencies extends ClientDependencies {
-  readonly store: EntryStore;
+  readonly store: ExternalRegistry;
 }
 
 /** Synchronizes Weir services with folders of an external registry, until it is stopped. */
@@ -30,11 +30,11 @@ export class Mirror {
   readonly #deps: MirrorDependencies;
   readonly #services: readonly ServiceMirror[];
   readonly #watch: EndpointWatch;
-  readonly #link: StoreLink;
+  readonly #link: RegistryReconnector;
   readonly #replica: WatchedReplica;
   #cancels: readonly (() => void)[] = [];
 
-  constructor(config: MirrorTask, deps: MirrorDependencies) {
+  constructor(config: MirrorSettings, deps: MirrorDependencies) {
     const { clock, random, log, store, newId } = deps;
     this.#deps = deps;
     const registries = { weir: () => this.#replica.api, store: () => this.#link.session };
@@ -59,7 +59,7 @@ export class Mirror {
       },
     );
     this.#replica = new WatchedReplica(this.#watch, deps.openApi);
-    this.#link = new StoreLink({
+    this.#link = new RegistryReconnector({
       store,
       name: config.registry,
       folders: this.#services.map(({ mirrored }) => mirrored),
@@ -104,13 +104,18 @@ export class Mirror {
   }
 
   #every(periodMs: number, task: (service: ServiceMirror) => void): () => void {
-    return repeat(this.#deps.clock, periodMs, () => {
+    return repeatEvery(this.#deps.clock, periodMs, () => {
       for (const service of this.#services) task(service);
     });
   }
 }
 
-export function mirroredServices({ pairs, registry, mesh, format }: MirrorTask): MirroredService[] {
+export function mirroredServices({
+  pairs,
+  registry,
+  mesh,
+  format,
+}: MirrorSettings): MirroredService[] {
   return pairs.map((pair) => {
     const mark = mirrorEntryPrefix(mesh, pair.namespace, pair.service, format.prefix);
     return { ...pair, registry, mark, format };

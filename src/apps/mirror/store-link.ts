@@ -2,7 +2,7 @@ import { Backoff } from "../../shared/core/backoff.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "./entry-store.ts";
+import type { ExternalRegistry, StoreFolder, StoreListener, StoreSession } from "./entry-store.ts";
 
 /** The reconnect backoff is short, because Weir keeps listing removed instances while the mirror is disconnected. */
 const BACKOFF = { baseMs: 200, capMs: 3_000 };
@@ -10,8 +10,8 @@ const BACKOFF = { baseMs: 200, capMs: 3_000 };
 /** Limits warnings, so that a long outage does not fill the disk with logs. */
 const WARN_EVERY_MS = 60_000;
 
-export interface StoreLinkOptions {
-  readonly store: EntryStore;
+export interface ReconnectorOptions {
+  readonly store: ExternalRegistry;
   /** The registry's name in logs. */
   readonly name: string;
   readonly folders: readonly StoreFolder[];
@@ -23,15 +23,15 @@ export interface StoreLinkOptions {
 }
 
 /** Keeps a session with an external registry open, and reconnects after failures. */
-export class StoreLink {
-  readonly #options: StoreLinkOptions;
+export class RegistryReconnector {
+  readonly #options: ReconnectorOptions;
   #session: StoreSession | undefined;
   #hasListed = false;
   readonly #backoff: Backoff;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
   #cancelRetry: () => void = () => undefined;
 
-  constructor(options: StoreLinkOptions) {
+  constructor(options: ReconnectorOptions) {
     this.#options = options;
     this.#backoff = new Backoff(options.random, BACKOFF);
   }

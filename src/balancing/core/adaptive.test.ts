@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { equalLoads, loadsWithWeights, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
-import { Adaptive } from "./adaptive.ts";
+import { AdaptivePolicy } from "./adaptive.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
 
@@ -17,7 +17,7 @@ interface Fleet {
 
 /** Returns each endpoint's share of sequential requests, so no request is in flight during a pick. */
 function sharesOf({ loads, reports, responseMs = [] }: Fleet, count = 4_000): number[] {
-  const policy = new Adaptive();
+  const policy = new AdaptivePolicy();
   policy.update(loads);
   const scores = scorekeeperOf(loads);
   const random = seededRandom(5);
@@ -88,7 +88,7 @@ test("a report of an impossibly high load diverts requests only from the endpoin
 
 test("the adaptive policy tries a new endpoint that has not sent a load report yet", () => {
   const loads = equalLoads(4);
-  const policy = new Adaptive();
+  const policy = new AdaptivePolicy();
   const random = seededRandom(5);
   policy.update(loads.slice(0, 3));
   const picked = new Set<EndpointLoad>();
@@ -111,7 +111,7 @@ test.each([
   "adaptive uses only recent load reports ($endpoints endpoints, age $ageMs ms, used: $isUsed)",
   ({ endpoints, ageMs, isUsed }) => {
     const loads = equalLoads(endpoints);
-    const policy = new Adaptive();
+    const policy = new AdaptivePolicy();
     policy.update(loads);
     for (const [i, load] of loads.entries()) {
       policy.reported(load, { ...NORMAL, inFlight: i === endpoints - 1 ? 0 : 50 }, 0);

@@ -2,11 +2,11 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
-import { Mean } from "./mean.ts";
-import type { Policy } from "./policy.ts";
-import { ReportGuard } from "./report-guard.ts";
-import { ReportPool } from "./report-pool.ts";
-import { TwoChoices } from "./two-choices.ts";
+import { MovingAverage } from "./mean.ts";
+import type { BalancingPolicy } from "./policy.ts";
+import { LoadReportGuard } from "./report-guard.ts";
+import { LoadReportPool } from "./report-pool.ts";
+import { TwoChoicesPolicy } from "./two-choices.ts";
 import { isOfSimilarWeight } from "./weights.ts";
 
 /** The minimum probability of trying a new endpoint. Low, so that all clients together do not overload the endpoint. */
@@ -21,7 +21,7 @@ const TURNS = 50;
  */
 const SILENT_CHALLENGES = 0.55;
 
-/** `ReportGuard` counts a failure as a response this slow, so that load reports that cause failures are paused. */
+/** `LoadReportGuard` counts a failure as a response this slow, so that load reports that cause failures are paused. */
 const FAILURE_MS = 5_000;
 
 /**
@@ -30,15 +30,15 @@ const FAILURE_MS = 5_000;
  * Source: Wydrowski et al., "Load is not what you should balance: Introducing Prequal", 2024. Here reports come with
  * responses instead of probes.
  */
-export class Adaptive implements Policy {
-  readonly #twoChoices = new TwoChoices("time");
-  readonly #pool = new ReportPool();
-  readonly #guard: ReportGuard;
+export class AdaptivePolicy implements BalancingPolicy {
+  readonly #twoChoices = new TwoChoicesPolicy("time");
+  readonly #pool = new LoadReportPool();
+  readonly #guard: LoadReportGuard;
   /** The share of responding endpoints that send no reports. Predicts whether a new endpoint will report. */
-  readonly #silentShare = new Mean();
+  readonly #silentShare = new MovingAverage();
 
   /** @param guard shared by all policies of one service; default: a new guard */
-  constructor(guard = new ReportGuard()) {
+  constructor(guard = new LoadReportGuard()) {
     this.#guard = guard;
   }
 

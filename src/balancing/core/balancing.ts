@@ -3,16 +3,16 @@ import { quoteUntrusted } from "../../shared/core/text.ts";
 import { isPolicyName, POLICY_NAMES, type PolicyName } from "./policy.ts";
 
 /** What a hashing policy identifies clients by: `ip`, `path`, `header:NAME` or `cookie:NAME`. */
-export type HashOn = string;
+export type HashKeySource = string;
 
 /** Where a client stores the name of its session's instance: `cookie:NAME` or `header:NAME`. */
 export type SessionField = string;
 
-export interface Balancing {
+export interface BalancingConfig {
   readonly policy: PolicyName;
   /** The part of a request that `source_hash` hashes. Default: `ip`. */
-  readonly hashOn?: HashOn;
-  /** The load limit for `source_hash`: see `BoundedLoadOptions`. Default: no limit. */
+  readonly hashOn?: HashKeySource;
+  /** The load limit for `source_hash`: see `LoadLimitOptions`. Default: no limit. */
   readonly maxLoad?: number;
   /** Enables sticky sessions: a client stays with the first instance that responded. Default: no sessions. */
   readonly session?: SessionField;
@@ -20,7 +20,7 @@ export interface Balancing {
   readonly sessionDrainMs?: number;
 }
 
-export interface BalancingFault {
+export interface BalancingParseError {
   /** The name of the invalid parameter; `""` if the error is not in a known parameter. */
   readonly parameter: string;
   readonly description: string;
@@ -34,11 +34,11 @@ export const MAX_BALANCING_CHARACTERS = 256;
 /** Longer than most sessions last, and short enough for a timer. */
 const MAX_SESSION_DRAIN_MS = 24 * 3_600_000;
 
-type Parameter = (value: string) => Partial<Balancing> | string;
+type Parameter = (value: string) => Partial<BalancingConfig> | string;
 
 const PARAMETERS: Readonly<Record<string, Parameter>> = {
   hashOn: (value) =>
-    isHashOn(value) ? { hashOn: value } : "is not ip, path, header:NAME or cookie:NAME",
+    isHashKeySource(value) ? { hashOn: value } : "is not ip, path, header:NAME or cookie:NAME",
   maxLoad: (value) => {
     const maxLoad = /^\d{1,2}(\.\d{1,3})?$/.test(value) ? Number(value) : 0;
     return maxLoad > 1 ? { maxLoad } : "is not a number above 1, such as 1.25";
@@ -56,7 +56,7 @@ const PARAMETERS: Readonly<Record<string, Parameter>> = {
 /** The parameter names, in the order in which they are written. */
 export const BALANCING_PARAMETERS = Object.keys(PARAMETERS);
 
-export function isHashOn(text: string): boolean {
+export function isHashKeySource(text: string): boolean {
   return text === "ip" || text === "path" || FIELD.test(text);
 }
 
@@ -64,13 +64,13 @@ export function isHashOn(text: string): boolean {
  * Parses `POLICY` or `POLICY?PARAMETER=VALUE&...`, for example `adaptive?session=cookie:cart&sessionDrain=10m`. Using a
  * single string lets an older program detect parameters that it does not support.
  */
-export function parseBalancing(text: string): Balancing | BalancingFault {
+export function parseBalancing(text: string): BalancingConfig | BalancingParseError {
   const [policy = "", query] = text.split("?", 2);
   if (!isPolicyName(policy)) {
     const what = policy === "" ? "is missing its policy" : `${quoteUntrusted(policy)} is unknown`;
     return { parameter: "", description: `${what}; use one of ${POLICY_NAMES.join(", ")}` };
   }
-  let balancing: Balancing = { policy };
+  let balancing: BalancingConfig = { policy };
   for (const pair of query?.split("&") ?? []) {
     const equals = pair.indexOf("=");
     const parameter = pair.slice(0, Math.max(0, equals));
@@ -84,7 +84,7 @@ export function parseBalancing(text: string): Balancing | BalancingFault {
   return uselessParameter(balancing) ?? balancing;
 }
 
-function uselessParameter(balancing: Balancing): BalancingFault | undefined {
+function uselessParameter(balancing: BalancingConfig): BalancingParseError | undefined {
   const { policy, hashOn, maxLoad, session, sessionDrainMs } = balancing;
   if (policy !== "source_hash" && (hashOn ?? maxLoad) !== undefined) {
     const parameter = hashOn === undefined ? "maxLoad" : "hashOn";
@@ -102,7 +102,7 @@ export function policyNameIn(text: string): string {
   return text.split("?", 1)[0] ?? "";
 }
 
-function unknownParameter(pair: string): BalancingFault {
+function unknownParameter(pair: string): BalancingParseError {
   const known = BALANCING_PARAMETERS.join(", ");
   return { parameter: "", description: `${quoteUntrusted(pair)} is no parameter; use ${known}` };
 }

@@ -1,7 +1,7 @@
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { weightOf } from "./weights.ts";
 
-export interface BoundedLoadOptions {
+export interface LoadLimitOptions {
   /**
    * Must be above 1. With 1.25, an endpoint that has over 1.25 times its share of the requests in flight is skipped in
    * favour of the key's next endpoint, which is the same on every agent.
@@ -15,11 +15,11 @@ export interface BoundedLoadOptions {
  * Limits each endpoint's requests in flight, for policies that do not consider load. Source: Mirrokni et al.,
  * "Consistent hashing with bounded loads", 2018.
  */
-export class BoundedLoad {
-  readonly #options: BoundedLoadOptions;
+export class EndpointLoadLimit {
+  readonly #options: LoadLimitOptions;
   totalWeight = 0;
 
-  constructor(options: BoundedLoadOptions) {
+  constructor(options: LoadLimitOptions) {
     if (!(options.maxLoad > 1)) {
       throw new RangeError(
         `maxLoad is ${options.maxLoad}, but endpoints must be allowed more than their share: use a number above 1, for example 1.25`,

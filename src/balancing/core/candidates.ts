@@ -1,13 +1,8 @@
-import {
-  EJECTED_PENALTY,
-  endpointClass,
-  ORDINARY_CLASS,
-  UNUSABLE_CLASS,
-} from "./endpoint-class.ts";
+import { EJECTED_PENALTY, endpointRank, ORDINARY_RANK, UNUSABLE_RANK } from "./endpoint-class.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 
 /** Endpoints of one priority that get requests. */
-export interface Level {
+export interface PriorityLevel {
   /** 0 for primaries, higher for backups. */
   readonly priority: number;
   readonly loads: readonly EndpointLoad[];
@@ -28,7 +23,7 @@ const OVERPROVISIONING = 1.2;
  * endpoint is usable, selects the best-ranked endpoints that have the lowest priority number.
  * @returns at least one level, lowest priority number first; the level is empty if no endpoint can serve
  */
-export function selectLevels(loads: Iterable<EndpointLoad>): readonly Level[] {
+export function selectLevels(loads: Iterable<EndpointLoad>): readonly PriorityLevel[] {
   const all = [...loads];
   const levels = ordinaryLevels(all);
   return levels.length > 0 ? levels : [lastResort(all)];
@@ -36,7 +31,7 @@ export function selectLevels(loads: Iterable<EndpointLoad>): readonly Level[] {
 
 /** True for an endpoint that normally receives requests, whatever its priority. */
 export function isUsable(load: EndpointLoad): boolean {
-  return classOf(load) === ORDINARY_CLASS;
+  return classOf(load) === ORDINARY_RANK;
 }
 
 interface Capacity {
@@ -48,10 +43,10 @@ interface Capacity {
   weight: number;
 }
 
-function ordinaryLevels(loads: readonly EndpointLoad[]): Level[] {
+function ordinaryLevels(loads: readonly EndpointLoad[]): PriorityLevel[] {
   const capacities = capacitiesOf(loads).sort((a, b) => a.priority - b.priority);
   const normal = capacities[0]?.weight ?? 0;
-  const levels: Level[] = [];
+  const levels: PriorityLevel[] = [];
   let taken = 0;
   for (const { priority, usable, failing, usableWeight } of capacities) {
     const share = Math.min(1 - taken, (OVERPROVISIONING * usableWeight) / normal);
@@ -83,13 +78,13 @@ function capacitiesOf(loads: readonly EndpointLoad[]): Capacity[] {
   return [...byPriority.values()];
 }
 
-function lastResort(loads: readonly EndpointLoad[]): Level {
+function lastResort(loads: readonly EndpointLoad[]): PriorityLevel {
   let candidates: EndpointLoad[] = [];
-  let bestClass = UNUSABLE_CLASS;
+  let bestClass = UNUSABLE_RANK;
   let bestPriority = Number.POSITIVE_INFINITY;
   for (const load of loads) {
     const candidateClass = classOf(load);
-    if (candidateClass === UNUSABLE_CLASS || candidateClass > bestClass) continue;
+    if (candidateClass === UNUSABLE_RANK || candidateClass > bestClass) continue;
     const { priority } = load.endpoint;
     if (candidateClass < bestClass || priority < bestPriority) {
       bestClass = candidateClass;
@@ -102,6 +97,6 @@ function lastResort(loads: readonly EndpointLoad[]): Level {
 }
 
 function classOf({ endpoint, ejection }: EndpointLoad): number {
-  const known = endpointClass(endpoint);
-  return known === UNUSABLE_CLASS || ejection === undefined ? known : known + EJECTED_PENALTY;
+  const known = endpointRank(endpoint);
+  return known === UNUSABLE_RANK || ejection === undefined ? known : known + EJECTED_PENALTY;
 }

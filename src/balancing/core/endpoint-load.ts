@@ -1,9 +1,9 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { LoadReport } from "./load-report.ts";
-import { LogTimeMean, Mean } from "./mean.ts";
+import { LogTimeMean, MovingAverage } from "./mean.ts";
 
 /** Slower responses are not measured, because they are streams that waited for their first event. */
-export const LONGEST_RESPONSE_MS = 60_000;
+export const MAX_MEASURED_MS = 60_000;
 
 /** An ejected endpoint receives requests only if no other endpoint can serve them. */
 export interface Ejection {
@@ -42,7 +42,7 @@ export class EndpointLoad {
   /** The mean of the logarithms of the times to first byte. */
   readonly logTimes = new LogTimeMean();
   /** The error rate: each failure or refusal counts as 1, each success as 0. */
-  readonly errors = new Mean();
+  readonly errors = new MovingAverage();
   /** The number of failures and refusals since the last success. */
   errorsInARow = 0;
   /** `speed` and `reliability` scale the weight. Both are 1 unless the endpoint differs significantly from others. */

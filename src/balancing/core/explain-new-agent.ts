@@ -1,7 +1,7 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
-import { type Balancing, parseBalancing } from "./balancing.ts";
+import { type BalancingConfig, parseBalancing } from "./balancing.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
-import { type Explanation, explain } from "./explain.ts";
+import { type BalancingExplanation, explainBalancing } from "./explain.ts";
 import { DEFAULT_POLICY } from "./policy.ts";
 import type { AvoidanceReason } from "./reason.ts";
 
@@ -15,12 +15,15 @@ export function explainNewAgent(
   endpoints: readonly Endpoint[],
   wanted: string,
   key: string | undefined,
-): Explanation & { readonly balancing: Balancing } {
+): BalancingExplanation & { readonly balancing: BalancingConfig } {
   const read = parseBalancing(wanted);
   const balancing = "policy" in read ? read : { policy: DEFAULT_POLICY };
   const { policy } = balancing;
   const loads = endpoints.map((endpoint) => new EndpointLoad(endpoint));
-  return { balancing, ...explain({ policy, loads, objection: objectionOf, nowMs: 0 }, key) };
+  return {
+    balancing,
+    ...explainBalancing({ policy, loads, objection: objectionOf, nowMs: 0 }, key),
+  };
 }
 
 function objectionOf({ address }: Endpoint): AvoidanceReason | undefined {

@@ -3,24 +3,24 @@ import { endpointNamed, equalLoads, loadsWithWeights } from "../../../test/suppo
 import { hash32 } from "../../shared/core/hash.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import {
-  type BalancingSituation,
+  type BalancingExplanation,
   type ExplainedEndpoint,
-  type Explanation,
-  explain,
+  type ExplainInput,
+  explainBalancing,
 } from "./explain.ts";
 import { explainNewAgent } from "./explain-new-agent.ts";
 import { POLICY_NAMES, type PolicyName } from "./policy.ts";
 import type { AvoidanceReason } from "./reason.ts";
-import { Rendezvous } from "./rendezvous.ts";
+import { RendezvousPolicy } from "./rendezvous.ts";
 
 const NOW = 100_000;
 
 function explained(
   loads: readonly EndpointLoad[],
-  { key, ...more }: Partial<BalancingSituation> & { readonly key?: string } = {},
-): Explanation {
+  { key, ...more }: Partial<ExplainInput> & { readonly key?: string } = {},
+): BalancingExplanation {
   const situation = { policy: "random", objection: () => undefined, nowMs: NOW, ...more } as const;
-  return explain({ ...situation, loads }, key);
+  return explainBalancing({ ...situation, loads }, key);
 }
 
 function idOf({ load }: ExplainedEndpoint): string {
@@ -28,7 +28,7 @@ function idOf({ load }: ExplainedEndpoint): string {
 }
 
 /** Formats each endpoint as `id probability reason`, with the probability rounded to tenths. */
-function linesOf({ endpoints }: Explanation): string[] {
+function linesOf({ endpoints }: BalancingExplanation): string[] {
   return endpoints.map((one) =>
     [idOf(one), one.probability.toFixed(1), one.reason?.by ?? "-"].join(" "),
   );
@@ -176,7 +176,7 @@ test("the adaptive policy follows recent load reports, but ignores old reports",
 
 test("explain returns the same endpoint for a key as the hashing policy does", () => {
   const loads = loadsWithWeights(100, 300, 200);
-  const policy = new Rendezvous();
+  const policy = new RendezvousPolicy();
   policy.update(loads);
   const keys = Array.from({ length: 200 }, (_, i) => `10.0.0.${i}`);
   const told = keys.map((key) => {

@@ -1,17 +1,17 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { hash32 } from "../../shared/core/hash.ts";
 import { invalidArgument } from "../../shared/core/violations.ts";
-import { type Level, selectLevels } from "./candidates.ts";
+import { type PriorityLevel, selectLevels } from "./candidates.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
-import { type PickShares, type PickSimulationInput, pickShares } from "./pick-shares.ts";
+import { type PickShares, type PickSimulationInput, simulatePickShares } from "./pick-shares.ts";
 import type { PolicyName } from "./policy.ts";
 import { PolicyByLevel } from "./policy-by-level.ts";
 import { type AvoidanceReason, whyAvoided, whyLastResort, whyNotCandidate } from "./reason.ts";
-import { type Subset, withSubsets } from "./subset.ts";
+import { type SubsetOptions, withSubsets } from "./subset.ts";
 
-export interface BalancingSituation extends PickSimulationInput {
+export interface ExplainInput extends PickSimulationInput {
   /** The endpoints that the agent uses. Default: all. */
-  readonly subset?: Subset | undefined;
+  readonly subset?: SubsetOptions | undefined;
   readonly loads: Iterable<EndpointLoad>;
   /** Returns why the agent's settings forbid an endpoint, whatever its health: `unix-socket`, `loopback` or `port`. */
   readonly objection: (endpoint: Endpoint) => AvoidanceReason | undefined;
@@ -26,7 +26,7 @@ export interface ExplainedEndpoint {
   readonly reason: AvoidanceReason | undefined;
 }
 
-export interface Explanation {
+export interface BalancingExplanation {
   /** Ordered by id. */
   readonly endpoints: readonly ExplainedEndpoint[];
   /** The number of simulated picks behind the probabilities; 1 with a key, which always maps to one endpoint. */
@@ -42,7 +42,10 @@ function isForbidding(objection: AvoidanceReason | undefined): boolean {
  * @param key the value that the policy hashes, such as the client's address; `undefined` for any client.
  * @throws MeshError INVALID_ARGUMENT if a key is given and the policy does not hash.
  */
-export function explain(situation: BalancingSituation, key: string | undefined): Explanation {
+export function explainBalancing(
+  situation: ExplainInput,
+  key: string | undefined,
+): BalancingExplanation {
   const { policy, objection, nowMs, subset } = situation;
   if (key !== undefined && policy !== "source_hash") throw uselessKey(policy);
   const loads = Array.from(situation.loads, (load) => copyOf(load, nowMs)).sort(byId);
@@ -52,7 +55,7 @@ export function explain(situation: BalancingSituation, key: string | undefined):
   const levels = subset === undefined ? all : withSubsets(all, subset);
   const candidates = loadsOf(levels);
   const { shares, picks } =
-    key === undefined ? pickShares(situation, levels) : pickOf(key, levels, nowMs);
+    key === undefined ? simulatePickShares(situation, levels) : pickOf(key, levels, nowMs);
   const isCandidate = new Set(candidates);
   const isUnused = new Set(loadsOf(all).filter((load) => !isCandidate.has(load)));
   const reasonOf = (load: EndpointLoad): AvoidanceReason | undefined => {
@@ -75,7 +78,7 @@ const UNUSED: AvoidanceReason = {
   why: "this agent uses other endpoints of the service: pool.maxEndpoints in its settings",
 };
 
-function loadsOf(levels: readonly Level[]): EndpointLoad[] {
+function loadsOf(levels: readonly PriorityLevel[]): EndpointLoad[] {
   return levels.flatMap(({ loads }) => loads);
 }
 
@@ -91,7 +94,7 @@ function copyOf(load: EndpointLoad, nowMs: number): EndpointLoad {
   return copy;
 }
 
-function pickOf(key: string, levels: readonly Level[], nowMs: number): PickShares {
+function pickOf(key: string, levels: readonly PriorityLevel[], nowMs: number): PickShares {
   const load = new PolicyByLevel("source_hash").update(levels).pick(nowMs, () => 0, hash32(key));
   return { shares: new Map(load === undefined ? [] : [[load, 1]]), picks: 1 };
 }

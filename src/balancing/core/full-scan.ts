@@ -1,8 +1,8 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { getsLostTurnsBack, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
-import type { Policy } from "./policy.ts";
-import { TwoChoices } from "./two-choices.ts";
+import { isRepaidLostPicks, LOST_PICKS_PER_REQUEST, redirectPick } from "./owed-turns.ts";
+import type { BalancingPolicy } from "./policy.ts";
+import { TwoChoicesPolicy } from "./two-choices.ts";
 import { isOfSimilarWeight, withoutZeroWeights } from "./weights.ts";
 
 /**
@@ -10,8 +10,8 @@ import { isOfSimilarWeight, withoutZeroWeights } from "./weights.ts";
  * two choices alone when a few clients cause most of the load.
  * Sources: nginx, least_conn; Envoy, least_request_lb.cc FULL_SCAN.
  */
-export class FullScan implements Policy {
-  readonly #twoChoices = new TwoChoices("requests");
+export class FullScanPolicy implements BalancingPolicy {
+  readonly #twoChoices = new TwoChoicesPolicy("requests");
   #candidates: readonly EndpointLoad[] = [];
 
   update(candidates: readonly EndpointLoad[]): void {
@@ -23,9 +23,9 @@ export class FullScan implements Policy {
     const holder = this.#twoChoices.pick(nowMs, random);
     if (holder === undefined) return undefined;
     const least = this.#leastLike(holder, random);
-    const owed = getsLostTurnsBack(holder) ? holder.owedTurns - least.owedTurns : 0;
-    const lead = holder.inFlight - least.inFlight - owed / TURNS_PER_REQUEST;
-    return lead < 0.5 ? holder : passTurn(holder, least);
+    const owed = isRepaidLostPicks(holder) ? holder.owedTurns - least.owedTurns : 0;
+    const lead = holder.inFlight - least.inFlight - owed / LOST_PICKS_PER_REQUEST;
+    return lead < 0.5 ? holder : redirectPick(holder, least);
   }
 
   /** Finds the least loaded endpoint of similar weight. Breaks ties randomly to spread out clients. */

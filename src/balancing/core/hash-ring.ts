@@ -1,5 +1,5 @@
 import { hash32, mix32 } from "../../shared/core/hash.ts";
-import type { BoundedLoad } from "./bounded-load.ts";
+import type { EndpointLoadLimit } from "./bounded-load.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { weightOf } from "./weights.ts";
 
@@ -76,7 +76,7 @@ export class HashRing {
   }
 
   /** Updates `best` if this ring has an endpoint that scores lower and is below its load limit. */
-  search(key: number, best: BestScoredEndpoint, bound: BoundedLoad | undefined): void {
+  search(key: number, best: BestScoredEndpoint, bound: EndpointLoadLimit | undefined): void {
     const start = mix32(key ^ PLACE_SEED) >>> 1;
     let turnKey = key | 0;
     let turns = 0;

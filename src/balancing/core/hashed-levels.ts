@@ -1,7 +1,7 @@
 import { mix32 } from "../../shared/core/hash.ts";
-import type { Level } from "./candidates.ts";
+import type { PriorityLevel } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { Rendezvous } from "./rendezvous.ts";
+import { RendezvousPolicy } from "./rendezvous.ts";
 import { weightOf } from "./weights.ts";
 
 /** Makes the choice of a level independent of the choice of an endpoint within the level. */
@@ -10,14 +10,14 @@ const LEVEL_SALT = 0x5bd1e995;
 const NO_RANDOM = (): number => 0;
 
 /** Divides hash keys between priority levels, so that backups get only the keys of failing endpoints. */
-export class HashedLevels {
+export class HashLevelSelector {
   /** Maps keys to the endpoints of the first level, including the failing endpoints. */
-  readonly #owners = new Rendezvous();
+  readonly #owners = new RendezvousPolicy();
   #failing: ReadonlySet<EndpointLoad | undefined> = new Set();
   /** The share of keys that map to a working endpoint; 0 if the first level lacks the capacity for those keys. */
   #keptShare = 0;
 
-  update([first, second]: readonly Level[]): void {
+  update([first, second]: readonly PriorityLevel[]): void {
     this.#keptShare = 0;
     if (first?.failing === undefined || second === undefined) return;
     const all = [...first.loads, ...first.failing];

@@ -1,4 +1,4 @@
-export class Mean {
+export class MovingAverage {
   // Initialised to numbers, because V8 allocates on each write to a field that was once `undefined`.
   value = 0;
   /** The effective number of samples. May be fractional, because old samples count less. */
@@ -17,16 +17,20 @@ export class Mean {
 }
 
 /** Caps a sample at e^2 times the typical time, because a slower one may be a download or a garbage collection. */
-export const MAX_DEVIATION = 2;
+export const MAX_LOG_DEVIATION = 2;
 
 /** With fewer samples than this, a large gap may mean that the mean is wrong, not that the new sample is an outlier. */
-export const FEW_SAMPLES = 8;
+export const MIN_STABLE_SAMPLES = 8;
 
 /** A moving average of the logarithms of durations. Far steadier than a plain mean, as durations vary by factors. */
-export class LogTimeMean extends Mean {
+export class LogTimeMean extends MovingAverage {
   override add(logTime: number, window: number): void {
-    if (this.count < FEW_SAMPLES) this.value = Math.min(this.value, logTime + MAX_DEVIATION);
-    super.add(this.count === 0 ? logTime : Math.min(logTime, this.value + MAX_DEVIATION), window);
+    if (this.count < MIN_STABLE_SAMPLES)
+      this.value = Math.min(this.value, logTime + MAX_LOG_DEVIATION);
+    super.add(
+      this.count === 0 ? logTime : Math.min(logTime, this.value + MAX_LOG_DEVIATION),
+      window,
+    );
   }
 }
 

@@ -2,7 +2,7 @@
 import type { EndpointLoad } from "./endpoint-load.ts";
 
 /** The number of consecutive failures that makes an endpoint an outlier. Source: Envoy, `consecutive_5xx`. */
-export const OUTLIER_FAILURES = 5;
+export const OUTLIER_FAILURE_STREAK = 5;
 
 /** A failure streak is ignored if the other endpoints would have such a streak with at least this probability. */
 const MAX_CHANCE = { usual: 1e-3, drastic: 1e-6 };
@@ -45,10 +45,10 @@ export function meanFailureRates(
     const ageMs = nowMs - failedAtMs;
     // An ejected endpoint that awaits its trial request counts as failing for longer than other endpoints do.
     const failingMs = load.isOnTrial ? 2 * FORGETTING_MS : FAILING_FOR_MS;
-    if (load === except || (row >= OUTLIER_FAILURES && ageMs < failingMs)) continue;
+    if (load === except || (row >= OUTLIER_FAILURE_STREAK && ageMs < failingMs)) continue;
     const kept = Math.exp(-ageMs / FORGETTING_MS);
     measured += kept * (1 - successRate);
-    expected += kept * Math.max(1 - successRate, row / (row + OUTLIER_FAILURES));
+    expected += kept * Math.max(1 - successRate, row / (row + OUTLIER_FAILURE_STREAK));
     if (++count === MAX_COMPARED) break;
   }
   return count === 0
@@ -60,7 +60,7 @@ export function meanFailureRates(
  * Whether the failure streak of `load` is too long to be chance, given the other endpoints' failure rate.
  * @param isDrastic whether the ejection would move much traffic, and so needs stronger evidence
  */
-export function failsUnusually(
+export function isStreakSignificant(
   load: EndpointLoad,
   { expectedRate }: AlternativeFailureRates,
   isDrastic: boolean,

@@ -1,6 +1,6 @@
 import { newFastRandom } from "../../shared/core/fast-random.ts";
 import type { Locality } from "../../shared/core/instance.ts";
-import type { Level } from "./candidates.ts";
+import type { PriorityLevel } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { PolicyName } from "./policy.ts";
 import { PolicyByLevel } from "./policy-by-level.ts";
@@ -36,9 +36,9 @@ export interface PickShares {
  * Estimates each candidate's probability of getting the next request, by simulating the pick many times. Hashing
  * policies get random keys.
  */
-export function pickShares(
+export function simulatePickShares(
   { policy: name, locality, nowMs }: PickSimulationInput,
-  levels: readonly Level[],
+  levels: readonly PriorityLevel[],
 ): PickShares {
   const candidates = levels.flatMap(({ loads }) => loads);
   const policies = new PolicyByLevel(name, { locality });

@@ -5,7 +5,7 @@ import { mix32 } from "../../shared/core/hash.ts";
 import { selectLevels } from "./candidates.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import { POLICY_NAMES } from "./policy.ts";
-import { type Picker, PolicyByLevel } from "./policy-by-level.ts";
+import { type EndpointPicker, PolicyByLevel } from "./policy-by-level.ts";
 
 /** Four primaries, then four backups. */
 function newLoads(): EndpointLoad[] {
@@ -22,7 +22,7 @@ function lose(loads: readonly EndpointLoad[], ids: string): void {
   }
 }
 
-function countsOf(picker: Picker, requests: number): Map<string, number> {
+function countsOf(picker: EndpointPicker, requests: number): Map<string, number> {
   const random = seededRandom(3);
   const counts = new Map<string, number>();
   for (let i = 0; i < requests; i++) {
@@ -49,7 +49,7 @@ test("with source_hash, clients return to their original endpoints after failed 
   const loads = newLoads();
   const policy = new PolicyByLevel("source_hash");
   const random = seededRandom(1);
-  const endpointsOf = (picker: Picker): string[] =>
+  const endpointsOf = (picker: EndpointPicker): string[] =>
     Array.from({ length: 500 }, (_, i) => picker.pick(0, random, mix32(i))?.endpoint.id ?? "none");
   const before = endpointsOf(policy.update(selectLevels(loads)));
   lose(loads, "cd");

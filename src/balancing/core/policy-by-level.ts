@@ -1,29 +1,29 @@
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
-import { changedPart } from "../../shared/core/changed-part.ts";
+import { findChangedRange } from "../../shared/core/changed-part.ts";
 import type { Random } from "../../shared/core/random.ts";
-import type { Level } from "./candidates.ts";
+import type { PriorityLevel } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { HashedLevels } from "./hashed-levels.ts";
+import { HashLevelSelector } from "./hashed-levels.ts";
 import type { LoadReport } from "./load-report.ts";
 import { newPolicy, type PolicyContext } from "./new-policy.ts";
-import type { Policy, PolicyName } from "./policy.ts";
+import type { BalancingPolicy, PolicyName } from "./policy.ts";
 
-export type Picker = Pick<Policy, "pick">;
+export type EndpointPicker = Pick<BalancingPolicy, "pick">;
 
 /** Holds one policy per priority level. Divides requests between levels by share, and within a level by policy. */
-export class PolicyByLevel implements Picker {
+export class PolicyByLevel implements EndpointPicker {
   readonly #name: PolicyName;
   readonly #context: PolicyContext;
-  readonly #hashed: HashedLevels | undefined;
-  #levels: readonly Level[] = [];
-  #policies: Policy[] = [];
+  readonly #hashed: HashLevelSelector | undefined;
+  #levels: readonly PriorityLevel[] = [];
+  #policies: BalancingPolicy[] = [];
   /** The policy of each endpoint. Not a field of `EndpointLoad`, which a service shares with its subsets. */
-  readonly #policyOf = new Map<EndpointLoad, Policy>();
+  readonly #policyOf = new Map<EndpointLoad, BalancingPolicy>();
 
   constructor(name: PolicyName, context: PolicyContext = {}) {
     this.#name = name;
     this.#context = context;
-    this.#hashed = name === "source_hash" ? new HashedLevels() : undefined;
+    this.#hashed = name === "source_hash" ? new HashLevelSelector() : undefined;
   }
 
   get readsReports(): boolean {
@@ -31,7 +31,7 @@ export class PolicyByLevel implements Picker {
   }
 
   /** @returns the picker to use next. With a single level, this is the level's policy, which avoids overhead. */
-  update(levels: readonly Level[]): Picker {
+  update(levels: readonly PriorityLevel[]): EndpointPicker {
     const former = new Map(this.#levels.map(({ priority }, i) => [priority, this.#policies[i]]));
     const arrivals = this.#forgetLeft(levels);
     this.#levels = levels;
@@ -71,12 +71,12 @@ export class PolicyByLevel implements Picker {
   }
 
   /** Forgets endpoints that may have left their priority level. Returns the endpoints that may be new in each level. */
-  #forgetLeft(levels: readonly Level[]): (readonly EndpointLoad[])[] {
+  #forgetLeft(levels: readonly PriorityLevel[]): (readonly EndpointLoad[])[] {
     const arrivals = levels.map(({ loads }) => loads);
     for (const { priority, loads } of this.#levels) {
       const i = levels.findIndex((level) => level.priority === priority);
       const next = arrivals[i] ?? [];
-      const { start, formerEnd, nextEnd } = changedPart(loads, next);
+      const { start, formerEnd, nextEnd } = findChangedRange(loads, next);
       for (const load of loads.slice(start, formerEnd)) this.#policyOf.delete(load);
       if (i >= 0) arrivals[i] = next.slice(start, nextEnd);
     }

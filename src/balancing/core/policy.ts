@@ -7,7 +7,7 @@ import type { LoadReport } from "./load-report.ts";
  * Chooses the endpoint for one request. Synchronous and free of I/O: it runs on every
  * request and allocates nothing per pick. Time and randomness are arguments.
  */
-export interface Policy {
+export interface BalancingPolicy {
   /**
    * Replaces the candidates. The policy keeps its position and its state for the remaining endpoints. Weights are read
    * here, not in `pick`, so call this method again when a weight changes.

@@ -1,11 +1,11 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import type { Policy } from "./policy.ts";
+import type { BalancingPolicy } from "./policy.ts";
 import { WeightedLottery } from "./weighted-lottery.ts";
 import { weightsOf, withoutZeroWeights } from "./weights.ts";
 
 /** Picks a random endpoint, with a probability proportional to its weight. Stateless, so agents do not synchronise. */
-export class RandomChoice implements Policy {
+export class RandomPolicy implements BalancingPolicy {
   #candidates: readonly EndpointLoad[] = [];
   readonly #lottery = new WeightedLottery();
 

@@ -3,14 +3,14 @@ import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed, equalLoads, loadsWithWeights } from "../../../test/support/proxy/loads.ts";
 import { hash32, mix32 } from "../../shared/core/hash.ts";
-import type { BoundedLoadOptions } from "./bounded-load.ts";
+import type { LoadLimitOptions } from "./bounded-load.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
-import { Rendezvous } from "./rendezvous.ts";
+import { RendezvousPolicy } from "./rendezvous.ts";
 
 const KEYS = Array.from({ length: 500 }, (_, i) => mix32(i));
 
-function owners(loads: readonly EndpointLoad[], bound?: BoundedLoadOptions): string[] {
-  const policy = new Rendezvous(bound);
+function owners(loads: readonly EndpointLoad[], bound?: LoadLimitOptions): string[] {
+  const policy = new RendezvousPolicy(bound);
   policy.update(loads);
   return KEYS.map((key) => policy.pick(0, seededRandom(0), key)?.endpoint.id ?? "none");
 }
@@ -64,7 +64,7 @@ test("rendezvous hashing depends only on the current endpoints, not on earlier o
     fc.property(
       fc.array(fc.uniqueArray(fc.nat(19), { minLength: 1 }), { minLength: 2 }),
       (sets) => {
-        const policy = new Rendezvous();
+        const policy = new RendezvousPolicy();
         let loads: readonly EndpointLoad[] = [];
         for (const set of sets) {
           loads = set.map((i) => all[i] as EndpointLoad);
@@ -80,7 +80,7 @@ test("rendezvous hashing depends only on the current endpoints, not on earlier o
 
 // Hashing and sampling each add a standard deviation of 3 %. The 25 % tolerance is over five times their total.
 test("rendezvous hashing gives 300 endpoints equal shares", () => {
-  const policy = new Rendezvous();
+  const policy = new RendezvousPolicy();
   policy.update(equalLoads(300));
   const counts = new Map<EndpointLoad | undefined, number>();
   const random = seededRandom(0);
@@ -99,7 +99,7 @@ describe("bounded load", () => {
   function placed(loads: readonly EndpointLoad[], maxLoad: number | undefined): string[] {
     const ids: string[] = [];
     const inFlight = (): number => loads.reduce((sum, load) => sum + load.inFlight, 0);
-    const policy = new Rendezvous(maxLoad === undefined ? undefined : { maxLoad, inFlight });
+    const policy = new RendezvousPolicy(maxLoad === undefined ? undefined : { maxLoad, inFlight });
     policy.update(loads);
     for (let i = 0; i < 400; i++) {
       const load = policy.pick(0, seededRandom(0), 7);
@@ -139,7 +139,9 @@ describe("bounded load", () => {
 
   test("rendezvous hashing rejects a maxLoad of 1 or less", () => {
     for (const maxLoad of [1, 0, Number.NaN]) {
-      expect(() => new Rendezvous({ maxLoad, inFlight: () => 0 })).toThrow(`maxLoad is ${maxLoad}`);
+      expect(() => new RendezvousPolicy({ maxLoad, inFlight: () => 0 })).toThrow(
+        `maxLoad is ${maxLoad}`,
+      );
     }
   });
 });

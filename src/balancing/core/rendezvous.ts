@@ -1,8 +1,8 @@
 import type { Random } from "../../shared/core/random.ts";
-import { BoundedLoad, type BoundedLoadOptions } from "./bounded-load.ts";
+import { EndpointLoadLimit, type LoadLimitOptions } from "./bounded-load.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { BestScoredEndpoint, HashRing } from "./hash-ring.ts";
-import type { Policy } from "./policy.ts";
+import type { BalancingPolicy } from "./policy.ts";
 import { weightOf, withoutZeroWeights } from "./weights.ts";
 
 /**
@@ -10,15 +10,15 @@ import { weightOf, withoutZeroWeights } from "./weights.ts";
  * `HashRing` wins. Removing an endpoint moves only its own keys. Shares follow the weights within about 3 %.
  * Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998.
  */
-export class Rendezvous implements Policy {
-  readonly #bound: BoundedLoad | undefined;
+export class RendezvousPolicy implements BalancingPolicy {
+  readonly #bound: EndpointLoadLimit | undefined;
   /** One ring per group of endpoints whose weights differ by less than a factor of two. */
   #rings: readonly HashRing[] = [];
   readonly #best = new BestScoredEndpoint();
 
   /** @param bound the load limit; default: no limit */
-  constructor(bound?: BoundedLoadOptions) {
-    this.#bound = bound && new BoundedLoad(bound);
+  constructor(bound?: LoadLimitOptions) {
+    this.#bound = bound && new EndpointLoadLimit(bound);
   }
 
   update(candidates: readonly EndpointLoad[]): void {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { drawLogNormal } from "../../../test/support/determinism/random-times.ts";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import type { Random } from "../../shared/core/random.ts";
-import { ReportGuard } from "./report-guard.ts";
+import { LoadReportGuard } from "./report-guard.ts";
 
 /** A gap this long without using reports counts as a pause. At 1,000 requests per second it cannot be chance. */
 const LONG_MS = 1_000;
@@ -15,7 +15,7 @@ interface Run {
 }
 
 function run(seconds: number, responseMs: (random: Random, usesReports: boolean) => number): Run {
-  const guard = new ReportGuard();
+  const guard = new LoadReportGuard();
   const random = seededRandom(3);
   const pausesS: number[] = [];
   let trusted = 0;
@@ -35,13 +35,13 @@ function run(seconds: number, responseMs: (random: Random, usesReports: boolean)
   return { trusted: trusted / requests, pausesS };
 }
 
-test("ReportGuard routes a small share of requests without load reports", () => {
+test("LoadReportGuard routes a small share of requests without load reports", () => {
   const { trusted } = run(100, () => 20);
   expect(trusted).toBeGreaterThan(0.98);
   expect(trusted).toBeLessThan(0.99);
 });
 
-test("ReportGuard ignores harmful load reports for 60 s, then 120 s, then 240 s", () => {
+test("LoadReportGuard ignores harmful load reports for 60 s, then 120 s, then 240 s", () => {
   const { pausesS } = run(500, (random, usesReports) =>
     drawLogNormal(random, usesReports ? 60 : 30),
   );
@@ -52,6 +52,9 @@ test.each([
   ["requests of any size", (random: Random) => drawLogNormal(random, 30)],
   ["quick and slow requests", (random: Random) => (random() < 0.9 ? 1 : 500) + random()],
   ["a cache that answers some", (random: Random) => (random() < 0.02 ? 0.1 : 200 + 20 * random())],
-])("ReportGuard keeps using load reports if they do not slow down requests: %s", (_name, responseMs) => {
-  expect(run(2_000, responseMs).pausesS).toEqual([]);
-});
+])(
+  "LoadReportGuard keeps using load reports if they do not slow down requests: %s",
+  (_name, responseMs) => {
+    expect(run(2_000, responseMs).pausesS).toEqual([]);
+  },
+);

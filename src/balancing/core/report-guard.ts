@@ -28,7 +28,7 @@ const MAX_PAUSE_MS = 3_600_000;
  * A hash of the start time selects the trials, so no per-request state is needed. Source: Page, "Continuous inspection
  * schemes", 1954 (CUSUM). Uses logarithms, as response times differ by factors.
  */
-export class ReportGuard {
+export class LoadReportGuard {
   #typical = 0;
   #variance = 0;
   #responses = 0;

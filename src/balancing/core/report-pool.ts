@@ -1,8 +1,8 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
-import { excessOverTolerance, Mean } from "./mean.ts";
-import { getsLostTurnsBack, passTurn } from "./owed-turns.ts";
+import { excessOverTolerance, MovingAverage } from "./mean.ts";
+import { isRepaidLostPicks, redirectPick } from "./owed-turns.ts";
 import { isOfSimilarWeight, weightOf, withoutZeroWeights } from "./weights.ts";
 
 export const MAX_REPORTS = 16;
@@ -41,7 +41,7 @@ const SLOWNESS_POWER = 0.65;
 /** Limits the advantage of an endpoint that claims to be fast, because a false claim would overload the endpoint. */
 const MIN_CLAIMED_SLOWNESS = 0.85;
 
-/** The `owedTurns` that offset one request in flight. More than in `TwoChoices`, because reports cover all clients. */
+/** The `owedTurns` that offset one request in flight. More than in `TwoChoicesPolicy`, because reports cover all clients. */
 const TURNS_PER_REQUEST = 20;
 
 /** The report used for endpoints without one. Using `?.` instead would make V8 allocate each number that is read. */
@@ -56,14 +56,14 @@ const MAX_COST = 2 ** 30 - 1;
  * all follow the same report. The response to that pick brings a new report. All constants come from simulation; see
  * docs/reference/balancing.md.
  */
-export class ReportPool {
+export class LoadReportPool {
   /** The endpoints that have a report in the pool, oldest report first, without duplicates. */
   readonly #loads: EndpointLoad[] = [];
   /** An arithmetic mean. In a mean of logarithms, false claims of high speed would make honest endpoints seem slow. */
-  readonly #usualIdleMs = new Mean();
-  readonly #usualLoadPerWeight = new Mean();
+  readonly #usualIdleMs = new MovingAverage();
+  readonly #usualLoadPerWeight = new MovingAverage();
   /** The typical error rate. It rises slowly, so that traffic leaves a failing endpoint before its errors seem normal. */
-  readonly #usualErrorRate = new Mean(0, REPORTS);
+  readonly #usualErrorRate = new MovingAverage(0, REPORTS);
   #maxAgeMs = MAX_AGE_MS;
   /** The time of the current pick. */
   #nowMs = 0;
@@ -115,7 +115,7 @@ export class ReportPool {
 
   /** Returns the least loaded endpoint of similar weight, or `holder` (whose turn it is) if that is probably as good. */
   take(holder: EndpointLoad, random: Random): EndpointLoad {
-    const countsOwed = getsLostTurnsBack(holder);
+    const countsOwed = isRepaidLostPicks(holder);
     const own = this.#loads.indexOf(holder);
     let best = own;
     let least = this.#costOf(holder, own >= 0, countsOwed);
@@ -133,7 +133,7 @@ export class ReportPool {
     if (picked === undefined) return holder;
     this.#remove(best);
     picked.isReportUsed = true;
-    return picked === holder ? holder : passTurn(holder, picked);
+    return picked === holder ? holder : redirectPick(holder, picked);
   }
 
   #costOf(load: EndpointLoad, hasReport: boolean, countsOwed: boolean): number {

@@ -1,13 +1,13 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import type { Policy } from "./policy.ts";
+import type { BalancingPolicy } from "./policy.ts";
 import { withoutZeroWeights } from "./weights.ts";
 
 /**
  * Picks each endpoint in turn, ignoring load, latency and weight. Starts at a random endpoint, so that agents started
  * together do not all begin with the first endpoint.
  */
-export class RoundRobin implements Policy {
+export class RoundRobin implements BalancingPolicy {
   #candidates: readonly EndpointLoad[] = [];
   /** The index of the next pick; negative before the first pick. */
   #next = -1;

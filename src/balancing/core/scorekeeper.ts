@@ -1,6 +1,11 @@
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
-import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
-import { excessOverTolerance, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
+import { type EndpointLoad, MAX_MEASURED_MS } from "./endpoint-load.ts";
+import {
+  excessOverTolerance,
+  MAX_LOG_DEVIATION,
+  MIN_STABLE_SAMPLES,
+  MovingAverage,
+} from "./mean.ts";
 import { weightOf } from "./weights.ts";
 
 /** The averaging window of an endpoint's scores, counted in the requests that round robin would give the endpoint. */
@@ -45,15 +50,15 @@ const MIN_SUCCESSES = 0.02;
  * avoided endpoint is tried again as its samples decay.
  * The constants come from simulation; see docs/reference/balancing.md.
  */
-export class Scorekeeper {
+export class EndpointScorer {
   #candidates: readonly EndpointLoad[] = [];
   #meanWeight = 1;
   #visited = 0;
   /** Averages over endpoints. An average over requests would be dominated by an endpoint that fails fast. */
-  readonly #usualLogTime = new Mean();
-  readonly #usualErrors = new Mean();
+  readonly #usualLogTime = new MovingAverage();
+  readonly #usualErrors = new MovingAverage();
   /** The variance of an endpoint's log response times. Starts high, since few responses cannot prove a low variance. */
-  readonly #variance = new Mean(1, 2);
+  readonly #variance = new MovingAverage(1, 2);
 
   update(candidates: readonly EndpointLoad[]): void {
     this.#candidates = candidates;
@@ -97,12 +102,12 @@ export class Scorekeeper {
   }
 
   #addTime(load: EndpointLoad, ms: number, nowMs: number): void {
-    if (ms > LONGEST_RESPONSE_MS) return;
+    if (ms > MAX_MEASURED_MS) return;
     const { logTimes } = load;
     const usual = logTimes.count >= 1 ? logTimes : this.#usualLogTime;
     let logTime = Math.log(ms + NETWORK_MS);
     if (usual.count > 0) {
-      const deviation = Math.min(MAX_DEVIATION, Math.abs(logTime - usual.value));
+      const deviation = Math.min(MAX_LOG_DEVIATION, Math.abs(logTime - usual.value));
       this.#variance.add(deviation * deviation, 4 * TURNS);
       const mostDeviation = TIME_TOLERANCE + 3 * Math.sqrt(this.#variance.value);
       logTime = Math.min(logTime, usual.value + mostDeviation);
@@ -121,7 +126,7 @@ export class Scorekeeper {
     const { logTimes, errors } = load;
     const window = Math.max(MIN_VISITS, candidates.length);
     // Down-weight endpoints with few samples, so that one slow response does not make all other endpoints seem fast.
-    const weight = Math.min(1, logTimes.count / FEW_SAMPLES);
+    const weight = Math.min(1, logTimes.count / MIN_STABLE_SAMPLES);
     if (weight > 0) this.#usualLogTime.add(logTimes.value, window, weight);
     if (errors.count > 0) this.#usualErrors.add(errors.value, window);
     const kept = TURNS / (TURNS + weightOf(load) / this.#meanWeight);

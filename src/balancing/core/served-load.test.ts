@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FEW_SAMPLES } from "./mean.ts";
+import { MIN_STABLE_SAMPLES } from "./mean.ts";
 import { ServerLoadMeter } from "./served-load.ts";
 
 test("the reported idle response time excludes the slowdown caused by concurrent requests", () => {
@@ -23,7 +23,8 @@ test("a load report blends the current number of requests in flight with the rec
 
 test("failed requests raise the reported error rate, but not the idle response time", () => {
   const served = new ServerLoadMeter(0);
-  for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
+  for (let i = 0; i < MIN_STABLE_SAMPLES; i++)
+    served.end(served.begin(20 * i), "success", 20 * i + 20);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "failure", i + 1);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "cancelled", i + 1);
   const { errorRate, idleMs, inFlight } = served.report(100_000);
@@ -51,7 +52,8 @@ test("reported rates cover only the last few seconds", () => {
 
 test("a long-lived stream does not affect the reported idle response time", () => {
   const served = new ServerLoadMeter(0);
-  for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
+  for (let i = 0; i < MIN_STABLE_SAMPLES; i++)
+    served.end(served.begin(20 * i), "success", 20 * i + 20);
   served.end(served.begin(200), "success", 600_020);
   expect(served.report(600_020).idleMs).toBeCloseTo(20, 6);
 });
@@ -71,17 +73,20 @@ test.each([
   },
 );
 
-test.each([0, 30])("one long download at position %i barely changes the reported idle response time", (at) => {
-  const served = new ServerLoadMeter(0);
-  let nowMs = 0;
-  for (let i = 0; i < at + FEW_SAMPLES; i++) {
-    const request = served.begin(nowMs);
-    nowMs += i === at ? 30_000 : 20;
-    served.end(request, "success", nowMs);
-  }
-  expect(served.report(nowMs).idleMs).toBeGreaterThan(20);
-  expect(served.report(nowMs).idleMs).toBeLessThan(26);
-});
+test.each([0, 30])(
+  "one long download at position %i barely changes the reported idle response time",
+  (at) => {
+    const served = new ServerLoadMeter(0);
+    let nowMs = 0;
+    for (let i = 0; i < at + MIN_STABLE_SAMPLES; i++) {
+      const request = served.begin(nowMs);
+      nowMs += i === at ? 30_000 : 20;
+      served.end(request, "success", nowMs);
+    }
+    expect(served.report(nowMs).idleMs).toBeGreaterThan(20);
+    expect(served.report(nowMs).idleMs).toBeLessThan(26);
+  },
+);
 
 test("client errors raise the reported error rate, but do not affect the idle response time", () => {
   const served = new ServerLoadMeter(0);

@@ -1,5 +1,5 @@
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
-import { LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
+import { MAX_MEASURED_MS } from "./endpoint-load.ts";
 import type { ServerLoadReport } from "./load-report.ts";
 import { LogTimeMean } from "./mean.ts";
 
@@ -67,7 +67,7 @@ export class ServerLoadMeter {
     this.#inFlight -= 1;
     const tookMs = nowMs - startedAtMs;
     // Skip cancelled requests and long-lived streams, whose duration does not reflect the processing time.
-    if (outcome === "cancelled" || tookMs > LONGEST_RESPONSE_MS) return;
+    if (outcome === "cancelled" || tookMs > MAX_MEASURED_MS) return;
     const failed = outcome === "success" ? 0 : 1;
     this.#requests += 1;
     this.#failures += failed;

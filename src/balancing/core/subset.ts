@@ -1,9 +1,9 @@
 import { hash32, mix32 } from "../../shared/core/hash.ts";
-import type { Level } from "./candidates.ts";
+import type { PriorityLevel } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 
 /** Which endpoints one agent uses. */
-export interface Subset {
+export interface SubsetOptions {
   /** The maximum number of endpoints per priority level. */
   readonly size: number;
   /** The seed differs between agents, so that together they use all endpoints. */
@@ -14,7 +14,10 @@ export interface Subset {
  * Limits the endpoints that one agent uses per priority level, to limit its connections. When an endpoint leaves, only
  * that endpoint is replaced. Source: gRPC A68, random subsetting.
  */
-export function withSubsets(levels: readonly Level[], { size, seed }: Subset): Level[] {
+export function withSubsets(
+  levels: readonly PriorityLevel[],
+  { size, seed }: SubsetOptions,
+): PriorityLevel[] {
   return levels.map((level) => ({ ...level, loads: subsetOf(level.loads, size, seed) }));
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { loadsWithWeights, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { TwoChoices } from "./two-choices.ts";
+import { TwoChoicesPolicy } from "./two-choices.ts";
 
 type State = Partial<EndpointLoad>;
 
@@ -15,7 +15,7 @@ function shareOf(
 ) {
   const loads = loadsWithWeights(...weights);
   for (const [i, load] of loads.entries()) Object.assign(load, i === 0 ? first : second);
-  const policy = new TwoChoices(by);
+  const policy = new TwoChoicesPolicy(by);
   policy.update(loads);
   const random = seededRandom(3);
   const picks = Array.from({ length: 4_000 }, () => policy.pick(0, random));
@@ -62,7 +62,7 @@ test("the balancer records when an idle endpoint takes a request in place of a b
   const loads = loadsWithWeights(100, 100);
   const [busy, idle] = loads as [EndpointLoad, EndpointLoad];
   busy.inFlight = 5;
-  const policy = new TwoChoices("time");
+  const policy = new TwoChoicesPolicy("time");
   const scores = scorekeeperOf(loads);
   policy.update(loads);
   const random = seededRandom(3);

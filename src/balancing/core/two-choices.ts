@@ -1,7 +1,7 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import { getsLostTurnsBack, passTurn, TURNS_PER_REQUEST } from "./owed-turns.ts";
-import type { Policy } from "./policy.ts";
+import { isRepaidLostPicks, LOST_PICKS_PER_REQUEST, redirectPick } from "./owed-turns.ts";
+import type { BalancingPolicy } from "./policy.ts";
 import { WeightedLottery } from "./weighted-lottery.ts";
 import { WeightedRoundRobin } from "./weighted-round-robin.ts";
 import { isOfSimilarWeight, weightOf, weightsOf, withoutZeroWeights } from "./weights.ts";
@@ -15,7 +15,7 @@ const PARTS = 65_536;
  * endpoint would instead flood one idle endpoint.
  * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001.
  */
-export class TwoChoices implements Policy {
+export class TwoChoicesPolicy implements BalancingPolicy {
   readonly #usesSpeed: boolean;
   #candidates: readonly EndpointLoad[] = [];
   #totalWeight = 0;
@@ -84,9 +84,9 @@ export class TwoChoices implements Policy {
     if (quality < 1 && draw * (quality + weightLost) < weightLost) return challenger;
 
     const owed = holder.owedTurns * holderPart - challenger.owedTurns * challengerPart;
-    const lead = held - offered - (getsLostTurnsBack(holder) ? owed / TURNS_PER_REQUEST : 0);
+    const lead = held - offered - (isRepaidLostPicks(holder) ? owed / LOST_PICKS_PER_REQUEST : 0);
     const isFarBehind = held > 2 * (offered + 1);
     if (lead < 0.5 || (!isFarBehind && 1 - draw > chance)) return holder;
-    return passTurn(holder, challenger);
+    return redirectPick(holder, challenger);
   }
 }

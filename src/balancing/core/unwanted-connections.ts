@@ -6,9 +6,9 @@ import type { EndpointLoad } from "./endpoint-load.ts";
  * The events that close open connections to an instance. `unhealthy`: the instance fails its checks or is unregistered.
  * `failback`: the instance is a backup, and the preferred instances serve all new connections again.
  */
-export const CLOSE_OCCASIONS = ["unhealthy", "failback"] as const;
+export const CLOSE_CAUSES = ["unhealthy", "failback"] as const;
 
-export type CloseOccasion = (typeof CLOSE_OCCASIONS)[number];
+export type ConnectionCloseCause = (typeof CLOSE_CAUSES)[number];
 
 export const FAILBACK_REASON = "the instance is a backup, and its master is back";
 
@@ -22,7 +22,7 @@ export interface ServiceCandidatesView {
 export function reasonToCloseConnections(
   load: EndpointLoad,
   service: ServiceCandidatesView,
-  occasions: readonly CloseOccasion[],
+  occasions: readonly ConnectionCloseCause[],
 ): string {
   const listed = service.loadOf(load.endpoint.id);
   // After an agent takeover, the same server has a new registration, whose state also applies to the old one.

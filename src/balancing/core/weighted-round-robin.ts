@@ -1,7 +1,7 @@
-import { changedPart } from "../../shared/core/changed-part.ts";
+import { findChangedRange } from "../../shared/core/changed-part.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
-import type { Policy } from "./policy.ts";
+import type { BalancingPolicy } from "./policy.ts";
 import { weightsOf, withoutZeroWeights } from "./weights.ts";
 
 /** Multiples of the golden ratio are evenly spread modulo 1, so the turns of low-weight endpoints do not coincide. */
@@ -13,7 +13,7 @@ const GOLDEN = (Math.sqrt(5) - 1) / 2;
  * O(log n).
  * Source: Envoy, edf_scheduler.h (earliest deadline first).
  */
-export class WeightedRoundRobin implements Policy {
+export class WeightedRoundRobin implements BalancingPolicy {
   #candidates: readonly EndpointLoad[] = [];
   #weights = new Float64Array(0);
   /** The virtual time of each endpoint's next turn. */
@@ -32,7 +32,7 @@ export class WeightedRoundRobin implements Policy {
 
   /** Like `update`, but with precomputed `withoutZeroWeights` and `weightsOf`. The caller must not modify the arrays. */
   updateWeighted(next: readonly EndpointLoad[], weights: Float64Array<ArrayBuffer>): void {
-    const { start, formerEnd, nextEnd } = changedPart(this.#candidates, next);
+    const { start, formerEnd, nextEnd } = findChangedRange(this.#candidates, next);
     const moved = new Map(
       this.#candidates.slice(start, formerEnd).map((one, i) => [one, start + i]),
     );

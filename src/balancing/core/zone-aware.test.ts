@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
-import { Adaptive } from "./adaptive.ts";
+import { AdaptivePolicy } from "./adaptive.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
-import { ZoneAware } from "./zone-aware.ts";
+import { ZoneAwarePolicy } from "./zone-aware.ts";
 
 const REQUESTS = 2_000;
 
@@ -28,7 +28,7 @@ function percentInZone({ own, other, localities = [HERE, HERE, ELSEWHERE, ELSEWH
   const loads = localities.map(
     (locality, i) => new EndpointLoad(endpointNamed(`e${i}`, { locality })),
   );
-  const policy = new ZoneAware(HERE, () => new Adaptive());
+  const policy = new ZoneAwarePolicy(HERE, () => new AdaptivePolicy());
   policy.update(loads);
   const scores = scorekeeperOf(loads);
   const random = seededRandom(5);

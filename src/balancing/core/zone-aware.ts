@@ -3,7 +3,7 @@ import type { Locality } from "../../shared/core/instance.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
-import type { Policy } from "./policy.ts";
+import type { BalancingPolicy } from "./policy.ts";
 import { weightOf } from "./weights.ts";
 
 /** How many more requests in flight local endpoints may have than remote endpoints before traffic leaves the zone. */
@@ -32,10 +32,10 @@ const MIN_SUCCESSES = 0.3;
  * may be picked. Endpoint counts are ignored, because the number of clients per zone is unknown. Without reports, all
  * zones are equal. All constants come from simulation; see docs/reference/balancing.md.
  */
-export class ZoneAware implements Policy {
+export class ZoneAwarePolicy implements BalancingPolicy {
   readonly #locality: Locality;
-  readonly #own: Policy;
-  readonly #all: Policy;
+  readonly #own: BalancingPolicy;
+  readonly #all: BalancingPolicy;
   /** Whether there are endpoints both inside and outside the agent's zone. */
   #hasChoice = false;
   /** The average load per unit of weight, in this zone and in other zones; 0 before the first report. */
@@ -46,7 +46,7 @@ export class ZoneAware implements Policy {
   #inARow = 0;
 
   /** @param newPolicy creates a policy that uses load reports; these policies must share the state that `ended` updates */
-  constructor(locality: Locality, newPolicy: () => Policy) {
+  constructor(locality: Locality, newPolicy: () => BalancingPolicy) {
     this.#locality = locality;
     this.#own = newPolicy();
     this.#all = newPolicy();
@@ -65,7 +65,7 @@ export class ZoneAware implements Policy {
     return (this.#staysInZone() ? this.#own : this.#all).pick(nowMs, random, key);
   }
 
-  /** Notifies only one of the two policies, because they share a `ReportGuard`. */
+  /** Notifies only one of the two policies, because they share a `LoadReportGuard`. */
   ended(outcome: AttemptOutcome, startedAtMs: number, responseMs: number): void {
     this.#all.ended?.(outcome, startedAtMs, responseMs);
   }

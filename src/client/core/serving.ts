@@ -1,10 +1,10 @@
-import { DRAINING_CLASS, endpointClass } from "../../balancing/core/endpoint-class.ts";
+import { DRAINING_RANK, endpointRank } from "../../balancing/core/endpoint-class.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 
 /** Selects the endpoints to export to registries without health or priorities: the best-ranked usable endpoints. */
 export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
   const usable = endpoints.filter(
-    (endpoint) => endpointClass(endpoint) < DRAINING_CLASS && endpoint.address.kind !== "unix",
+    (endpoint) => endpointRank(endpoint) < DRAINING_RANK && endpoint.address.kind !== "unix",
   );
   const best = Math.min(...usable.map(rankOf));
   return usable.filter((endpoint) => rankOf(endpoint) === best);
@@ -12,5 +12,5 @@ export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
 
 /** Ranks an endpoint; lower is better. As in agents, an endpoint with weight 0 is only a last resort. */
 function rankOf(endpoint: Endpoint): number {
-  return endpointClass(endpoint) * 1_000 + endpoint.priority;
+  return endpointRank(endpoint) * 1_000 + endpoint.priority;
 }

@@ -7,7 +7,7 @@ import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import type { AgentSnapshot, SavedService } from "../last-known-good.ts";
-import { lastKnownGoodFile, MAX_SAVED_AGE_MS } from "./endpoint-file.ts";
+import { createEndpointFile, MAX_SAVED_AGE_MS } from "./endpoint-file.ts";
 
 function endpoint(number: number): Endpoint {
   return {
@@ -39,7 +39,7 @@ function open(folder = scratchFolder()) {
   const clock = new FakeClock();
   const problems: string[] = [];
   const path = join(folder, "state", "endpoints");
-  const file = lastKnownGoodFile(path, clock, (reason) => problems.push(reason));
+  const file = createEndpointFile(path, clock, (reason) => problems.push(reason));
   return { clock, problems, path, file, folder };
 }
 

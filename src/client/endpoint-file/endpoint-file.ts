@@ -14,13 +14,13 @@ import {
 } from "../../shared/files/checksummed.ts";
 import { assertSupportedFileVersion, ENDPOINTS_FILE } from "../../shared/files/formats.ts";
 import { makeFolder } from "../../shared/files/make-folder.ts";
-import { storageFailed } from "../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../shared/files/storage-error.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { SerialQueue } from "../../shared/timing/serial-queue.ts";
 import type {
   AgentSnapshot,
-  LastKnownGood,
+  AgentSnapshotStore,
   SavedAgentSnapshot,
   SavedService,
 } from "../last-known-good.ts";
@@ -41,13 +41,13 @@ const FILE_NAME = "last-known-good";
  * the access rules. The certificate's lifetime already limits the length of an outage.
  * @throws MeshError STORAGE_FAILED if the directory cannot be created
  */
-export function openLastKnownGood(
+export function openEndpointFile(
   stateDir: string,
   option: string,
   clock: Clock,
   log: Log,
   member?: MeshIdentity,
-): LastKnownGood {
+): AgentSnapshotStore {
   try {
     makeFolder(stateDir);
   } catch (error) {
@@ -55,7 +55,7 @@ export function openLastKnownGood(
     throw new MeshError("STORAGE_FAILED", message, { cause: error });
   }
   const isCertified = member !== undefined && member.svids()[0].expiresAtMs > clock.wallMs();
-  return lastKnownGoodFile(
+  return createEndpointFile(
     join(stateDir, FILE_NAME),
     clock,
     (problem) => log.warn({ problem }, "the last-known-good file was not used"),
@@ -69,12 +69,12 @@ export function openLastKnownGood(
  * and names are length-prefixed. A large service is split into several adjacent messages.
  * @param problem receives the reason why an existing file was not used
  */
-export function lastKnownGoodFile(
+export function createEndpointFile(
   path: string,
   clock: Clock,
   problem: (reason: string) => void,
   maxAgeMs = MAX_SAVED_AGE_MS,
-): LastKnownGood {
+): AgentSnapshotStore {
   const writes = new SerialQueue();
   return {
     load: () => load(path, { wallMs: clock.wallMs(), maxAgeMs }, problem),
@@ -86,7 +86,7 @@ async function save(path: string, known: AgentSnapshot, wallMs: number): Promise
   try {
     makeFolder(dirname(path));
   } catch (error) {
-    throw storageFailed("create", dirname(path), error);
+    throw storageFailedError("create", dirname(path), error);
   }
   // During a takeover, two agents write this file, and one may run a later release.
   assertSupportedFileVersion(path, ENDPOINTS_FILE);

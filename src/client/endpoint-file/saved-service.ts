@@ -1,20 +1,20 @@
 import {
-  resumeFromWire,
-  resumeToWire,
-  serviceRecord,
+  resumeTokenFromWire,
+  resumeTokenToWire,
+  serviceRecordToWire,
   serviceResourcesFromWire,
 } from "../../discovery/wire/update.ts";
 import { ResolveResponse } from "../../gen/weir/v1/discovery.ts";
 import { endpointFromWire, endpointToWire } from "../../shared/wire/endpoint.ts";
-import { defaultsUnchecked } from "../../shared/wire/instance.ts";
+import { uncheckedDefaults } from "../../shared/wire/instance.ts";
 import type { SavedService } from "../last-known-good.ts";
 
 /** Encodes a service as a `weir.v1.ResolveResponse`, for an agent to save to disk. */
 export function encodeService(saved: SavedService): Uint8Array {
   const message: ResolveResponse = {
-    service: serviceRecord(saved),
+    service: serviceRecordToWire(saved),
     endpoints: saved.endpoints.map(endpointToWire),
-    ...resumeToWire(saved.resume),
+    ...resumeTokenToWire(saved.resume),
     settled: true,
   };
   return ResolveResponse.encode(message).finish();
@@ -24,10 +24,10 @@ export function encodeService(saved: SavedService): Uint8Array {
 export function decodeService(bytes: Uint8Array): SavedService {
   const message = ResolveResponse.decode(bytes);
   const { namespace = "", name: service = "", defaults: said } = message.service ?? {};
-  const resume = resumeFromWire(message);
+  const resume = resumeTokenFromWire(message);
   if (service === "" || resume === undefined) throw new Error("a service has no name");
   const endpoints = message.endpoints.map(endpointFromWire);
-  const defaults = defaultsUnchecked(said);
+  const defaults = uncheckedDefaults(said);
   const saved = {
     namespace,
     service,

@@ -1,6 +1,6 @@
 import { Client, type ClientOptions } from "@grpc/grpc-js";
 import type { ControlPlaneApi, ServiceApis } from "../../api/control-plane-api.ts";
-import { SERVICES } from "../../api/services.ts";
+import { GRPC_SERVICES } from "../../api/services.ts";
 import {
   createUnaryCaller,
   unaryApi,
@@ -21,9 +21,9 @@ export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS
   const client = new Client(address, access.credentials(), CHANNEL);
   const plain = createUnaryCaller(client, address, access);
   // `getCaller` needs no permission, so the probe adds no denial to the audit log.
-  const { getCaller } = unaryApi(SERVICES.rights.definition, plain);
+  const { getCaller } = unaryApi(GRPC_SERVICES.rights.definition, plain);
   const call = withProbeAfterPause(plain, () => getCaller({}), systemClock);
-  const services = Object.entries(SERVICES).map(([name, { definition, methods }]) => [
+  const services = Object.entries(GRPC_SERVICES).map(([name, { definition, methods }]) => [
     name,
     unaryApi(definition, call, methods),
   ]);

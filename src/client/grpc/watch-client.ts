@@ -2,7 +2,7 @@ import { status } from "@grpc/grpc-js";
 import {
   ackToWire,
   inFlightToWire,
-  resumeToWire,
+  resumeTokenToWire,
   updateFromWire,
 } from "../../discovery/wire/update.ts";
 import {
@@ -20,7 +20,7 @@ import { prepareStream, StreamClient } from "../../shared/grpc/client/stream-cli
 import { durationToMs } from "../../shared/wire/duration.ts";
 import { localityToWire } from "../../shared/wire/parts.ts";
 import { positionToWire } from "../../shared/wire/positions.ts";
-import { answerToWire } from "../../telemetry/wire/tap.ts";
+import { tapResponseToWire } from "../../telemetry/wire/tap.ts";
 import { trafficToWire } from "../../telemetry/wire/traffic.ts";
 import type { AgentHello, WatchListener, WatchSource, WatchStream } from "../watch-source.ts";
 
@@ -158,7 +158,7 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
         subscriptions: subscriptions.map(({ namespace, service, resume }) => ({
           namespace,
           service,
-          resume: resume && resumeToWire(resume),
+          resume: resume && resumeTokenToWire(resume),
         })),
       };
       stream.write({ message: { $case: "subscribe", value } });
@@ -182,7 +182,7 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
       stream.write({ message: { $case: "demands", value: { demands: [...demands] } } });
     },
     answerTap(answer) {
-      stream.write({ message: { $case: "tap", value: answerToWire(answer) } });
+      stream.write({ message: { $case: "tap", value: tapResponseToWire(answer) } });
     },
     heartbeat(sequence) {
       stream.write({ message: { $case: "heartbeat", value: { sequence: BigInt(sequence) } } });

@@ -7,7 +7,7 @@ export interface ViewAddress {
   readonly query: Readonly<Record<string, string>>;
 }
 
-export function parseAddress(hash: string): ViewAddress {
+export function parseViewAddress(hash: string): ViewAddress {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   return {
     path: path.split("/").filter(Boolean).map(decodePart),
@@ -16,14 +16,14 @@ export function parseAddress(hash: string): ViewAddress {
 }
 
 /** Builds the URL fragment of a view, omitting query parameters with an empty value. */
-export function addressOf(path: readonly string[], query: Record<string, string> = {}): string {
+export function viewHref(path: readonly string[], query: Record<string, string> = {}): string {
   const given = Object.entries(query).filter(([, value]) => value !== "");
   const search = given.length === 0 ? "" : `?${new URLSearchParams(given)}`;
   return `#/${path.map(encodeURIComponent).join("/")}${search}`;
 }
 
-export function serviceAddress({ namespace, name }: ServiceName): string {
-  return addressOf(["services", namespace, name]);
+export function serviceHref({ namespace, name }: ServiceName): string {
+  return viewHref(["services", namespace, name]);
 }
 
 /** Returns a malformed segment unchanged, because users may type the URL. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { agentState, sortedAgents } from "./agents.ts";
+import { agentStateLabel, sortedAgents } from "./agents.ts";
 
 function anAgent(id: string, state: "synced" | "stale" | "held" | "nacked" | "disconnected") {
   const text = { id, peer: "", softwareVersion: "", lastRejection: "unknown policy" };
@@ -11,7 +11,7 @@ function anAgent(id: string, state: "synced" | "stale" | "held" | "nacked" | "di
 test("the dashboard lists agents with problems first, each with the reason", () => {
   const states = ["synced", "disconnected", "held", "stale", "nacked", "synced"] as const;
   const agents = states.map((state, i) => anAgent(String(9 - i), state));
-  const said = sortedAgents(agents).map((agent) => `${agent.id} ${agentState(agent).why}`);
+  const said = sortedAgents(agents).map((agent) => `${agent.id} ${agentStateLabel(agent).why}`);
   expect(said).toEqual([
     "5 unknown policy",
     "6 2 versions behind, for 3 s",
@@ -23,5 +23,5 @@ test("the dashboard lists agents with problems first, each with the reason", () 
 });
 
 test("an agent with an update in flight counts as up to date", () => {
-  expect(agentState({ ...anAgent("a", "stale"), lagMs: 40 }).word).toBe("Up to date");
+  expect(agentStateLabel({ ...anAgent("a", "stale"), lagMs: 40 }).word).toBe("Up to date");
 });

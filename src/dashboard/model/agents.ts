@@ -1,14 +1,19 @@
 import { formatSeconds } from "./format-stats.ts";
-import type { Pages } from "./mesh.ts";
-import type { StateText, Urgency } from "./trouble.ts";
+import type { AdminPageBodies } from "./mesh.ts";
+import type { DisplaySeverity, StateLabel } from "./trouble.ts";
 
-export type Agent = Pages["agents"][number];
-export type Member = Pages["members"]["members"][number];
+export type AgentPageRow = AdminPageBodies["agents"][number];
+export type ClusterMemberRow = AdminPageBodies["members"]["members"][number];
 
 /** An agent counts as behind after this lag. Updates normally arrive within milliseconds. */
 const LATE_MS = 2_000;
 
-export function agentState({ state, lagMs, versionsBehind, lastRejection }: Agent): StateText {
+export function agentStateLabel({
+  state,
+  lagMs,
+  versionsBehind,
+  lastRejection,
+}: AgentPageRow): StateLabel {
   const isOnItsWay = state === "stale" && lagMs < LATE_MS;
   if (state === "synced" || isOnItsWay) return { urgency: "fine", word: "Up to date", why: "" };
   if (state === "nacked") {
@@ -29,12 +34,12 @@ export function agentState({ state, lagMs, versionsBehind, lastRejection }: Agen
   return { urgency: "warning", word: "Behind", why };
 }
 
-const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
+const ORDER: readonly DisplaySeverity[] = ["error", "warning", "notice", "fine"];
 
-export function sortedAgents(agents: readonly Agent[]): Agent[] {
+export function sortedAgents(agents: readonly AgentPageRow[]): AgentPageRow[] {
   return [...agents].sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1));
 }
 
-function rank(agent: Agent): number {
-  return ORDER.indexOf(agentState(agent).urgency);
+function rank(agent: AgentPageRow): number {
+  return ORDER.indexOf(agentStateLabel(agent).urgency);
 }

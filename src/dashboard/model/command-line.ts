@@ -31,7 +31,7 @@ export type OperatorChange = InstanceChange | PolicyChange | WeightChange;
 const DEFAULT_SERVER = "127.0.0.1:7400";
 
 /** @param server the gRPC address, or `""` if unknown */
-export function commandFor(change: OperatorChange, server: string): string {
+export function cliCommandFor(change: OperatorChange, server: string): string {
   const { namespace, service } = change;
   const name = namespace === "default" ? service : `${namespace}/${service}`;
   const at = server === "" || server === DEFAULT_SERVER ? "" : ` --server ${shellQuote(server)}`;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { droppedShare, formatActivity } from "./connections.ts";
+import { droppedConnectionShare, formatActivity } from "./connections.ts";
 
 const connections = { open: 2, sentBytesPerSecond: 20_000, receivedBytesPerSecond: 1_500 };
 
@@ -13,5 +13,7 @@ test.each([
 
 test("the share of dropped connections is relative to all open and closed connections", () => {
   const closes = [{ reason: "dropped", perSecond: 1 / 15 }];
-  expect(droppedShare({ ...connections, open: 99, openedPerSecond: 0, closes })).toBeCloseTo(0.01);
+  expect(
+    droppedConnectionShare({ ...connections, open: 99, openedPerSecond: 0, closes }),
+  ).toBeCloseTo(0.01);
 });

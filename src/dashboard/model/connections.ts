@@ -1,8 +1,8 @@
 import { formatCount, formatRate } from "./format-stats.ts";
-import type { Connections } from "./mesh.ts";
+import type { ConnectionStatsJson } from "./mesh.ts";
 
 export type ConnectionLoad = Pick<
-  Connections,
+  ConnectionStatsJson,
   "open" | "sentBytesPerSecond" | "receivedBytesPerSecond"
 >;
 export type TrafficRates = {
@@ -36,7 +36,7 @@ export function formatActivity(row: TrafficRates): string {
     : `${formatRate(row.perSecond)}/s`;
 }
 
-export function connectionSummary(load: ConnectionLoad): string {
+export function summarizeConnections(load: ConnectionLoad): string {
   return `${formatCount(load.open, "open connection")}, ${throughput(load)}`;
 }
 
@@ -53,7 +53,7 @@ export function sumConnectionLoads(
 }
 
 /** The share of the recent connections, open or closed, that instances dropped. */
-export function droppedShare(connections: Connections | undefined): number {
+export function droppedConnectionShare(connections: ConnectionStatsJson | undefined): number {
   const { closes = [], open = 0 } = connections ?? {};
   const dropped = closes.find(({ reason }) => reason === "dropped");
   const all = closes.reduce((sum, one) => sum + one.perSecond, open / WINDOW_SECONDS);

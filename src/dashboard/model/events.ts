@@ -1,9 +1,9 @@
 import { formatSeconds } from "./format-stats.ts";
 import type { MeshEvent } from "./mesh.ts";
-import type { Urgency } from "./trouble.ts";
+import type { DisplaySeverity } from "./trouble.ts";
 
 interface EventText {
-  readonly urgency: Urgency;
+  readonly urgency: DisplaySeverity;
   readonly word: string;
   readonly cause: string;
 }
@@ -27,7 +27,7 @@ const TEXTS: Readonly<Record<string, EventText>> = {
   thawed: { urgency: "fine", word: "Expiry resumed", cause: "lease expiry has resumed" },
 };
 
-export function eventText({ kind, address, leaseMs, reason }: MeshEvent): EventText {
+export function describeEvent({ kind, address, leaseMs, reason }: MeshEvent): EventText {
   if (kind === "joined") {
     return { urgency: "fine", word: "Registered", cause: `the instance registered at ${address}` };
   }
@@ -45,6 +45,6 @@ export function eventText({ kind, address, leaseMs, reason }: MeshEvent): EventT
 }
 
 /** Whether an event is an error or a warning, as opposed to a routine part of a deployment. */
-export function isTrouble(event: MeshEvent): boolean {
-  return ["error", "warning"].includes(eventText(event).urgency);
+export function isProblemEvent(event: MeshEvent): boolean {
+  return ["error", "warning"].includes(describeEvent(event).urgency);
 }

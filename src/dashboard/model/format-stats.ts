@@ -1,4 +1,4 @@
-import type { Service, Stats } from "./mesh.ts";
+import type { ServiceOverview, TrafficStatsJson } from "./mesh.ts";
 
 /** The placeholder for a missing value, which keeps columns aligned. */
 export const NO_VALUE = "–";
@@ -18,7 +18,10 @@ export function formatRate(perSecond: number | undefined): string {
 }
 
 /** Rounds down, so 100 % means that no request failed. */
-export function formatSuccess({ perSecond = 0, failedShare = 0 }: Partial<Stats>): string {
+export function formatSuccess({
+  perSecond = 0,
+  failedShare = 0,
+}: Partial<TrafficStatsJson>): string {
   if (perSecond === 0) return NO_VALUE;
   if (failedShare === 0) return "100";
   // Shares have four decimals. Without the added 1e-6, 1 - 0.05 would be shown as 94.99 %.
@@ -48,7 +51,10 @@ export function formatCount(count: number, one: string, many = `${one}s`): strin
   return `${whole.format(count)} ${count === 1 ? one : many}`;
 }
 
-export function format4xxShare({ perSecond = 0, refusedShare = 0 }: Partial<Stats>): string {
+export function format4xxShare({
+  perSecond = 0,
+  refusedShare = 0,
+}: Partial<TrafficStatsJson>): string {
   if (perSecond === 0) return NO_VALUE;
   return refusedShare === 0 ? "0" : formatNumber(refusedShare * 100);
 }
@@ -59,7 +65,7 @@ export function formatStatusClasses({
   failedShare = 0,
   refusedShare = 0,
   requests,
-}: Service): string[] {
+}: ServiceOverview): string[] {
   if (perSecond === 0) return [];
   const { refusedShare: byMesh = 0, abandonedShare = 0 } = requests ?? {};
   return [

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import {
   callGraph,
+  EDGE_LABEL_SIZE,
   edgeKey,
   groupByNamespace,
-  LABEL_SIZE,
   layOutGraph,
   NODE_SIZE,
-  needsGroups,
+  needsNamespaceGroups,
   OTHER_CLIENTS,
 } from "./graph.ts";
 
@@ -44,7 +44,10 @@ const many = Array.from({ length: 300 }, (_, i) => ({
 
 test("a large call map is grouped by namespace, with the call rates summed", () => {
   const whole = callGraph(many, "");
-  expect([needsGroups(whole), needsGroups(callGraph(services, ""))]).toEqual([true, false]);
+  expect([needsNamespaceGroups(whole), needsNamespaceGroups(callGraph(services, ""))]).toEqual([
+    true,
+    false,
+  ]);
   const { keys, edges } = groupByNamespace(whole, "");
   expect(keys).toHaveLength(11);
   expect(edges.reduce((sum, { perSecond }) => sum + perSecond, 0)).toBe(300);
@@ -88,7 +91,7 @@ test("on the call map, the labels of crossing lines do not overlap", () => {
   );
   const ys = Array.from(labels.values(), ({ y }) => y).sort((a, b) => a - b);
   expect(ys).toHaveLength(6);
-  expect(ys.slice(1).filter((y, i) => y - (ys[i] ?? 0) < LABEL_SIZE.height)).toEqual([]);
+  expect(ys.slice(1).filter((y, i) => y - (ys[i] ?? 0) < EDGE_LABEL_SIZE.height)).toEqual([]);
   for (const [key, { x, y }] of labels) expect(lines.get(key)).toContainEqual({ x, y });
 });
 

@@ -1,19 +1,24 @@
 import { Graph, layout } from "@dagrejs/dagre";
 import { type ConnectionLoad, sumConnectionLoads } from "./connections.ts";
-import { type Service, type Stats, serviceKey, shortName } from "./mesh.ts";
+import {
+  type ServiceOverview,
+  serviceKey,
+  shortServiceName,
+  type TrafficStatsJson,
+} from "./mesh.ts";
 
 /** The size of a service's box, in pixels. */
 export const NODE_SIZE = { width: 176, height: 40 };
 
 /** The space for an edge's text and lock icon. Every edge reserves it, so the layout is stable when calls fail. */
-export const LABEL_SIZE = { width: 80, height: 14 };
+export const EDGE_LABEL_SIZE = { width: 80, height: 14 };
 
 const SPACE = { nodesep: 12, edgesep: 2, ranksep: 40, marginx: 8, marginy: 12 };
 
 /** The node key for callers without a service name, whose agent serves no service or several services. */
 export const OTHER_CLIENTS = "";
 
-export type Edge = Pick<Stats, "perSecond" | "failedShare" | "p99Ms"> & {
+export type CallEdge = Pick<TrafficStatsJson, "perSecond" | "failedShare" | "p99Ms"> & {
   readonly from: string;
   readonly to: string;
   readonly isEncrypted?: boolean;
@@ -21,7 +26,7 @@ export type Edge = Pick<Stats, "perSecond" | "failedShare" | "p99Ms"> & {
 };
 
 export type Point = { readonly x: number; readonly y: number };
-export type CallGraph = { readonly keys: readonly string[]; readonly edges: readonly Edge[] };
+export type CallGraph = { readonly keys: readonly string[]; readonly edges: readonly CallEdge[] };
 
 export interface GraphLayout {
   readonly width: number;
@@ -34,13 +39,13 @@ export interface GraphLayout {
   readonly labels: ReadonlyMap<string, Point>;
 }
 
-export function edgeKey({ from, to }: Pick<Edge, "from" | "to">): string {
+export function edgeKey({ from, to }: Pick<CallEdge, "from" | "to">): string {
   return `${from} ${to}`;
 }
 
 export function nodeName(key: string): string {
   if (key === OTHER_CLIENTS) return "Other clients";
-  return isGroup(key) ? key : shortName(key);
+  return isGroup(key) ? key : shortServiceName(key);
 }
 
 /** Whether a key represents all services of a namespace, as `shop/*` does. */
@@ -55,7 +60,7 @@ export function namespaceOf(key: string): string {
 /** Above this number of services, the map is grouped by namespace so that it fits on a screen. */
 const MAX_UNGROUPED = 40;
 
-export function needsGroups({ keys }: CallGraph): boolean {
+export function needsNamespaceGroups({ keys }: CallGraph): boolean {
   return keys.length > MAX_UNGROUPED && namespacesOf(keys).length > 1;
 }
 
@@ -70,7 +75,7 @@ export function namespacesOf(keys: readonly string[]): string[] {
 export function groupByNamespace({ edges }: CallGraph, open: string): CallGraph {
   const boxOf = (key: string) =>
     key === OTHER_CLIENTS || namespaceOf(key) === open ? key : `${namespaceOf(key)}/*`;
-  const merged = new Map<string, Edge>();
+  const merged = new Map<string, CallEdge>();
   for (const call of edges) {
     if (open !== "" && ![call.from, call.to].map(namespaceOf).includes(open)) continue;
     const edge = { ...call, from: boxOf(call.from), to: boxOf(call.to) };
@@ -81,7 +86,7 @@ export function groupByNamespace({ edges }: CallGraph, open: string): CallGraph 
   return { keys: [...keys].sort(), edges: [...merged.values()] };
 }
 
-function sumOf(a: Edge, b: Edge): Edge {
+function sumOf(a: CallEdge, b: CallEdge): CallEdge {
   const perSecond = a.perSecond + b.perSecond;
   const failed = a.perSecond * a.failedShare + b.perSecond * b.failedShare;
   const p99Ms = Math.max(a.p99Ms ?? 0, b.p99Ms ?? 0) || null;
@@ -92,7 +97,7 @@ function sumOf(a: Edge, b: Edge): Edge {
 }
 
 /** @param focus if not empty, the graph has only the service with this key, its callers and its callees */
-export function callGraph(services: readonly Service[], focus: string): CallGraph {
+export function callGraph(services: readonly ServiceOverview[], focus: string): CallGraph {
   const all = services.flatMap((service) =>
     service.callers.map(({ source, ...stats }) => ({
       from: source,
@@ -115,9 +120,9 @@ export function layOutGraph({ keys, edges }: CallGraph): GraphLayout {
   for (const key of keys) graph.setNode(idOf(key), { ...NODE_SIZE });
   const drawn = edges.filter(({ from, to }) => from !== to);
   for (const { from, to } of drawn)
-    graph.setEdge(idOf(from), idOf(to), { ...LABEL_SIZE, labelpos: "c" });
+    graph.setEdge(idOf(from), idOf(to), { ...EDGE_LABEL_SIZE, labelpos: "c" });
   layout(graph);
-  const routeOf = ({ from, to }: Edge): Point & { points: Point[] } =>
+  const routeOf = ({ from, to }: CallEdge): Point & { points: Point[] } =>
     graph.edge(idOf(from), idOf(to));
   const { width = 0, height = 0 }: { width?: number; height?: number } = graph.graph();
   return {

@@ -1,4 +1,4 @@
-import type { Stats } from "./mesh.ts";
+import type { TrafficStatsJson } from "./mesh.ts";
 
 export type SortValue = string | number | null | undefined;
 
@@ -24,6 +24,6 @@ export function sortedBy<Row>(
 export function successShare({
   perSecond = 0,
   failedShare = 0,
-}: Partial<Stats>): number | undefined {
+}: Partial<TrafficStatsJson>): number | undefined {
   return perSecond === 0 ? undefined : 1 - failedShare;
 }

@@ -1,6 +1,6 @@
-import type { Pages } from "./mesh.ts";
+import type { AdminPageBodies } from "./mesh.ts";
 
-export type TapBatch = Pages["tap?"];
+export type TapBatch = AdminPageBodies["tap?"];
 type Request = TapBatch["requests"][number];
 
 /** The accumulated results of polling a tap, which samples live requests. */
@@ -26,7 +26,7 @@ const TAP_ENDS_AFTER_MS = 5_000;
 
 export const EMPTY_TAP: TapState = { rows: [], leftOut: 0, agentIds: [], gaps: [] };
 
-export function withTapBatch(
+export function appendTapBatch(
   tapped: TapState,
   { requests, leftOut, agentIds, gaps }: TapBatch,
   nowMs: number,
@@ -46,7 +46,7 @@ export function withTapBatch(
 }
 
 /** Formats a request's gRPC code, outcome, flags and attempts as `weir tap` does. */
-export function requestNotes({
+export function formatRequestOutcome({
   grpcCode,
   outcome = "success",
   refusedBy,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { withAlarms } from "./mesh.ts";
-import { instanceState, sortByTrouble, troubleOf } from "./trouble.ts";
+import { instanceStateLabel, sortByProblems, summarizeProblems } from "./trouble.ts";
 
 function aService(of: object = {}) {
   const states = { healthy: 3, unhealthy: 0, suspect: 0, draining: 0 };
@@ -26,7 +26,7 @@ test.each([
   [{ failedShare: 0.01 }, "warning", "1.0 % fail"],
   [{ healthy: 2, draining: 1, failedShare: 0.2 }, "error", "20 % fail, 1 draining"],
 ])("a service with %o has the urgency %s and the text '%s'", (of, urgency, text) => {
-  expect(troubleOf(aService(of))).toEqual({ urgency, text });
+  expect(summarizeProblems(aService(of))).toEqual({ urgency, text });
 });
 
 test("services are sorted by urgency, and then by name", () => {
@@ -36,7 +36,7 @@ test("services are sorted by urgency, and then by name", () => {
     aService({ name: "a" }),
     aService({ name: "d", failedShare: 1 }),
   ];
-  expect(sortByTrouble(services).map(({ service }) => service.name)).toEqual(["d", "b", "a", "c"]);
+  expect(sortByProblems(services).map(({ service }) => service.name)).toEqual(["d", "b", "a", "c"]);
 });
 
 test("the displayed state of an instance includes its reason", () => {
@@ -44,7 +44,7 @@ test("the displayed state of an instance includes its reason", () => {
   const said = (of: object, ejectedBy = 0) => {
     const all = { ...instance, id: "a", registrationId: "r", ports: [], priority: 0, ...of };
     const complete = { ...all, address: { kind: "ip", value: "" }, leaseRemainingMs: 0 };
-    const { word, why } = instanceState(complete, { ejectedBy });
+    const { word, why } = instanceStateLabel(complete, { ejectedBy });
     return `${word}: ${why}`;
   };
   expect(said({})).toBe("Healthy: ");
@@ -57,5 +57,5 @@ test("the dashboard shows a problem for a service with an alarm, even if its sta
   const text = { what: "", why: "", fix: "", startedAtMs: 0 };
   const alarm = { rule: "service-slow", severity: "warning", subject: "orders", ...text } as const;
   const marked = withAlarms([aService({}), aService({ namespace: "shop" })], [alarm]);
-  expect(marked.map((one) => troubleOf(one).text)).toEqual(["alarm service-slow", ""]);
+  expect(marked.map((one) => summarizeProblems(one).text)).toEqual(["alarm service-slow", ""]);
 });

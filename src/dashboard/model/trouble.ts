@@ -1,12 +1,21 @@
-import { droppedShare } from "./connections.ts";
+import { droppedConnectionShare } from "./connections.ts";
 import { formatCount, formatFailures } from "./format-stats.ts";
-import { type Instance, type Service, type Stats, serviceKey } from "./mesh.ts";
+import {
+  type InstancePageRow,
+  type ServiceOverview,
+  serviceKey,
+  type TrafficStatsJson,
+} from "./mesh.ts";
 
-export type Urgency = "error" | "warning" | "notice" | "fine";
-export type Trouble = { readonly urgency: Urgency; readonly text: string };
-export type StateText = { readonly urgency: Urgency; readonly word: string; readonly why: string };
+export type DisplaySeverity = "error" | "warning" | "notice" | "fine";
+export type ProblemSummary = { readonly urgency: DisplaySeverity; readonly text: string };
+export type StateLabel = {
+  readonly urgency: DisplaySeverity;
+  readonly word: string;
+  readonly why: string;
+};
 
-const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
+const ORDER: readonly DisplaySeverity[] = ["error", "warning", "notice", "fine"];
 
 /** At or above this share of failed requests, a service is shown with an error instead of a warning. */
 const MANY_FAIL = 0.05;
@@ -19,7 +28,7 @@ const SOME_ABANDONED = 0.1;
 const SOME_DROPPED = 0.1;
 
 /** Summarizes a service's problems, with the most urgent problem first. */
-export function troubleOf(service: Service): Trouble {
+export function summarizeProblems(service: ServiceOverview): ProblemSummary {
   const seen = [
     ...instanceTroubles(service),
     ...failureTroubles(service),
@@ -31,9 +40,9 @@ export function troubleOf(service: Service): Trouble {
   return { urgency, text: found.map(({ text }) => text).join(", ") };
 }
 
-export function groupTrouble(services: readonly Service[]): Trouble {
+export function summarizeGroupProblems(services: readonly ServiceOverview[]): ProblemSummary {
   const troubles = services
-    .map(troubleOf)
+    .map(summarizeProblems)
     .filter(({ urgency }) => urgency === "error" || urgency === "warning");
   const [worst] = troubles.sort(byUrgency);
   const all = formatCount(services.length, "service");
@@ -42,14 +51,14 @@ export function groupTrouble(services: readonly Service[]): Trouble {
     : { urgency: worst.urgency, text: `${troubles.length} of ${all} degraded` };
 }
 
-function alarmTroubles({ alarms = [] }: Service): Trouble[] {
+function alarmTroubles({ alarms = [] }: ServiceOverview): ProblemSummary[] {
   return alarms.map(({ severity, rule }) => ({ urgency: severity, text: `alarm ${rule}` }));
 }
 
 /** Sorts services by urgency and then by name, so that rows do not move when statistics change. */
-export function sortByTrouble(services: readonly Service[]) {
+export function sortByProblems(services: readonly ServiceOverview[]) {
   return services
-    .map((service) => ({ service, trouble: troubleOf(service) }))
+    .map((service) => ({ service, trouble: summarizeProblems(service) }))
     .sort(
       (a, b) =>
         byUrgency(a.trouble, b.trouble) || (serviceKey(a.service) < serviceKey(b.service) ? -1 : 1),
@@ -63,19 +72,19 @@ function instanceTroubles({
   suspect,
   draining,
   perSecond = 0,
-}: Service): Trouble[] {
+}: ServiceOverview): ProblemSummary[] {
   if (instances === 0) {
     return [{ urgency: perSecond > 0 ? "error" : "notice", text: "no instances" }];
   }
   if (healthy + suspect === 0) return [{ urgency: "error", text: "no usable instance" }];
-  const found: Trouble[] = [];
+  const found: ProblemSummary[] = [];
   if (unhealthy > 0) found.push({ urgency: "warning", text: `${unhealthy} unhealthy` });
   if (suspect > 0) found.push({ urgency: "warning", text: `${suspect} without heartbeat` });
   if (draining > 0) found.push({ urgency: "notice", text: `${draining} draining` });
   return found;
 }
 
-function failureTroubles({ failedShare: all = 0, requests }: Service): Trouble[] {
+function failureTroubles({ failedShare: all = 0, requests }: ServiceOverview): ProblemSummary[] {
   const { refusedShare = 0, abandonedShare = 0 } = requests ?? {};
   const kinds: [share: number, some: number, verb: string][] = [
     [all - refusedShare - abandonedShare, SOME_FAIL, "fail"],
@@ -90,20 +99,20 @@ function failureTroubles({ failedShare: all = 0, requests }: Service): Trouble[]
     }));
 }
 
-function connectionTroubles({ connections }: Service): Trouble[] {
-  const failedShare = droppedShare(connections);
+function connectionTroubles({ connections }: ServiceOverview): ProblemSummary[] {
+  const failedShare = droppedConnectionShare(connections);
   if (failedShare < SOME_DROPPED) return [];
   return [{ urgency: "warning", text: formatFailures({ failedShare }, "of connections dropped") }];
 }
 
-function byUrgency(a: Trouble, b: Trouble): number {
+function byUrgency(a: ProblemSummary, b: ProblemSummary): number {
   return ORDER.indexOf(a.urgency) - ORDER.indexOf(b.urgency);
 }
 
-export function instanceState(
-  { state, weight, leaseMs }: Pick<Instance, "state" | "weight" | "leaseMs">,
-  { ejectedBy = 0 }: Partial<Stats>,
-): StateText {
+export function instanceStateLabel(
+  { state, weight, leaseMs }: Pick<InstancePageRow, "state" | "weight" | "leaseMs">,
+  { ejectedBy = 0 }: Partial<TrafficStatsJson>,
+): StateLabel {
   const leftOut = Math.round(ejectedBy);
   if (state === "draining") {
     return { urgency: "notice", word: "Draining", why: "no new requests" };

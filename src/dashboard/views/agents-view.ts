@@ -1,15 +1,20 @@
 import { h } from "preact";
-import { type Agent, agentState, type Member, sortedAgents } from "../model/agents.ts";
+import {
+  type AgentPageRow,
+  agentStateLabel,
+  type ClusterMemberRow,
+  sortedAgents,
+} from "../model/agents.ts";
 import { formatCount, formatSeconds, NO_VALUE } from "../model/format-stats.ts";
 import { usePolled } from "../polled.ts";
 import { NumericCell, StatusIcon, Table } from "./parts.ts";
-import { type Column, sortableTable } from "./sortable-table.ts";
+import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
 const REFRESH_MS = 3_000;
 
-const AGENT_COLUMNS: readonly Column<Agent>[] = [
+const AGENT_COLUMNS: readonly SortableColumn<AgentPageRow>[] = [
   ["Agent", false, ({ id }) => id],
-  ["State", false, (agent) => agentState(agent).word],
+  ["State", false, (agent) => agentStateLabel(agent).word],
   ["Services", true, ({ subscriptionCount }) => subscriptionCount],
   ["Zone", false, ({ locality }) => `${locality.region}/${locality.zone}`],
   ["Connected from", false, ({ peer }) => peer],
@@ -30,7 +35,7 @@ const REPLICA_TITLES = [
 export function AgentsView() {
   const { answer: agents, problem } = usePolled("agents", REFRESH_MS);
   const members = usePolled("members", REFRESH_MS).answer?.members;
-  const late = agents?.filter((agent) => agentState(agent).urgency !== "fine").length ?? 0;
+  const late = agents?.filter((agent) => agentStateLabel(agent).urgency !== "fine").length ?? 0;
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Agents"),
@@ -56,9 +61,9 @@ export function AgentsView() {
   ];
 }
 
-function AgentRow({ agent }: { agent: Agent }) {
+function AgentRow({ agent }: { agent: AgentPageRow }) {
   const { id, isDataPlane, subscriptionCount, locality, peer, softwareVersion } = agent;
-  const { urgency, word, why } = agentState(agent);
+  const { urgency, word, why } = agentStateLabel(agent);
   const place = [locality.region, locality.zone].filter(Boolean).join("/");
   return h("tr", {}, [
     h("th", { scope: "row" }, [
@@ -77,7 +82,7 @@ function AgentRow({ agent }: { agent: Agent }) {
   ]);
 }
 
-function Replicas({ members }: { members: readonly Member[] }) {
+function Replicas({ members }: { members: readonly ClusterMemberRow[] }) {
   return h("section", { class: "replicas" }, [
     h("h2", {}, "Control plane replicas"),
     h(
@@ -88,7 +93,7 @@ function Replicas({ members }: { members: readonly Member[] }) {
   ]);
 }
 
-function ReplicaRow({ member }: { member: Member }) {
+function ReplicaRow({ member }: { member: ClusterMemberRow }) {
   const { id, isSelf, state, instanceCount, lag, clockOffsetMs, silentMs } = member;
   const isWell = state === "alive";
   const ofOthers = (text: string) => (isSelf ? NO_VALUE : text);

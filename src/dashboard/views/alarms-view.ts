@@ -1,10 +1,10 @@
 import { h } from "preact";
-import { addressOf } from "../model/address.ts";
+import { viewHref } from "../model/address.ts";
 import { formatCount } from "../model/format-stats.ts";
-import type { Pages } from "../model/mesh.ts";
+import type { AdminPageBodies } from "../model/mesh.ts";
 import { FindingItem } from "./check-view.ts";
 
-export type AlarmReport = Pages["alarms"];
+export type AlarmReport = AdminPageBodies["alarms"];
 
 export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
   const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
@@ -53,7 +53,7 @@ export function AlarmsBanner({ alarms }: { alarms: AlarmReport["alarms"] }) {
     h(
       "h2",
       {},
-      h("a", { href: addressOf(["alarms"]) }, `${formatCount(alarms.length, "alarm")} firing`),
+      h("a", { href: viewHref(["alarms"]) }, `${formatCount(alarms.length, "alarm")} firing`),
     ),
     h("p", {}, `${first.subject}: ${first.what}`),
   ]);

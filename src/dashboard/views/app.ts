@@ -1,7 +1,12 @@
 import { Fragment, h } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { addressOf, parseAddress, type ViewAddress } from "../model/address.ts";
-import { allWithRequestStats, type Service, type Status, withAlarms } from "../model/mesh.ts";
+import { parseViewAddress, type ViewAddress, viewHref } from "../model/address.ts";
+import {
+  allWithRequestStats,
+  type ServerStatusPage,
+  type ServiceOverview,
+  withAlarms,
+} from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
 import { storeToken } from "../server.ts";
 import { AgentsView } from "./agents-view.ts";
@@ -64,7 +69,7 @@ function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
 
 interface ViewProps {
   readonly address: ViewAddress;
-  readonly services: readonly Service[];
+  readonly services: readonly ServiceOverview[];
   readonly report: AlarmReport | undefined;
   readonly server: string;
 }
@@ -87,9 +92,9 @@ function View({ address, services, report, server }: ViewProps) {
   return h(ServiceView, { key: `${namespace}/${name}`, namespace, name, period, services, server });
 }
 
-function Header({ view, status }: { view: string; status: Status | undefined }) {
+function Header({ view, status }: { view: string; status: ServerStatusPage | undefined }) {
   const links = VIEWS.map(([name, title]) =>
-    h("a", { href: addressOf([name]), "aria-current": name === view ? "page" : undefined }, title),
+    h("a", { href: viewHref([name]), "aria-current": name === view ? "page" : undefined }, title),
   );
   return h("header", { class: "top" }, [
     h("a", { class: "brand", href: "#/", "aria-label": "Weir: all services" }, "Weir"),
@@ -99,9 +104,9 @@ function Header({ view, status }: { view: string; status: Status | undefined }) 
 }
 
 function useAddress(): ViewAddress {
-  const [address, setAddress] = useState(() => parseAddress(location.hash));
+  const [address, setAddress] = useState(() => parseViewAddress(location.hash));
   useEffect(() => {
-    const changed = () => setAddress(parseAddress(location.hash));
+    const changed = () => setAddress(parseViewAddress(location.hash));
     addEventListener("hashchange", changed);
     return () => removeEventListener("hashchange", changed);
   }, []);
@@ -129,6 +134,6 @@ function skipToContent(event: Event): void {
   focusContent();
 }
 
-function grpcAddress(status: Status | undefined): string {
+function grpcAddress(status: ServerStatusPage | undefined): string {
   return status?.listeners.find(({ name }) => name === "grpc")?.address ?? "";
 }

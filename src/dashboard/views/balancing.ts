@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
 import type { OperatorChange } from "../model/command-line.ts";
-import type { Service } from "../model/mesh.ts";
+import type { ServiceOverview } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
 
 const REFRESH_MS = 5_000;
@@ -18,7 +18,11 @@ const POLICIES = [
   ["source_hash", "the same client to the same instance"],
 ] as const;
 
-type BalancingProps = { service: Service; query: string; ask: (change: OperatorChange) => void };
+type BalancingProps = {
+  service: ServiceOverview;
+  query: string;
+  ask: (change: OperatorChange) => void;
+};
 
 export function BalancingSection({ service, query, ask }: BalancingProps) {
   const policy = usePolled("policy?", REFRESH_MS, query).answer;

@@ -1,23 +1,27 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { addressOf } from "../model/address.ts";
-import { connectionSummary, formatActivity } from "../model/connections.ts";
+import { viewHref } from "../model/address.ts";
+import { formatActivity, summarizeConnections } from "../model/connections.ts";
 import { formatFailures, formatRate, formatSuccess } from "../model/format-stats.ts";
 import {
+  type CallEdge,
   type CallGraph,
-  type Edge,
+  EDGE_LABEL_SIZE,
   edgeKey,
   type GraphLayout,
   isGroup,
-  LABEL_SIZE,
   NODE_SIZE,
   namespaceOf,
   nodeName,
   OTHER_CLIENTS,
   type Point,
 } from "../model/graph.ts";
-import { type Service, serviceKey } from "../model/mesh.ts";
-import { groupTrouble, type Trouble, troubleOf } from "../model/trouble.ts";
+import { type ServiceOverview, serviceKey } from "../model/mesh.ts";
+import {
+  type ProblemSummary,
+  summarizeGroupProblems,
+  summarizeProblems,
+} from "../model/trouble.ts";
 import { textWidth, truncateText } from "./text-width.ts";
 
 /** Above this number of edges, only failing edges have a text label, to keep the map readable. */
@@ -33,7 +37,7 @@ const LOCK_WIDTH = 13;
 const FONTS = { name: "600 14px", detail: "12px", label: "600 11px" };
 
 interface CallMapProps {
-  readonly services: readonly Service[];
+  readonly services: readonly ServiceOverview[];
   readonly graph: CallGraph;
   readonly places: GraphLayout;
   readonly gateways: readonly string[];
@@ -119,7 +123,7 @@ function showFirst(window: HTMLElement | null, { nodes }: GraphLayout): void {
   if (window !== null && first !== undefined) window.scrollTop = first.y - window.clientHeight / 2;
 }
 
-function Line({ edge, points = [] }: { edge: Edge; points: readonly Point[] | undefined }) {
+function Line({ edge, points = [] }: { edge: CallEdge; points: readonly Point[] | undefined }) {
   const [first, ...rest] = points;
   // A service that calls itself has no line; the table below lists it.
   if (first === undefined) return null;
@@ -130,14 +134,14 @@ function Line({ edge, points = [] }: { edge: Edge; points: readonly Point[] | un
   ]);
 }
 
-type LabelProps = { edge: Edge; place: Point | undefined; isLabelled: boolean };
+type LabelProps = { edge: CallEdge; place: Point | undefined; isLabelled: boolean };
 
 function Label({ edge, place, isLabelled }: LabelProps) {
   const figure = isFailing(edge) ? formatFailures(edge) : formatActivity(edge);
   const hasText = isLabelled || isFailing(edge);
   if (place === undefined || !(hasText || edge.isEncrypted)) return null;
   const lockWidth = edge.isEncrypted ? LOCK_WIDTH : 0;
-  const text = hasText ? truncateText(figure, LABEL_SIZE.width - lockWidth, FONTS.label) : "";
+  const text = hasText ? truncateText(figure, EDGE_LABEL_SIZE.width - lockWidth, FONTS.label) : "";
   const width = lockWidth + textWidth(text, FONTS.label);
   const x = place.x - width / 2;
   return h("g", { class: isFailing(edge) ? "call failing" : "call" }, [
@@ -145,21 +149,21 @@ function Label({ edge, place, isLabelled }: LabelProps) {
     h("rect", {
       class: "plate",
       x: x - 2,
-      y: place.y - LABEL_SIZE.height / 2,
+      y: place.y - EDGE_LABEL_SIZE.height / 2,
       width: width + 4,
-      height: LABEL_SIZE.height,
+      height: EDGE_LABEL_SIZE.height,
     }),
     edge.isEncrypted && h(Lock, { x, y: place.y - 7 }),
     hasText && h("text", { x: x + lockWidth, y: place.y + 4 }, text),
   ]);
 }
 
-function isFailing({ failedShare }: Edge): boolean {
+function isFailing({ failedShare }: CallEdge): boolean {
   return failedShare >= 0.01;
 }
 
-function titleOf(edge: Edge): string {
-  const connections = edge.connections ? `, ${connectionSummary(edge.connections)}` : "";
+function titleOf(edge: CallEdge): string {
+  const connections = edge.connections ? `, ${summarizeConnections(edge.connections)}` : "";
   return `${nodeName(edge.from)} → ${nodeName(edge.to)}: ${formatRate(edge.perSecond)}/s, ${formatSuccess(edge)} % succeed${connections}${edge.isEncrypted ? ", encrypted" : ""}`;
 }
 
@@ -185,8 +189,8 @@ function curve(first: Point, rest: readonly Point[]): string {
 
 interface NodeProps {
   readonly name: string;
-  readonly service: Service | undefined;
-  readonly members: readonly Service[];
+  readonly service: ServiceOverview | undefined;
+  readonly members: readonly ServiceOverview[];
   readonly place: Point;
   readonly isGateway: boolean;
   readonly isFocus: boolean;
@@ -195,7 +199,9 @@ interface NodeProps {
 function Node({ name, service, members, place, isGateway, isFocus }: NodeProps) {
   const { width, height } = NODE_SIZE;
   const transform = `translate(${place.x - width / 2} ${place.y - height / 2})`;
-  const trouble = isGroup(name) ? groupTrouble(members) : service && troubleOf(service);
+  const trouble = isGroup(name)
+    ? summarizeGroupProblems(members)
+    : service && summarizeProblems(service);
   const title = nodeName(name);
   const about = isGroup(name) ? (trouble?.text ?? "") : detailOf(name, service, trouble);
   const detail = isGateway ? "gateway" : about;
@@ -216,21 +222,21 @@ function Node({ name, service, members, place, isGateway, isFocus }: NodeProps) 
   if (isGroup(name))
     return h(
       "a",
-      { class: kind, transform, href: addressOf(["topology"], { namespace: namespaceOf(name) }) },
+      { class: kind, transform, href: viewHref(["topology"], { namespace: namespaceOf(name) }) },
       box,
     );
   if (isGateway) return h("g", { class: "node gateway", transform }, box);
   if (service === undefined) return h("g", { class: `${kind} outside`, transform }, box);
   const href = isFocus
-    ? addressOf(["services", ...name.split("/")])
-    : addressOf(["topology"], { service: name });
+    ? viewHref(["services", ...name.split("/")])
+    : viewHref(["topology"], { service: name });
   return h("a", { class: kind, transform, href }, box);
 }
 
 function detailOf(
   name: string,
-  service: Service | undefined,
-  trouble: Trouble | undefined,
+  service: ServiceOverview | undefined,
+  trouble: ProblemSummary | undefined,
 ): string {
   if (name === OTHER_CLIENTS) return "unidentified callers";
   if (service === undefined) return "outbound calls only";

@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { commandFor, type OperatorChange } from "../model/command-line.ts";
+import { cliCommandFor, type OperatorChange } from "../model/command-line.ts";
 import { formatCount } from "../model/format-stats.ts";
 import { applyChange } from "../server.ts";
 import { CopyableText } from "./copied-text.ts";
@@ -55,7 +55,7 @@ export function ChangeDialog({ change: asked, server, close }: ChangeDialogProps
     change.verb === "weight" && h(WeightField, { why: change.why, isOver, setWeight }),
     h("div", { class: "command" }, [
       h("p", { class: "quiet" }, "Equivalent command:"),
-      h(CopyableText, { text: commandFor(change, server) }),
+      h(CopyableText, { text: cliCommandFor(change, server) }),
     ]),
     h("p", { class: `outcome ${state.kind}`, role: "status" }, state.text),
     h("div", { class: "buttons" }, [

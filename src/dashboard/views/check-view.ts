@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { formatCount } from "../model/format-stats.ts";
-import type { Pages } from "../model/mesh.ts";
-import type { Urgency } from "../model/trouble.ts";
+import type { AdminPageBodies } from "../model/mesh.ts";
+import type { DisplaySeverity } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
 import { CopyableText } from "./copied-text.ts";
 import { StatusIcon } from "./parts.ts";
@@ -9,13 +9,13 @@ import { StatusIcon } from "./parts.ts";
 /** The interval is long because each check reads the state of the whole mesh. */
 const REFRESH_MS = 15_000;
 
-const SEVERITIES: Readonly<Record<string, readonly [Urgency, string]>> = {
+const SEVERITIES: Readonly<Record<string, readonly [DisplaySeverity, string]>> = {
   error: ["error", "Error"],
   warning: ["warning", "Warning"],
   info: ["notice", "Note"],
 };
 
-type Finding = Pages["findings"][number];
+type Finding = AdminPageBodies["findings"][number];
 
 export function CheckView() {
   const { answer, problem } = usePolled("findings", REFRESH_MS);

@@ -1,10 +1,10 @@
 import { h } from "preact";
 import {
-  connectionSummary,
-  droppedShare,
+  droppedConnectionShare,
   formatActivity,
   formatByteRate,
   isConnectionTraffic,
+  summarizeConnections,
   type TrafficRates,
 } from "../model/connections.ts";
 import { formatRate } from "../model/format-stats.ts";
@@ -38,7 +38,7 @@ export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["end
           h(NumericCell, { label: "Sent" }, formatByteRate(row.sentBytesPerSecond)),
           h(NumericCell, { label: "Received" }, formatByteRate(row.receivedBytesPerSecond)),
           h("td", { class: "trouble" }, [
-            droppedShare(row) > 0 && h(StatusIcon, { urgency: "warning" }),
+            droppedConnectionShare(row) > 0 && h(StatusIcon, { urgency: "warning" }),
             row.closes
               .map(({ reason, perSecond }) => `${formatRate(perSecond)} ${reason}`)
               .join(", "),
@@ -52,6 +52,6 @@ export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["end
 export function RateCell({ row }: { row: TrafficRates }) {
   if (row.connections === undefined || !isConnectionTraffic(row))
     return h(NumericCell, { label: "Requests", unit: "/s" }, formatRate(row.perSecond));
-  const title = connectionSummary(row.connections);
+  const title = summarizeConnections(row.connections);
   return h(NumericCell, { label: "Traffic" }, h("span", { title }, formatActivity(row)));
 }

@@ -1,9 +1,9 @@
 import { h } from "preact";
-import { addressOf, type ViewAddress } from "../model/address.ts";
-import { eventText, isTrouble } from "../model/events.ts";
-import { type MeshEvent, shortName } from "../model/mesh.ts";
+import { type ViewAddress, viewHref } from "../model/address.ts";
+import { describeEvent, isProblemEvent } from "../model/events.ts";
+import { type MeshEvent, shortServiceName } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
-import { replaceAddress, SearchField, StatusIcon, Table } from "./parts.ts";
+import { replaceViewAddress, SearchField, StatusIcon, Table } from "./parts.ts";
 
 const REFRESH_MS = 2_000;
 
@@ -22,7 +22,7 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
   const shown = answer?.filter((event) => {
     const { namespace, service, instance } = event;
     const isNamed = `${namespace}/${service} ${instance}`.toLowerCase().includes(wanted);
-    return isNamed && (only !== TROUBLE || isTrouble(event));
+    return isNamed && (only !== TROUBLE || isProblemEvent(event));
   });
   return [
     h("div", { class: "bar" }, [
@@ -34,8 +34,8 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
             type: "checkbox",
             checked: only === TROUBLE,
             onChange: () =>
-              replaceAddress(
-                addressOf(["events"], { q: search, only: only === TROUBLE ? "" : TROUBLE }),
+              replaceViewAddress(
+                viewHref(["events"], { q: search, only: only === TROUBLE ? "" : TROUBLE }),
               ),
           }),
           "Only problems",
@@ -44,7 +44,7 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
           id: "search",
           label: "Search",
           value: search,
-          onChange: (q) => replaceAddress(addressOf(["events"], { q, only })),
+          onChange: (q) => replaceViewAddress(viewHref(["events"], { q, only })),
         }),
       ]),
     ]),
@@ -70,7 +70,7 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
 
 function EventRow({ event }: { event: MeshEvent }) {
   const { atMs, namespace, service, instance } = event;
-  const { urgency, word, cause } = eventText(event);
+  const { urgency, word, cause } = describeEvent(event);
   const at = new Date(atMs);
   const isToday = at.toDateString() === new Date().toDateString();
   const time = isToday ? at.toLocaleTimeString("en-GB") : at.toLocaleString("en-GB");
@@ -84,8 +84,8 @@ function EventRow({ event }: { event: MeshEvent }) {
         ? "all services"
         : h(
             "a",
-            { href: addressOf(["services", namespace, service]) },
-            shortName(`${namespace}/${service}`),
+            { href: viewHref(["services", namespace, service]) },
+            shortServiceName(`${namespace}/${service}`),
           ),
     ),
     h("td", {}, instance),

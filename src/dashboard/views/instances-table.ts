@@ -6,16 +6,24 @@ import {
   formatSuccess,
   NO_VALUE,
 } from "../model/format-stats.ts";
-import { type Instance, instanceStats, type ServiceTraffic, type Stats } from "../model/mesh.ts";
+import {
+  type InstancePageRow,
+  instanceStats,
+  type ServiceTraffic,
+  type TrafficStatsJson,
+} from "../model/mesh.ts";
 import { successShare } from "../model/sorting.ts";
-import { instanceState } from "../model/trouble.ts";
+import { instanceStateLabel } from "../model/trouble.ts";
 import { RateCell } from "./connections-table.ts";
 import { NumericCell, StatusIcon } from "./parts.ts";
-import { type Column, sortableTable } from "./sortable-table.ts";
+import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
-const COLUMNS: readonly Column<{ instance: Instance; stats: Partial<Stats> }>[] = [
+const COLUMNS: readonly SortableColumn<{
+  instance: InstancePageRow;
+  stats: Partial<TrafficStatsJson>;
+}>[] = [
   ["Instance", false, ({ instance }) => instance.id],
-  ["State", false, ({ instance, stats }) => instanceState(instance, stats).word],
+  ["State", false, ({ instance, stats }) => instanceStateLabel(instance, stats).word],
   ["Requests/s", true, ({ stats }) => stats.perSecond],
   ["Success %", true, ({ stats }) => successShare(stats)],
   ["4xx %", true, ({ stats }) => stats.refusedShare],
@@ -27,10 +35,10 @@ const COLUMNS: readonly Column<{ instance: Instance; stats: Partial<Stats> }>[] 
   ["Actions"],
 ];
 
-export type OpenDialog = (verb: keyof typeof VERBS | "weight", instance: Instance) => void;
+export type OpenDialog = (verb: keyof typeof VERBS | "weight", instance: InstancePageRow) => void;
 
 interface InstancesTableProps {
-  readonly instances: readonly Instance[];
+  readonly instances: readonly InstancePageRow[];
   readonly endpoints: ServiceTraffic["endpoints"];
   readonly isLoading: boolean;
   readonly ask: OpenDialog;
@@ -55,11 +63,18 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }: Instanc
   });
 }
 
-type InstanceRowProps = { instance: Instance; stats: Partial<Stats> | undefined; ask: OpenDialog };
+type InstanceRowProps = {
+  instance: InstancePageRow;
+  stats: Partial<TrafficStatsJson> | undefined;
+  ask: OpenDialog;
+};
 
 function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
   const { id, state, effective, priority, leaseRemainingMs } = instance;
-  const { urgency, word, why } = instanceState({ ...instance, weight: effective.weight }, stats);
+  const { urgency, word, why } = instanceStateLabel(
+    { ...instance, weight: effective.weight },
+    stats,
+  );
   const toggle = state === "draining" ? "undrain" : "drain";
   return h("tr", {}, [
     h("th", { scope: "row" }, [id, " ", h("span", { class: "address" }, addressText(instance))]),
@@ -109,7 +124,7 @@ function Labels({ labels }: { labels: readonly string[] }) {
   return h("details", {}, [h("summary", {}, `${labels.length} labels`), items]);
 }
 
-function labelsOf({ metadata, locality }: Instance): string[] {
+function labelsOf({ metadata, locality }: InstancePageRow): string[] {
   const place = Object.entries(locality).filter(([, value]) => value !== "");
   return [
     ...new Set([...Object.entries(metadata), ...place].map(([key, value]) => `${key}=${value}`)),
@@ -118,7 +133,7 @@ function labelsOf({ metadata, locality }: Instance): string[] {
 
 const VERBS = { drain: "Drain", undrain: "Undrain", evict: "Evict" };
 
-type ActionProps = { verb: keyof typeof VERBS; instance: Instance; ask: OpenDialog };
+type ActionProps = { verb: keyof typeof VERBS; instance: InstancePageRow; ask: OpenDialog };
 
 function Action({ verb, instance, ask }: ActionProps) {
   const label = `${VERBS[verb]} ${instance.id}`;
@@ -129,7 +144,7 @@ function Action({ verb, instance, ask }: ActionProps) {
   );
 }
 
-function addressText({ address, ports }: Instance): string {
+function addressText({ address, ports }: InstancePageRow): string {
   if (address.kind === "unix") return `unix:${address.value}`;
   const host = address.value.includes(":") ? `[${address.value}]` : address.value;
   return `${host}:${ports[0]?.port ?? 0}`;

@@ -1,7 +1,7 @@
 import { h } from "preact";
-import { type Status, shortName } from "../model/mesh.ts";
+import { type ServerStatusPage, shortServiceName } from "../model/mesh.ts";
 
-export function Notices({ status }: { status: Status }) {
+export function Notices({ status }: { status: ServerStatusPage }) {
   const { isSettled, frozen, degraded } = status;
   return h("div", { class: "notices" }, [
     !isSettled &&
@@ -12,7 +12,7 @@ export function Notices({ status }: { status: Status }) {
     ...frozen.map(({ scope, reason }) =>
       h(Notice, {
         key: scope,
-        title: `Lease expiry is frozen for ${scope === "fleet" ? "all services" : shortName(scope)}`,
+        title: `Lease expiry is frozen for ${scope === "fleet" ? "all services" : shortServiceName(scope)}`,
         text: `Instances without heartbeats stay registered: ${reason}. Evict the instances that have really stopped.`,
       }),
     ),

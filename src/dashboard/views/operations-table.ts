@@ -1,13 +1,13 @@
 import { h } from "preact";
 import { formatLatency, formatPercent, formatRate, formatSuccess } from "../model/format-stats.ts";
-import { type ServiceTraffic, type Stats, withRequestStats } from "../model/mesh.ts";
+import { type ServiceTraffic, type TrafficStatsJson, withRequestStats } from "../model/mesh.ts";
 import { successShare } from "../model/sorting.ts";
 import { NumericCell, StatusIcon } from "./parts.ts";
-import { type Column, sortableTable } from "./sortable-table.ts";
+import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
 type Operation = ServiceTraffic["operations"][number];
 
-const COLUMNS: readonly Column<Operation & Partial<Stats>>[] = [
+const COLUMNS: readonly SortableColumn<Operation & Partial<TrafficStatsJson>>[] = [
   ["Operation", false, ({ name }) => name],
   ["Requests/s", true, ({ perSecond }) => perSecond],
   ["Success %", true, successShare],

@@ -1,6 +1,6 @@
 import { type ComponentChildren, h } from "preact";
 import { NO_VALUE } from "../model/format-stats.ts";
-import type { Urgency } from "../model/trouble.ts";
+import type { DisplaySeverity } from "../model/trouble.ts";
 
 /** Each urgency has its own shape, so that colour is not the only indicator. */
 const ICONS = {
@@ -11,7 +11,7 @@ const ICONS = {
 };
 
 /** Screen readers skip the icon, because the adjacent text has the same meaning. */
-export function StatusIcon({ urgency }: { urgency: Urgency }) {
+export function StatusIcon({ urgency }: { urgency: DisplaySeverity }) {
   return h(
     "svg",
     { class: `mark ${urgency}`, viewBox: "0 0 16 16", "aria-hidden": "true" },
@@ -85,7 +85,7 @@ export function SearchField({ id, label, value, onChange, onEnter, options }: Se
 }
 
 /** Changes the URL fragment without adding an entry to the browser's history. */
-export function replaceAddress(address: string): void {
+export function replaceViewAddress(address: string): void {
   history.replaceState(null, "", address);
   dispatchEvent(new HashChangeEvent("hashchange"));
 }

@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { formatLatency, formatRate, formatSuccess } from "../model/format-stats.ts";
-import type { Pages } from "../model/mesh.ts";
+import type { AdminPageBodies } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
 import { NumericCell, StatusIcon, Table } from "./parts.ts";
 
@@ -22,7 +22,7 @@ const VERSION_TITLES = [
   ["p90 ms", true],
 ] as const;
 
-type Page = Pages["routes?"];
+type Page = AdminPageBodies["routes?"];
 
 export function RoutesSection({ query }: { query: string }) {
   const {

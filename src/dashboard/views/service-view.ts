@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { addressOf, serviceAddress } from "../model/address.ts";
+import { serviceHref, viewHref } from "../model/address.ts";
 import type { OperatorChange } from "../model/command-line.ts";
 import {
   formatCount,
@@ -10,15 +10,15 @@ import {
   formatSuccess,
 } from "../model/format-stats.ts";
 import {
-  type Instance,
-  type Service,
+  type InstancePageRow,
   type ServiceName,
+  type ServiceOverview,
   type ServiceTraffic,
-  type Stats,
   serviceKey,
-  shortName,
+  shortServiceName,
+  type TrafficStatsJson,
 } from "../model/mesh.ts";
-import { troubleOf } from "../model/trouble.ts";
+import { summarizeProblems } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
 import { BalancingSection } from "./balancing.ts";
 import { ChangeDialog } from "./change-dialog.ts";
@@ -55,9 +55,9 @@ export function ServiceView({ namespace, name, ...props }: ServiceViewProps) {
 }
 
 interface KnownServiceProps {
-  readonly service: Service;
+  readonly service: ServiceOverview;
   readonly period: keyof typeof PERIODS;
-  readonly services: readonly Service[];
+  readonly services: readonly ServiceOverview[];
   readonly server: string;
 }
 
@@ -67,17 +67,17 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
   const traffic = usePolled("traffic?", REFRESH_MS, query);
   const instances = usePolled("instances?", REFRESH_MS, query);
   const [change, setChange] = useState<OperatorChange | undefined>(undefined);
-  const trouble = troubleOf(service);
+  const trouble = summarizeProblems(service);
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, [
-        h("a", { class: "parent", href: addressOf(["services"]) }, "Services"),
+        h("a", { class: "parent", href: viewHref(["services"]) }, "Services"),
         h("span", { class: "parent", "aria-hidden": "true" }, " / "),
         namespace !== "default" && h("span", { class: "namespace" }, `${namespace}/`),
         name,
       ]),
       trouble.text !== "" && h("p", { class: "trouble" }, [h(StatusIcon, trouble), trouble.text]),
-      h("a", { href: addressOf(["services", namespace, name, "requests"]) }, "Live requests"),
+      h("a", { href: viewHref(["services", namespace, name, "requests"]) }, "Live requests"),
       h(Periods, { service, period }),
     ]),
     h(
@@ -117,18 +117,18 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
 
 function changeOf(
   verb: Parameters<OpenDialog>[0],
-  { namespace, service, id, registrationId, effective }: Instance,
+  { namespace, service, id, registrationId, effective }: InstancePageRow,
 ): OperatorChange {
   const name = { namespace, service, instance: id };
   if (verb === "weight") return { verb, ...name, weight: null, why: effective.why };
   return { verb, ...name, registration: registrationId };
 }
 
-function Periods({ service, period }: { service: Service; period: keyof typeof PERIODS }) {
+function Periods({ service, period }: { service: ServiceOverview; period: keyof typeof PERIODS }) {
   const links = Object.entries(PERIODS).map(([name, { title }]) => {
     const query = name === "minutes" ? "" : `?period=${name}`;
     const isShown = name === period;
-    const href = `${serviceAddress(service)}${query}`;
+    const href = `${serviceHref(service)}${query}`;
     return h("a", { key: name, href, "aria-current": isShown ? "true" : undefined }, title);
   });
   return h("nav", { class: "choice", "aria-label": "Time range of the charts" }, links);
@@ -168,13 +168,13 @@ function Charts({ traffic, period }: ChartsProps) {
   ]);
 }
 
-type Calls = Stats & { readonly key: string };
+type Calls = TrafficStatsJson & { readonly key: string };
 
-function callersOf({ callers }: Service): Calls[] {
+function callersOf({ callers }: ServiceOverview): Calls[] {
   return callers.map(({ source, ...stats }) => ({ key: source, ...stats }));
 }
 
-function calleesOf(service: Service, services: readonly Service[]): Calls[] {
+function calleesOf(service: ServiceOverview, services: readonly ServiceOverview[]): Calls[] {
   return services.flatMap((one) =>
     one.callers
       .filter(({ source }) => source === serviceKey(service))
@@ -207,7 +207,11 @@ function Neighbours({ title, none, calls }: NeighboursProps) {
                 { scope: "row" },
                 key === ""
                   ? "Other clients"
-                  : h("a", { href: addressOf(["services", ...key.split("/")]) }, shortName(key)),
+                  : h(
+                      "a",
+                      { href: viewHref(["services", ...key.split("/")]) },
+                      shortServiceName(key),
+                    ),
               ),
               h(RateCell, { row: stats }),
               h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(stats)),
@@ -220,8 +224,8 @@ function Neighbours({ title, none, calls }: NeighboursProps) {
 
 function UnknownService({ namespace, name }: { namespace: string; name: string }) {
   return h("section", { class: "empty" }, [
-    h("h1", {}, `There is no service ${shortName(`${namespace}/${name}`)}`),
+    h("h1", {}, `There is no service ${shortServiceName(`${namespace}/${name}`)}`),
     h("p", {}, "The service was never registered, or was removed after its last instance left."),
-    h("p", {}, h("a", { href: addressOf(["services"]) }, "All services")),
+    h("p", {}, h("a", { href: viewHref(["services"]) }, "All services")),
   ]);
 }

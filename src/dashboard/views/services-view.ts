@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useMemo } from "preact/hooks";
-import { addressOf, serviceAddress } from "../model/address.ts";
+import { serviceHref, viewHref } from "../model/address.ts";
 import {
   format4xxShare,
   formatCount,
@@ -8,19 +8,19 @@ import {
   formatRate,
   formatSuccess,
 } from "../model/format-stats.ts";
-import { type Service, serviceKey, type Trends } from "../model/mesh.ts";
+import { type ServiceOverview, serviceKey, type TrafficTrends } from "../model/mesh.ts";
 import { successShare } from "../model/sorting.ts";
-import { sortByTrouble, type Trouble } from "../model/trouble.ts";
+import { type ProblemSummary, sortByProblems } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
 import { RateCell } from "./connections-table.ts";
-import { NumericCell, replaceAddress, SearchField, StatusIcon } from "./parts.ts";
-import { type Column, sortableTable } from "./sortable-table.ts";
+import { NumericCell, replaceViewAddress, SearchField, StatusIcon } from "./parts.ts";
+import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 import { SparkLine } from "./spark-line.ts";
 
 /** The polling interval for trends, which have a resolution of one minute. */
 const TRENDS_MS = 20_000;
 
-const COLUMNS: readonly Column<ReturnType<typeof sortByTrouble>[number]>[] = [
+const COLUMNS: readonly SortableColumn<ReturnType<typeof sortByProblems>[number]>[] = [
   ["Service", false, ({ service }) => `${service.name} ${service.namespace}`],
   ["Last hour"],
   ["Requests/s", true, ({ service }) => service.perSecond],
@@ -32,11 +32,11 @@ const COLUMNS: readonly Column<ReturnType<typeof sortByTrouble>[number]>[] = [
   ["Problems"],
 ];
 
-type ServicesViewProps = { services: readonly Service[]; search: string };
+type ServicesViewProps = { services: readonly ServiceOverview[]; search: string };
 
 export function ServicesView({ services, search }: ServicesViewProps) {
   const trends = usePolled("trends", TRENDS_MS).answer;
-  const all = useMemo(() => sortByTrouble(services), [services]);
+  const all = useMemo(() => sortByProblems(services), [services]);
   const shown = all.filter(({ service }) =>
     serviceKey(service).includes(search.trim().toLowerCase()),
   );
@@ -48,7 +48,7 @@ export function ServicesView({ services, search }: ServicesViewProps) {
         id: "search",
         label: "Search",
         value: search,
-        onChange: (q) => replaceAddress(addressOf(["services"], { q })),
+        onChange: (q) => replaceViewAddress(viewHref(["services"], { q })),
       }),
     ]),
     services.length === 0 && h(NoServices, {}),
@@ -72,7 +72,7 @@ export function ServicesView({ services, search }: ServicesViewProps) {
   ];
 }
 
-function Summary({ all }: { all: ReturnType<typeof sortByTrouble> }) {
+function Summary({ all }: { all: ReturnType<typeof sortByProblems> }) {
   const instances = all.reduce((sum, { service }) => sum + service.instances, 0);
   const perSecond = all.reduce((sum, { service }) => sum + (service.perSecond ?? 0), 0);
   const troubled = all.filter(({ trouble }) => ["error", "warning"].includes(trouble.urgency));
@@ -84,13 +84,17 @@ function Summary({ all }: { all: ReturnType<typeof sortByTrouble> }) {
   ]);
 }
 
-type ServiceRowProps = { service: Service; trouble: Trouble; minutes: Trends[string] | undefined };
+type ServiceRowProps = {
+  service: ServiceOverview;
+  trouble: ProblemSummary;
+  minutes: TrafficTrends[string] | undefined;
+};
 
 function ServiceRow({ service, trouble, minutes }: ServiceRowProps) {
   const { namespace, name, healthy, instances, p50Ms, p99Ms } = service;
   return h("tr", {}, [
     h("th", { scope: "row" }, [
-      h("a", { href: serviceAddress(service) }, name),
+      h("a", { href: serviceHref(service) }, name),
       namespace !== "default" && [" ", h("span", { class: "namespace" }, namespace)],
     ]),
     h("td", { class: "trend", "data-label": "Last hour" }, h(SparkLine, { minutes })),

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { type SortValue, sortedBy } from "../model/sorting.ts";
 import { Table } from "./parts.ts";
 
-export type Column<Row> = readonly [
+export type SortableColumn<Row> = readonly [
   title: string,
   isNumeric?: boolean,
   value?: (row: Row) => SortValue,
@@ -12,7 +12,7 @@ export type Column<Row> = readonly [
 interface Props<Row> {
   readonly label: string;
   readonly kind: string;
-  readonly columns: readonly Column<Row>[];
+  readonly columns: readonly SortableColumn<Row>[];
   /** The rows in their default order. */
   readonly rows: readonly Row[];
   readonly row: (row: Row) => ComponentChild;

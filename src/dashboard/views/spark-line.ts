@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { formatRate } from "../model/format-stats.ts";
-import type { Trends } from "../model/mesh.ts";
+import type { TrafficTrends } from "../model/mesh.ts";
 
 const MINUTES = 60;
 
@@ -16,7 +16,7 @@ const HEIGHT = 22;
 const SOME_FAIL = 0.01;
 
 /** Draws the last hour's request rate as one bar per minute, with the newest on the right. */
-export function SparkLine({ minutes = [] }: { minutes: Trends[string] | undefined }) {
+export function SparkLine({ minutes = [] }: { minutes: TrafficTrends[string] | undefined }) {
   const shown = minutes.slice(-MINUTES);
   const most = Math.max(0, ...shown.map(([perSecond]) => perSecond));
   const label = most === 0 ? "no requests" : `up to ${formatRate(most)} requests per second`;

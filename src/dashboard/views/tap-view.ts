@@ -1,17 +1,17 @@
 import { h } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { addressOf, serviceAddress, type ViewAddress } from "../model/address.ts";
+import { serviceHref, type ViewAddress, viewHref } from "../model/address.ts";
 import { formatCount, formatLatency, NO_VALUE } from "../model/format-stats.ts";
-import { shortName } from "../model/mesh.ts";
+import { shortServiceName } from "../model/mesh.ts";
 import {
+  appendTapBatch,
   EMPTY_TAP,
-  requestNotes,
+  formatRequestOutcome,
   type TapBatch,
   type TapState,
-  withTapBatch,
 } from "../model/tapped.ts";
-import { poll } from "../polled.ts";
-import { NumericCell, replaceAddress, StatusIcon, Table } from "./parts.ts";
+import { pollPage } from "../polled.ts";
+import { NumericCell, replaceViewAddress, StatusIcon, Table } from "./parts.ts";
 
 const POLL_MS = 500;
 
@@ -34,16 +34,16 @@ export function TapView({ namespace, name, query }: TapViewProps) {
   if (only === "failed") filter.set("failed", "");
   const { tapped, problem } = useTap(filter.toString(), isPaused);
   const choose = (change: Record<string, string>) =>
-    replaceAddress(
-      addressOf(["services", namespace, name, "requests"], { only, agent, ...change }),
+    replaceViewAddress(
+      viewHref(["services", namespace, name, "requests"], { only, agent, ...change }),
     );
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, [
         h(
           "a",
-          { class: "parent", href: serviceAddress({ namespace, name }) },
-          shortName(`${namespace}/${name}`),
+          { class: "parent", href: serviceHref({ namespace, name }) },
+          shortServiceName(`${namespace}/${name}`),
         ),
         h("span", { class: "parent", "aria-hidden": "true" }, " / "),
         "Live requests",
@@ -87,7 +87,7 @@ function useTap(filter: string, isPaused: boolean) {
     const gone = new AbortController();
     // The id uses `Math.random`, because `crypto.randomUUID` needs HTTPS.
     const path = `tap?${filter}&id=page-${Math.random().toString(36).slice(2)}`;
-    void poll(path, POLL_MS, gone.signal, (answer, refusal) => {
+    void pollPage(path, POLL_MS, gone.signal, (answer, refusal) => {
       const batch = answer as TapBatch | undefined;
       // Polling stops after a 403, because each further poll would add a denial to the audit log.
       if (refusal?.status === 403) gone.abort();
@@ -96,7 +96,7 @@ function useTap(filter: string, isPaused: boolean) {
         const problem = refusal?.message;
         return {
           filter,
-          tapped: batch ? withTapBatch(tapped, batch, Date.now()) : tapped,
+          tapped: batch ? appendTapBatch(tapped, batch, Date.now()) : tapped,
           problem,
         };
       });
@@ -167,7 +167,7 @@ function Row({ row }: { row: TapState["rows"][number] }) {
     h(NumericCell, { label: "Duration", unit: " ms" }, formatLatency(durationMs)),
     h("td", {}, endpoint || NO_VALUE),
     h("td", {}, `${agent} (${direction})`),
-    h("td", {}, requestNotes(row)),
+    h("td", {}, formatRequestOutcome(row)),
   ]);
 }
 

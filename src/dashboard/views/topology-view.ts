@@ -1,30 +1,30 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { addressOf } from "../model/address.ts";
+import { viewHref } from "../model/address.ts";
 import { formatCount, formatLatency, formatSuccess } from "../model/format-stats.ts";
 import {
+  type CallEdge,
   type CallGraph,
   callGraph,
-  type Edge,
   edgeKey,
   groupByNamespace,
   layOutGraph,
   namespacesOf,
-  needsGroups,
+  needsNamespaceGroups,
   nodeName,
   OTHER_CLIENTS,
 } from "../model/graph.ts";
-import { type Service, serviceKey, shortName } from "../model/mesh.ts";
+import { type ServiceOverview, serviceKey, shortServiceName } from "../model/mesh.ts";
 import { successShare } from "../model/sorting.ts";
 import { usePolled } from "../polled.ts";
 import { CallMap } from "./call-map.ts";
 import { RateCell } from "./connections-table.ts";
-import { NumericCell, replaceAddress, SearchField } from "./parts.ts";
-import { type Column, sortableTable } from "./sortable-table.ts";
+import { NumericCell, replaceViewAddress, SearchField } from "./parts.ts";
+import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
 const GATEWAYS_MS = 5_000;
 
-const COLUMNS: readonly Column<Edge>[] = [
+const COLUMNS: readonly SortableColumn<CallEdge>[] = [
   ["From", false, ({ from }) => nodeName(from)],
   ["To", false, ({ to }) => nodeName(to)],
   ["Requests/s", true, ({ perSecond }) => perSecond],
@@ -33,7 +33,7 @@ const COLUMNS: readonly Column<Edge>[] = [
 ];
 
 interface TopologyViewProps {
-  readonly services: readonly Service[];
+  readonly services: readonly ServiceOverview[];
   readonly focus: string;
   readonly namespace: string;
   /** The grouping: `namespace`, `service`, or `""` to choose by the size of the map. */
@@ -47,7 +47,7 @@ export function TopologyView({ services, focus, namespace, group }: TopologyView
   const keys = services.map(serviceKey);
   const calls = callGraph(services, focus);
   const wantsGroups =
-    namespace !== "" || (group === "" ? needsGroups(calls) : group === "namespace");
+    namespace !== "" || (group === "" ? needsNamespaceGroups(calls) : group === "namespace");
   const isGrouped = focus === "" && wantsGroups;
   const graph = isGrouped ? groupByNamespace(calls, namespace) : calls;
   // The layout depends only on the nodes and edges, so that nothing moves when the rates change.
@@ -60,7 +60,7 @@ export function TopologyView({ services, focus, namespace, group }: TopologyView
   };
   const changed = (text: string) => {
     setTyped(text);
-    show(text === "" ? "" : keys.find((key) => shortName(key) === text));
+    show(text === "" ? "" : keys.find((key) => shortServiceName(key) === text));
   };
   const silent = keys.filter((key) => !calls.keys.includes(key));
   return [
@@ -74,8 +74,8 @@ export function TopologyView({ services, focus, namespace, group }: TopologyView
       h(SearchField, {
         id: "focus",
         label: "Show only",
-        value: typed ?? shortName(focus),
-        options: keys.map(shortName),
+        value: typed ?? shortServiceName(focus),
+        options: keys.map(shortServiceName),
         onChange: changed,
         onEnter: () => show(keys.find((key) => key.includes(typed ?? focus))),
       }),
@@ -88,14 +88,14 @@ export function TopologyView({ services, focus, namespace, group }: TopologyView
 }
 
 function focusOn(key: string): void {
-  replaceAddress(addressOf(["topology"], { service: key }));
+  replaceViewAddress(viewHref(["topology"], { service: key }));
 }
 
 type ScopeProps = { calls: CallGraph; namespace: string; isGrouped: boolean };
 
 function Scope({ calls, namespace, isGrouped }: ScopeProps) {
   const link = (group: string, text: string) =>
-    h("a", { href: addressOf(["topology"], { group }) }, text);
+    h("a", { href: viewHref(["topology"], { group }) }, text);
   if (namespace !== "")
     return [
       h("span", {}, ["calls to and from namespace ", h("strong", {}, namespace)]),
@@ -112,15 +112,15 @@ function Scope({ calls, namespace, isGrouped }: ScopeProps) {
 
 function Focus({ focus }: { focus: string }) {
   return [
-    h("span", {}, ["callers and dependencies of ", h("strong", {}, shortName(focus))]),
-    h("a", { href: addressOf(["services", ...focus.split("/")]) }, "service details"),
-    h("a", { href: addressOf(["topology"]) }, "all services"),
+    h("span", {}, ["callers and dependencies of ", h("strong", {}, shortServiceName(focus))]),
+    h("a", { href: viewHref(["services", ...focus.split("/")]) }, "service details"),
+    h("a", { href: viewHref(["topology"]) }, "all services"),
   ];
 }
 
 function NoCalls({ focus }: { focus: string }) {
   return h("section", { class: "empty" }, [
-    h("h2", {}, focus === "" ? "No calls yet" : `${shortName(focus)} has no recent calls`),
+    h("h2", {}, focus === "" ? "No calls yet" : `${shortServiceName(focus)} has no recent calls`),
     h(
       "p",
       {},
@@ -161,7 +161,7 @@ function IdleServices({ silent }: { silent: readonly string[] }) {
         h(
           "li",
           { key },
-          h("a", { href: addressOf(["services", ...key.split("/")]) }, shortName(key)),
+          h("a", { href: viewHref(["services", ...key.split("/")]) }, shortServiceName(key)),
         ),
       ),
     ),

@@ -1,7 +1,7 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { RejectedEndpoint } from "./update.ts";
 
-export interface ApplyResult {
+export interface EndpointUpdateResult {
   /**
    * - `applied`: the set is at the update's version; acknowledge it.
    * - `collected`: the snapshot is not complete yet; acknowledge this chunk.

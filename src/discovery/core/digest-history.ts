@@ -1,4 +1,4 @@
-import type { Digest } from "../../shared/core/digest.ts";
+import type { EndpointSetDigest } from "../../shared/core/digest.ts";
 
 /**
  * The number of past digests kept per service: 30 seconds at four changes a second, in 2.5 KB. An agent with an older
@@ -20,7 +20,7 @@ export class DigestHistory {
   #size = 0;
 
   /** @param version must be higher than all versions added before */
-  add(version: number, { count, sum }: Digest): void {
+  add(version: number, { count, sum }: EndpointSetDigest): void {
     const capacity = this.#versions.length;
     if (this.#size === capacity && capacity < MAX_PAST_DIGESTS) this.#grow(capacity * 2);
     const at = this.#size++ % this.#versions.length;
@@ -30,12 +30,12 @@ export class DigestHistory {
   }
 
   /** Returns the newest version that has the digest. */
-  versionOf({ count, sum }: Digest): number | undefined {
+  versionOf({ count, sum }: EndpointSetDigest): number | undefined {
     const at = this.#find((i) => this.#sums[i] === sum && this.#counts[i] === count);
     return at === undefined ? undefined : this.#versions[at];
   }
 
-  digestAt(version: number): Digest | undefined {
+  digestAt(version: number): EndpointSetDigest | undefined {
     const at = this.#find((i) => this.#versions[i] === version);
     if (at === undefined) return undefined;
     return { count: this.#counts[at] ?? 0, sum: this.#sums[at] ?? 0n };

@@ -1,5 +1,5 @@
 /** Server-side endpoint selection for clients in simple mode. */
-import { isUsable, type Level, selectLevels } from "../../balancing/core/candidates.ts";
+import { isUsable, type PriorityLevel, selectLevels } from "../../balancing/core/candidates.ts";
 import { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { withWeight } from "./weighted-endpoint.ts";
@@ -31,7 +31,7 @@ export function endpointListOf(all: readonly Endpoint[]): EndpointList {
 }
 
 /** Weights one priority's endpoints. @param isShared whether other priorities also get a share of requests */
-function weighted({ loads, share }: Level, isShared: boolean): Endpoint[] {
+function weighted({ loads, share }: PriorityLevel, isShared: boolean): Endpoint[] {
   const all = loads.map(({ endpoint }) => endpoint);
   const unsuspected = all.filter((endpoint) => !isSuspect(endpoint));
   const isEnough =

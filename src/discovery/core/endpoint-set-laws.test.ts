@@ -9,19 +9,19 @@ import {
   ENDPOINT_A,
   ENDPOINT_B,
   ENDPOINT_C,
-  EPOCH,
   endpointIds,
   endpointSetOf,
   endpointsDigestOf,
+  TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
-import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import { EndpointSet } from "./endpoint-set.ts";
 import type { EndpointsUpdate } from "./update.ts";
 
 /** A minimal fake server that holds the true endpoint set and its versions, and produces updates. */
 class Source {
   readonly now = new Map<string, Endpoint>();
-  readonly #log: { version: number; id: string; removal: Removal | undefined }[] = [];
+  readonly #log: { version: number; id: string; removal: EndpointRemoval | undefined }[] = [];
   version = 0;
   #processes = 0;
 
@@ -43,7 +43,7 @@ class Source {
 
   deltaFrom(version: number, settled: boolean): EndpointsUpdate {
     const upserts = new Map<string, Endpoint>();
-    const removals = new Map<string, Removal>();
+    const removals = new Map<string, EndpointRemoval>();
     for (const change of this.#log) {
       if (change.version <= version) continue;
       const current = this.now.get(change.id);
@@ -113,7 +113,7 @@ test("a settled update always makes the agent's endpoint set equal to the server
         const updates = isDelta
           ? [source.deltaFrom(set.version ?? 0, true)]
           : source.snapshot(chunkSize);
-        const results = updates.map((update) => set.apply(update, EPOCH));
+        const results = updates.map((update) => set.apply(update, TEST_EPOCH));
         expect(results.at(-1)).toMatchObject({ outcome: "applied", digestMismatch: false });
         expect(set.resumeToken()?.digest).toEqual(endpointsDigestOf([...source.now.values()]));
         const byId = new Map(set.endpoints().map((held) => [held.id as string, held]));
@@ -138,13 +138,13 @@ test("unsettled updates remove an endpoint only through an explicit removal", ()
         version++;
         if (isSnapshot) {
           const upserts = listed.map((id) => anEndpoint(id, { process: `${id}-${version}` }));
-          set.apply(aSnapshot(upserts, { version, settled: false }), EPOCH);
+          set.apply(aSnapshot(upserts, { version, settled: false }), TEST_EPOCH);
           for (const id of listed) expected.add(id);
         } else {
           const [id] = listed;
           const process = set.endpoints().find((held) => held.id === id)?.registrationId;
           const removals = id === undefined ? [] : [aRemoval(id, "expired", process)];
-          set.apply(aDelta(version - 1, [], { removals, settled: false }), EPOCH);
+          set.apply(aDelta(version - 1, [], { removals, settled: false }), TEST_EPOCH);
           if (id !== undefined) expected.delete(id);
         }
         expect(endpointIds(set)).toEqual([...expected].sort());

@@ -1,18 +1,18 @@
 import { describe, expect, test } from "vitest";
 import {
-  A_DRAINING,
   aDelta,
   anEndpoint,
   aRemoval,
   aSnapshot,
   EMPTY_SNAPSHOT,
   ENDPOINT_A,
+  ENDPOINT_A_DRAINING,
   ENDPOINT_B,
   ENDPOINT_C,
-  EPOCH,
   endpointIds,
   endpointSetOf,
   endpointsDigestOf,
+  TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { EndpointSet } from "./endpoint-set.ts";
 
@@ -21,12 +21,12 @@ describe("an unusable endpoint", () => {
 
   test("the endpoint set rejects an update with an invalid port, and keeps the endpoint's previous state", () => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
-    const result = set.apply(aDelta(1, [bad, ENDPOINT_B], { upserts: [bad] }), EPOCH);
+    const result = set.apply(aDelta(1, [bad, ENDPOINT_B], { upserts: [bad] }), TEST_EPOCH);
     expect(result.rejected).toEqual([{ id: "a", reason: "it has no port from 1 to 65535" }]);
     expect(result.digestMismatch).toBe(false);
     expect(endpointIds(set)).toEqual(["a", "b"]);
     expect(set.resumeToken()).toEqual({
-      epoch: EPOCH,
+      epoch: TEST_EPOCH,
       version: 2,
       digest: endpointsDigestOf([bad, ENDPOINT_B]),
     });
@@ -34,9 +34,9 @@ describe("an unusable endpoint", () => {
 
   test("an agent does not route to a new endpoint that has an invalid port", () => {
     const set = endpointSetOf(ENDPOINT_B);
-    set.apply(aDelta(1, [bad, ENDPOINT_B], { upserts: [bad] }), EPOCH);
+    set.apply(aDelta(1, [bad, ENDPOINT_B], { upserts: [bad] }), TEST_EPOCH);
     expect(endpointIds(set)).toEqual(["b"]);
-    const result = set.apply(aDelta(2, [ENDPOINT_B], { removals: [aRemoval("a")] }), EPOCH);
+    const result = set.apply(aDelta(2, [ENDPOINT_B], { removals: [aRemoval("a")] }), TEST_EPOCH);
     expect(result.digestMismatch).toBe(false);
     expect(set.resumeToken()?.digest).toEqual(endpointsDigestOf([ENDPOINT_B]));
   });
@@ -44,11 +44,11 @@ describe("an unusable endpoint", () => {
   test("an update with an invalid port still marks the known endpoint as draining", () => {
     const set = endpointSetOf(ENDPOINT_A);
     const worse = anEndpoint("a", { port: 0, state: "draining", revision: 1 });
-    const result = set.apply(aDelta(1, [worse], { upserts: [worse] }), EPOCH);
+    const result = set.apply(aDelta(1, [worse], { upserts: [worse] }), TEST_EPOCH);
     expect(endpointIds(set)).toEqual(["a:draining"]);
     expect(result.urgent).toBe(true);
     // A server that missed the drain does not undo it.
-    set.apply(aDelta(2, [ENDPOINT_A], { upserts: [ENDPOINT_A] }), EPOCH);
+    set.apply(aDelta(2, [ENDPOINT_A], { upserts: [ENDPOINT_A] }), TEST_EPOCH);
     expect(endpointIds(set)).toEqual(["a:draining"]);
     expect(result.draining.map(({ id }) => id)).toEqual(["a"]);
   });
@@ -64,10 +64,13 @@ describe("chunked snapshots", () => {
 
   test("a chunked snapshot takes effect only with its last chunk", () => {
     const set = endpointSetOf(ENDPOINT_C);
-    expect(set.apply(first, EPOCH).outcome).toBe("collected");
+    expect(set.apply(first, TEST_EPOCH).outcome).toBe("collected");
     expect(endpointIds(set)).toEqual(["c"]);
     expect(set.version).toBe(1);
-    expect(set.apply(second, EPOCH)).toMatchObject({ outcome: "applied", digestMismatch: false });
+    expect(set.apply(second, TEST_EPOCH)).toMatchObject({
+      outcome: "applied",
+      digestMismatch: false,
+    });
     expect(endpointIds(set)).toEqual(["a", "b"]);
   });
 
@@ -79,7 +82,7 @@ describe("chunked snapshots", () => {
     "the endpoint set rejects a chunked snapshot and stays unchanged when $name",
     ({ updates }) => {
       const set = endpointSetOf(ENDPOINT_C);
-      const outcomes = updates.map((update) => set.apply(update, EPOCH).outcome);
+      const outcomes = updates.map((update) => set.apply(update, TEST_EPOCH).outcome);
       expect(outcomes.at(-1)).toBe("out-of-step");
       expect(endpointIds(set)).toEqual(["c"]);
     },
@@ -88,8 +91,8 @@ describe("chunked snapshots", () => {
 
 describe("the version and epoch of an endpoint set", () => {
   test.each([
-    { name: "another version", from: 4, epoch: EPOCH },
-    { name: "another epoch", from: 1, epoch: EPOCH + 1 },
+    { name: "another version", from: 4, epoch: TEST_EPOCH },
+    { name: "another epoch", from: 1, epoch: TEST_EPOCH + 1 },
   ])("the endpoint set rejects a delta that is based on $name", ({ from, epoch }) => {
     const set = endpointSetOf(ENDPOINT_A);
     const result = set.apply(
@@ -98,22 +101,23 @@ describe("the version and epoch of an endpoint set", () => {
     );
     expect(result).toMatchObject({ outcome: "out-of-step", changed: false });
     expect(endpointIds(set)).toEqual(["a"]);
-    expect(set.resumeToken()).toMatchObject({ epoch: EPOCH, version: 1 });
+    expect(set.resumeToken()).toMatchObject({ epoch: TEST_EPOCH, version: 1 });
   });
 
   test("after resuming at another replica, the endpoint set accepts deltas based on that replica's version", () => {
     const set = endpointSetOf(ENDPOINT_A);
-    set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 40 }, EPOCH + 1);
-    expect(set.resumeToken()).toMatchObject({ epoch: EPOCH + 1, version: 40 });
+    set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 40 }, TEST_EPOCH + 1);
+    expect(set.resumeToken()).toMatchObject({ epoch: TEST_EPOCH + 1, version: 40 });
     expect(
-      set.apply(aDelta(40, [ENDPOINT_A, ENDPOINT_B], { upserts: [ENDPOINT_B] }), EPOCH + 1).outcome,
+      set.apply(aDelta(40, [ENDPOINT_A, ENDPOINT_B], { upserts: [ENDPOINT_B] }), TEST_EPOCH + 1)
+        .outcome,
     ).toBe("applied");
   });
 
   test("after resuming at another replica, an agent reports on its draining endpoints again", () => {
-    const set = endpointSetOf(A_DRAINING, ENDPOINT_B);
-    const result = set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 2 }, EPOCH);
-    expect(result.draining).toEqual([A_DRAINING]);
+    const set = endpointSetOf(ENDPOINT_A_DRAINING, ENDPOINT_B);
+    const result = set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 2 }, TEST_EPOCH);
+    expect(result.draining).toEqual([ENDPOINT_A_DRAINING]);
   });
 });
 
@@ -121,7 +125,7 @@ test("a removal deletes the endpoint with that instance id, even if it names an 
   const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
   const result = set.apply(
     aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "deregistered", "a-2")] }),
-    EPOCH,
+    TEST_EPOCH,
   );
   expect(result).toMatchObject({ changed: true, urgent: true });
   expect(endpointIds(set)).toEqual(["b"]);
@@ -130,9 +134,9 @@ test("a removal deletes the endpoint with that instance id, even if it names an 
 
 test("an endpoint is kept when an unsettled replica removes a different process with the same instance id", () => {
   const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
-  set.apply(aSnapshot([ENDPOINT_B], { version: 5, settled: false }), EPOCH + 1);
+  set.apply(aSnapshot([ENDPOINT_B], { version: 5, settled: false }), TEST_EPOCH + 1);
   const removals = [aRemoval("a", "deregistered", "a-0")];
-  set.apply({ ...aDelta(5, [ENDPOINT_B], { removals }), settled: false }, EPOCH + 1);
+  set.apply({ ...aDelta(5, [ENDPOINT_B], { removals }), settled: false }, TEST_EPOCH + 1);
   expect(endpointIds(set)).toEqual(["a", "b"]);
 });
 
@@ -145,8 +149,8 @@ test.each([
     const former = anEndpoint("a", { since: 1 });
     const newer = anEndpoint("a", { process: "a-2", since: 2, weight: 1 });
     const set = endpointSetOf(former);
-    set.apply(aDelta(1, [newer], { upserts: [newer] }), EPOCH);
-    const behind = EPOCH + 1;
+    set.apply(aDelta(1, [newer], { upserts: [newer] }), TEST_EPOCH);
+    const behind = TEST_EPOCH + 1;
     set.apply({ ...aSnapshot([former], { version: 5 }), settled }, behind);
     expect(set.endpoints()).toEqual([newer]);
     set.apply({ ...aDelta(5, [], { removals: [aRemoval("a")] }), settled }, behind);
@@ -160,27 +164,27 @@ test.each([
 test("the endpoint set stops reporting a digest mismatch when the repairing snapshot begins", () => {
   const set = endpointSetOf(ENDPOINT_A);
   const wrong = endpointsDigestOf([ENDPOINT_C]);
-  set.apply(aDelta(1, [], { digest: wrong }), EPOCH);
-  expect(set.apply(aDelta(2, [], { digest: wrong }), EPOCH).digestMismatch).toBe(true);
+  set.apply(aDelta(1, [], { digest: wrong }), TEST_EPOCH);
+  expect(set.apply(aDelta(2, [], { digest: wrong }), TEST_EPOCH).digestMismatch).toBe(true);
   set.forgetPosition();
-  const first = set.apply(aSnapshot([ENDPOINT_A], { version: 5, isLastChunk: false }), EPOCH);
+  const first = set.apply(aSnapshot([ENDPOINT_A], { version: 5, isLastChunk: false }), TEST_EPOCH);
   expect(first).toMatchObject({ outcome: "collected", digestMismatch: false });
   const last = aSnapshot([ENDPOINT_B], {
     version: 5,
     chunk: 1,
     digest: endpointsDigestOf([ENDPOINT_A, ENDPOINT_B]),
   });
-  expect(set.apply(last, EPOCH)).toMatchObject({ outcome: "applied", digestMismatch: false });
+  expect(set.apply(last, TEST_EPOCH)).toMatchObject({ outcome: "applied", digestMismatch: false });
 });
 
 test("the endpoint set reports a digest mismatch only after two consecutive mismatches", () => {
   const set = endpointSetOf(ENDPOINT_A);
   const wrong = endpointsDigestOf([ENDPOINT_C]);
   const alarms = [
-    set.apply(aDelta(1, [], { digest: wrong }), EPOCH),
-    set.apply(aDelta(2, [], { digest: wrong }), EPOCH),
-    set.apply(aDelta(3, [], { digest: wrong }), EPOCH),
-    set.apply(aSnapshot([ENDPOINT_A], { version: 5 }), EPOCH),
+    set.apply(aDelta(1, [], { digest: wrong }), TEST_EPOCH),
+    set.apply(aDelta(2, [], { digest: wrong }), TEST_EPOCH),
+    set.apply(aDelta(3, [], { digest: wrong }), TEST_EPOCH),
+    set.apply(aSnapshot([ENDPOINT_A], { version: 5 }), TEST_EPOCH),
   ].map(({ digestMismatch }) => digestMismatch);
   expect(alarms).toEqual([false, true, true, false]);
 });
@@ -206,7 +210,10 @@ test("an endpoint set loaded from disk keeps its resume token only if the token'
 test("an update that changes no endpoint leaves the endpoint array untouched", () => {
   const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
   const before = set.endpoints();
-  const result = set.apply(aSnapshot([anEndpoint("a"), anEndpoint("b")], { version: 2 }), EPOCH);
+  const result = set.apply(
+    aSnapshot([anEndpoint("a"), anEndpoint("b")], { version: 2 }),
+    TEST_EPOCH,
+  );
   expect(result).toMatchObject({ changed: false, urgent: false });
   expect(set.endpoints()).toBe(before);
 });

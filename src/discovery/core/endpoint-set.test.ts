@@ -1,17 +1,17 @@
 import { describe, expect, test } from "vitest";
 import {
-  A_DRAINING,
   aDelta,
   anEndpoint,
   aRemoval,
   aSnapshot,
   EMPTY_SNAPSHOT,
   ENDPOINT_A,
+  ENDPOINT_A_DRAINING,
   ENDPOINT_B,
   ENDPOINT_C,
-  EPOCH,
   endpointIds,
   endpointSetOf,
+  TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
 
 describe("settled updates are authoritative", () => {
@@ -46,7 +46,7 @@ describe("settled updates are authoritative", () => {
     },
   ])("the endpoint set applies an update from a settled replica: $name", ({ update, left }) => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
-    const result = set.apply(update, EPOCH);
+    const result = set.apply(update, TEST_EPOCH);
     expect(endpointIds(set)).toEqual(left);
     expect(result.held).toBe(false);
     expect(result.digestMismatch).toBe(false);
@@ -75,16 +75,19 @@ describe("unsettled updates are merged into the set", () => {
     },
     {
       name: "an update applies",
-      update: aSnapshot([A_DRAINING, ENDPOINT_B], { version: 2, settled: false }),
+      update: aSnapshot([ENDPOINT_A_DRAINING, ENDPOINT_B], { version: 2, settled: false }),
       left: ["a:draining", "b"],
       held: false,
     },
-  ])("the endpoint set merges an update from an unsettled replica: $name", ({ update, left, held }) => {
-    const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
-    const result = set.apply(update, EPOCH);
-    expect(endpointIds(set)).toEqual(left);
-    expect(result.held).toBe(held);
-  });
+  ])(
+    "the endpoint set merges an update from an unsettled replica: $name",
+    ({ update, left, held }) => {
+      const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
+      const result = set.apply(update, TEST_EPOCH);
+      expect(endpointIds(set)).toEqual(left);
+      expect(result.held).toBe(held);
+    },
+  );
 
   test.each([
     { settles: { ...EMPTY_SNAPSHOT, kind: "resumed" as const, version: 2 }, by: "resumed" },
@@ -94,9 +97,9 @@ describe("unsettled updates are merged into the set", () => {
     "an update from a settled replica ($by) removes the endpoints that were kept while the replica was unsettled",
     ({ settles }) => {
       const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
-      set.apply(aSnapshot([ENDPOINT_C], { version: 2, settled: false }), EPOCH);
+      set.apply(aSnapshot([ENDPOINT_C], { version: 2, settled: false }), TEST_EPOCH);
       expect(set.heldCount).toBe(2);
-      const result = set.apply(settles, EPOCH);
+      const result = set.apply(settles, TEST_EPOCH);
       expect(endpointIds(set)).toEqual(["c"]);
       expect(result).toMatchObject({
         held: false,
@@ -109,11 +112,11 @@ describe("unsettled updates are merged into the set", () => {
 
   test("an endpoint that an unsettled replica omitted returns to normal once the replica lists it again", () => {
     const set = endpointSetOf(ENDPOINT_A);
-    set.apply({ ...EMPTY_SNAPSHOT, kind: "absent", version: 2, settled: false }, EPOCH);
+    set.apply({ ...EMPTY_SNAPSHOT, kind: "absent", version: 2, settled: false }, TEST_EPOCH);
     expect(set.heldCount).toBe(1);
     const result = set.apply(
       aDelta(2, [ENDPOINT_A], { upserts: [ENDPOINT_A], settled: false }),
-      EPOCH,
+      TEST_EPOCH,
     );
     expect(result).toMatchObject({ held: false, changed: false, digestMismatch: false });
   });
@@ -132,8 +135,8 @@ describe("stale updates do not restore old state", () => {
   ])(
     "an endpoint set with a drained endpoint contains $left after a snapshot lists that endpoint as healthy ($because)",
     ({ sent, left }) => {
-      const set = endpointSetOf(A_DRAINING);
-      const result = set.apply(aSnapshot([sent], { version: 2 }), EPOCH);
+      const set = endpointSetOf(ENDPOINT_A_DRAINING);
+      const result = set.apply(aSnapshot([sent], { version: 2 }), TEST_EPOCH);
       expect(endpointIds(set)).toEqual(left);
       expect(result.digestMismatch).toBe(false);
     },
@@ -148,8 +151,8 @@ describe("stale updates do not restore old state", () => {
     "after a process is removed as $reason, a stale snapshot that lists the process results in the endpoints $left",
     ({ reason, left }) => {
       const set = endpointSetOf(ENDPOINT_A);
-      set.apply(aDelta(1, [], { removals: [aRemoval("a", reason)] }), EPOCH);
-      set.apply(aSnapshot([ENDPOINT_A], { version: 1, settled: false }), EPOCH + 1);
+      set.apply(aDelta(1, [], { removals: [aRemoval("a", reason)] }), TEST_EPOCH);
+      set.apply(aSnapshot([ENDPOINT_A], { version: 1, settled: false }), TEST_EPOCH + 1);
       expect(endpointIds(set)).toEqual(left);
     },
   );
@@ -157,17 +160,20 @@ describe("stale updates do not restore old state", () => {
   test("a lagging replica does not bring back a replaced process", () => {
     const a2 = anEndpoint("a", { process: "a-2" });
     const set = endpointSetOf(ENDPOINT_A);
-    set.apply(aDelta(1, [], { removals: [aRemoval("a", "superseded")] }), EPOCH);
-    set.apply(aDelta(2, [a2], { upserts: [a2] }), EPOCH);
-    set.apply(aSnapshot([ENDPOINT_A], { settled: false }), EPOCH + 1);
+    set.apply(aDelta(1, [], { removals: [aRemoval("a", "superseded")] }), TEST_EPOCH);
+    set.apply(aDelta(2, [a2], { upserts: [a2] }), TEST_EPOCH);
+    set.apply(aSnapshot([ENDPOINT_A], { settled: false }), TEST_EPOCH + 1);
     expect(set.endpoints()).toEqual([a2]);
   });
 
   test("a lagging replica cannot bring back an old process after its replacement was deregistered", () => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
-    set.apply(aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "deregistered", "a-2")] }), EPOCH);
+    set.apply(
+      aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "deregistered", "a-2")] }),
+      TEST_EPOCH,
+    );
     expect(endpointIds(set)).toEqual(["b"]);
-    set.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 2, settled: false }), EPOCH);
+    set.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 2, settled: false }), TEST_EPOCH);
     expect(endpointIds(set)).toEqual(["b"]);
   });
 
@@ -178,19 +184,19 @@ describe("stale updates do not restore old state", () => {
 
     test("an unsettled replica cannot replace an endpoint with an older process of the same instance", () => {
       const set = endpointSetOf(newer, ENDPOINT_B);
-      const result = set.apply(aSnapshot([older, ENDPOINT_B], behind), EPOCH + 1);
+      const result = set.apply(aSnapshot([older, ENDPOINT_B], behind), TEST_EPOCH + 1);
       expect(set.endpoints()).toEqual([newer, ENDPOINT_B]);
       expect(result).toMatchObject({ changed: false, held: true, digestMismatch: false });
-      set.apply({ ...aSnapshot([older, ENDPOINT_B]), kind: "resumed", version: 6 }, EPOCH + 1);
+      set.apply({ ...aSnapshot([older, ENDPOINT_B]), kind: "resumed", version: 6 }, TEST_EPOCH + 1);
       expect(set.endpoints()).toEqual([older, ENDPOINT_B]);
       expect(set.heldCount).toBe(0);
     });
 
     test("the endpoint set treats a newer process as confirmed once a lagging replica also lists that process", () => {
       const set = endpointSetOf(newer);
-      set.apply(aSnapshot([older], behind), EPOCH + 1);
+      set.apply(aSnapshot([older], behind), TEST_EPOCH + 1);
       const more = { upserts: [newer], settled: false };
-      expect(set.apply(aDelta(5, [newer], more), EPOCH + 1).held).toBe(false);
+      expect(set.apply(aDelta(5, [newer], more), TEST_EPOCH + 1).held).toBe(false);
       expect(set.endpoints()).toEqual([newer]);
     });
 
@@ -201,9 +207,9 @@ describe("stale updates do not restore old state", () => {
       "a lagging replica's removal affects only the process that it names, if two share an instance id: $name",
       ({ removed, left }) => {
         const set = endpointSetOf(newer);
-        set.apply(aSnapshot([older], behind), EPOCH + 1);
+        set.apply(aSnapshot([older], behind), TEST_EPOCH + 1);
         const removals = [aRemoval("a", "deregistered", removed)];
-        const result = set.apply(aDelta(5, [], { removals, settled: false }), EPOCH + 1);
+        const result = set.apply(aDelta(5, [], { removals, settled: false }), TEST_EPOCH + 1);
         expect(set.endpoints()).toEqual(left);
         expect(result).toMatchObject({ held: left.length > 0, digestMismatch: false });
       },
@@ -211,18 +217,18 @@ describe("stale updates do not restore old state", () => {
 
     test("the endpoint set accepts a newer process of an instance at once, even from an unsettled replica", () => {
       const set = endpointSetOf(older);
-      set.apply(aSnapshot([newer], behind), EPOCH + 1);
+      set.apply(aSnapshot([newer], behind), TEST_EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
       // Afterwards, not even a settled replica restores the older process.
-      set.apply(aSnapshot([older], { version: 6 }), EPOCH + 1);
+      set.apply(aSnapshot([older], { version: 6 }), TEST_EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
     });
 
     test("a process that a lagging replica reported as draining stays draining when it is listed again", () => {
       const set = endpointSetOf(newer);
       const drained = anEndpoint("a", { process: "a-1", since: 1, state: "draining", revision: 3 });
-      set.apply(aSnapshot([drained], behind), EPOCH + 1);
-      set.apply(aSnapshot([older], { version: 6 }), EPOCH + 2);
+      set.apply(aSnapshot([drained], behind), TEST_EPOCH + 1);
+      set.apply(aSnapshot([older], { version: 6 }), TEST_EPOCH + 2);
       expect(endpointIds(set)).toEqual(["a:draining"]);
     });
 
@@ -230,16 +236,16 @@ describe("stale updates do not restore old state", () => {
       const set = endpointSetOf(newer);
       const drained = anEndpoint("a", { process: "a-1", since: 1, state: "draining", revision: 1 });
       const undrained = anEndpoint("a", { process: "a-1", since: 1, revision: 2 });
-      set.apply(aSnapshot([drained], behind), EPOCH + 1);
-      set.apply(aDelta(5, [undrained], { upserts: [undrained], settled: false }), EPOCH + 1);
+      set.apply(aSnapshot([drained], behind), TEST_EPOCH + 1);
+      set.apply(aDelta(5, [undrained], { upserts: [undrained], settled: false }), TEST_EPOCH + 1);
       // A server that lost its disk restarts operator revisions at 0.
-      set.apply(aSnapshot([older], { version: 6 }), EPOCH + 2);
+      set.apply(aSnapshot([older], { version: 6 }), TEST_EPOCH + 2);
       expect(endpointIds(set)).toEqual(["a"]);
     });
 
     test("the endpoint set uses the latest update if it cannot tell which of an instance's processes is newer", () => {
       const set = endpointSetOf(anEndpoint("a", { process: "a-2" }));
-      set.apply(aSnapshot([older], behind), EPOCH + 1);
+      set.apply(aSnapshot([older], behind), TEST_EPOCH + 1);
       expect(set.endpoints()).toEqual([older]);
     });
   });
@@ -247,10 +253,10 @@ describe("stale updates do not restore old state", () => {
   test("an evicted process stays removed, even if the evicting replica had lost its operator revisions", () => {
     const set = endpointSetOf(anEndpoint("a", { revision: 2 }));
     // This update comes from a replica that lost its disk and restarted operator revisions at 0.
-    set.apply(aSnapshot([anEndpoint("a", { port: 81 })], { version: 4 }), EPOCH + 1);
+    set.apply(aSnapshot([anEndpoint("a", { port: 81 })], { version: 4 }), TEST_EPOCH + 1);
     expect(set.endpoints()).toMatchObject([{ operatorRevision: 2, ports: [{ port: 81 }] }]);
-    set.apply(aDelta(4, [], { removals: [aRemoval("a", "evicted")] }), EPOCH + 1);
-    set.apply(aSnapshot([anEndpoint("a", { revision: 2 })], { version: 6 }), EPOCH + 2);
+    set.apply(aDelta(4, [], { removals: [aRemoval("a", "evicted")] }), TEST_EPOCH + 1);
+    set.apply(aSnapshot([anEndpoint("a", { revision: 2 })], { version: 6 }), TEST_EPOCH + 2);
     expect(endpointIds(set)).toEqual([]);
   });
 
@@ -258,9 +264,9 @@ describe("stale updates do not restore old state", () => {
     const a2 = anEndpoint("a", { process: "a-2" });
     const set = endpointSetOf(ENDPOINT_A);
     const removals = [aRemoval("a", "superseded", "a-1")];
-    set.apply(aDelta(1, [a2], { upserts: [a2], removals }), EPOCH);
+    set.apply(aDelta(1, [a2], { upserts: [a2], removals }), TEST_EPOCH);
     expect(set.endpoints()).toEqual([a2]);
-    set.apply(aDelta(2, [ENDPOINT_A], { upserts: [ENDPOINT_A] }), EPOCH);
+    set.apply(aDelta(2, [ENDPOINT_A], { upserts: [ENDPOINT_A] }), TEST_EPOCH);
     expect(set.endpoints()).toEqual([a2]);
   });
 
@@ -268,9 +274,9 @@ describe("stale updates do not restore old state", () => {
     const set = endpointSetOf(ENDPOINT_A);
     set.apply(
       aDelta(1, [ENDPOINT_A], { upserts: [ENDPOINT_A], removals: [aRemoval("a", "deregistered")] }),
-      EPOCH,
+      TEST_EPOCH,
     );
-    set.apply(aSnapshot([ENDPOINT_A], { version: 3 }), EPOCH);
+    set.apply(aSnapshot([ENDPOINT_A], { version: 3 }), TEST_EPOCH);
     expect(endpointIds(set)).toEqual(["a"]);
   });
 });

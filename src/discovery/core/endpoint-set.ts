@@ -1,17 +1,17 @@
 import {
-  type Digest,
   digestAdd,
   digestRemove,
   digestsEqual,
   EMPTY_DIGEST,
+  type EndpointSetDigest,
 } from "../../shared/core/digest.ts";
-import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
-import type { ApplyResult } from "./apply-result.ts";
+import type { EndpointUpdateResult } from "./apply-result.ts";
 import { isOlderContent, isOlderProcess, withoutOlderState } from "./older-state.ts";
 import { RetiredRegistrations } from "./retired-registrations.ts";
 import type { EndpointsUpdate, RejectedEndpoint, ResumeToken } from "./update.ts";
-import { whyUnusable } from "./usable-endpoint.ts";
+import { whyEndpointUnusable } from "./usable-endpoint.ts";
 
 /** The maximum endpoints per service (about 40 MB). A server that sends more is faulty. */
 const MAX_ENDPOINTS = 100_000;
@@ -42,7 +42,7 @@ interface Slot {
 export class EndpointSet {
   readonly #slots = new Map<InstanceId, Slot>();
   readonly #retired: RetiredRegistrations;
-  #digest: Digest = EMPTY_DIGEST;
+  #digest: EndpointSetDigest = EMPTY_DIGEST;
   #cursor: { readonly epoch: number; readonly version: number } | undefined;
   readonly #chunks = new SnapshotChunks(MAX_ENDPOINTS);
   #mismatchCount = 0;
@@ -99,7 +99,7 @@ export class EndpointSet {
   }
 
   /** @param epoch the sending server's epoch. Versions are comparable only within one epoch. */
-  apply(update: EndpointsUpdate, epoch: number): ApplyResult {
+  apply(update: EndpointsUpdate, epoch: number): EndpointUpdateResult {
     const effects = newEffects();
     if (update.kind !== "snapshot") this.#chunks.forget();
     switch (update.kind) {
@@ -198,7 +198,7 @@ export class EndpointSet {
     effects: Effects,
   ): Endpoint | undefined {
     const isSameProcess = former?.registrationId === endpoint.registrationId;
-    const reason = whyUnusable(endpoint);
+    const reason = whyEndpointUnusable(endpoint);
     if (reason !== undefined) {
       effects.rejected.push({ id: endpoint.id, reason });
       // A drain applies even when the rest of the content is unusable.
@@ -223,7 +223,7 @@ export class EndpointSet {
     if (former !== undefined) this.#retired.removed({ ...former, reason: "superseded" }, undefined);
   }
 
-  #remove(removal: Removal, { settled }: Freshness, effects: Effects): void {
+  #remove(removal: EndpointRemoval, { settled }: Freshness, effects: Effects): void {
     const slot = this.#slots.get(removal.id);
     const known =
       slot?.content?.registrationId === removal.registrationId ? slot.content : undefined;
@@ -294,7 +294,7 @@ export class EndpointSet {
     this.#mismatchCount = matches ? 0 : this.#mismatchCount + 1;
   }
 
-  #result(outcome: ApplyResult["outcome"], effects: Effects): ApplyResult {
+  #result(outcome: EndpointUpdateResult["outcome"], effects: Effects): EndpointUpdateResult {
     const digestMismatch = this.#mismatchCount >= MISMATCHES_UNTIL_ALARM;
     return { outcome, ...effects, digestMismatch, held: this.#heldCount > 0 };
   }
@@ -339,14 +339,14 @@ function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
 
 export interface CollectedSnapshot {
   readonly upserts: readonly Endpoint[];
-  readonly removals: readonly Removal[];
+  readonly removals: readonly EndpointRemoval[];
 }
 
 interface Collecting {
   readonly version: number;
   nextChunk: number;
   readonly upserts: Endpoint[];
-  readonly removals: Removal[];
+  readonly removals: EndpointRemoval[];
 }
 
 class SnapshotChunks {

@@ -7,9 +7,9 @@ import {
   EMPTY_SNAPSHOT,
   ENDPOINT_B,
   type EndpointOverrides,
-  EPOCH,
   endpointIds,
   endpointSetOf,
+  TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
 import type { EndpointSet } from "./endpoint-set.ts";
 
@@ -87,7 +87,7 @@ test.each([
     const set = endpointSetOf(known);
     const { held, digestMismatch } = set.apply(
       aSnapshot([offered], { ...LAGGING, lacksResources }),
-      EPOCH + 1,
+      TEST_EPOCH + 1,
     );
     expect(content(set)).toEqual([expected]);
     expect([held, digestMismatch]).toEqual([
@@ -96,7 +96,7 @@ test.each([
     ]);
 
     // Once the replica settles, its state wins, because the newer state must have been lost.
-    set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 9 }, EPOCH + 1);
+    set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 9 }, TEST_EPOCH + 1);
     expect([content(set), set.heldCount]).toEqual([content(endpointSetOf(offered)), 0]);
   },
 );
@@ -106,7 +106,7 @@ test("an agent takes an endpoint's health from a lagging replica, but keeps the 
   for (const state of ["healthy", "unhealthy"] as const)
     set.apply(
       aSnapshot([anEndpoint("a", { state })], { ...LAGGING, lacksResources: true }),
-      EPOCH + 1,
+      TEST_EPOCH + 1,
     );
   expect(content(set)).toEqual(["unhealthy 7 80"]);
 });
@@ -116,18 +116,21 @@ const EXPIRY = { removals: [{ ...aRemoval("a", "expired"), contentVersion: [1, 0
 test.each([
   { how: "expired", update: aDelta(1, [ENDPOINT_B], EXPIRY) },
   { how: "been omitted", update: aSnapshot([ENDPOINT_B], { version: 2 }) },
-])("a process that has $how returns to the endpoint set only if a replica sends a newer state for it", ({ update }) => {
-  const set = endpointSetOf(a(2), ENDPOINT_B);
-  set.apply(update, EPOCH);
-  set.apply(aSnapshot([a(2), ENDPOINT_B], LAGGING), EPOCH + 1);
-  expect(endpointIds(set)).toEqual(["b"]);
-  set.apply(aDelta(9, [a(3), ENDPOINT_B], { upserts: [a(3)], settled: false }), EPOCH + 1);
-  expect([endpointIds(set), set.heldCount]).toEqual([["a", "b"], 0]);
-});
+])(
+  "a process that has $how returns to the endpoint set only if a replica sends a newer state for it",
+  ({ update }) => {
+    const set = endpointSetOf(a(2), ENDPOINT_B);
+    set.apply(update, TEST_EPOCH);
+    set.apply(aSnapshot([a(2), ENDPOINT_B], LAGGING), TEST_EPOCH + 1);
+    expect(endpointIds(set)).toEqual(["b"]);
+    set.apply(aDelta(9, [a(3), ENDPOINT_B], { upserts: [a(3)], settled: false }), TEST_EPOCH + 1);
+    expect([endpointIds(set), set.heldCount]).toEqual([["a", "b"], 0]);
+  },
+);
 
 test("the expiry of an older lease does not remove a process that has registered again", () => {
   const set = endpointSetOf(a(3), ENDPOINT_B);
-  set.apply(aSnapshot([a(2), ENDPOINT_B], LAGGING), EPOCH + 1);
-  set.apply(aDelta(9, [ENDPOINT_B], { ...EXPIRY, settled: false }), EPOCH + 1);
+  set.apply(aSnapshot([a(2), ENDPOINT_B], LAGGING), TEST_EPOCH + 1);
+  set.apply(aDelta(9, [ENDPOINT_B], { ...EXPIRY, settled: false }), TEST_EPOCH + 1);
   expect(endpointIds(set)).toEqual(["a", "b"]);
 });

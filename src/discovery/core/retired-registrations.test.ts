@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Removal } from "../../shared/core/endpoint.ts";
+import type { EndpointRemoval } from "../../shared/core/endpoint.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import { RetiredRegistrations } from "./retired-registrations.ts";
 
-function removal(process: string): Removal {
+function removal(process: string): EndpointRemoval {
   return {
     id: "a" as InstanceId,
     registrationId: process as RegistrationId,

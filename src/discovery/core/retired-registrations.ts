@@ -1,4 +1,4 @@
-import type { ContentVersion, Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { ContentVersion, Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import type { RegistrationId } from "../../shared/core/names.ts";
 import { isOlderContent } from "./older-state.ts";
 
@@ -6,7 +6,7 @@ import { isOlderContent } from "./older-state.ts";
  * The limit per service; the oldest entry is dropped first. Entries take about 100 bytes and matter only for lagging
  * servers. 10,000 cover hours of constant redeployment.
  */
-export const MAX_RETIRED = 10_000;
+export const MAX_RETIRED_ENTRIES = 10_000;
 
 interface Retirement {
   /** `draining`: listed, but gets no requests. `gone`: not listed, and gets no requests. */
@@ -25,7 +25,7 @@ export class RetiredRegistrations {
   readonly #left = new Map<RegistrationId, ContentVersion>();
   readonly #limit: number;
 
-  constructor(limit = MAX_RETIRED) {
+  constructor(limit = MAX_RETIRED_ENTRIES) {
     this.#limit = limit;
   }
 
@@ -49,7 +49,7 @@ export class RetiredRegistrations {
   }
 
   /** Remembers a process that has left, but may return with a higher version. */
-  left({ registrationId, contentVersion }: Endpoint | Removal): void {
+  left({ registrationId, contentVersion }: Endpoint | EndpointRemoval): void {
     if (
       contentVersion === undefined ||
       isOlderContent(contentVersion, this.#left.get(registrationId))
@@ -75,7 +75,7 @@ export class RetiredRegistrations {
   }
 
   /** Records a removal. @param held the agent's endpoint for that id; without one, no revision can undo the removal */
-  removed(removal: Removal, held: Endpoint | undefined): void {
+  removed(removal: EndpointRemoval, held: Endpoint | undefined): void {
     if (removal.reason === "expired") return void this.left(removal);
     if (removal.registrationId === "") return;
     const isSame = held !== undefined && held.registrationId === removal.registrationId;

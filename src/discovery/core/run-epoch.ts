@@ -7,6 +7,6 @@ const BITS = 53;
  * Returns the epoch for one run of a replica. The replica id is hashed in, because two replicas may start in the same
  * millisecond and agents carry versions between replicas. Collisions have a probability of 2^-53.
  */
-export function runEpoch(replicaId: string, originEpoch: number): number {
+export function epochOfRun(replicaId: string, originEpoch: number): number {
   return Number(BigInt.asUintN(BITS, hash64(`${replicaId}@${originEpoch}`)));
 }

@@ -1,9 +1,9 @@
-import { type Digest, digestsEqual } from "../../shared/core/digest.ts";
-import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import { digestsEqual, type EndpointSetDigest } from "../../shared/core/digest.ts";
+import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import { IdMap } from "../../shared/core/id-map.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
-import type { DeliveredResource, ResourcesPosition } from "../../shared/core/resource.ts";
+import type { DeliveredResource, ResourcesRevision } from "../../shared/core/resource.ts";
 import { DigestHistory } from "./digest-history.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "./update.ts";
 
@@ -45,11 +45,11 @@ export class ServiceView {
   defaults: ServiceDefaults | undefined;
   /** The service's resources, which are part of the service record. Most services have none. */
   resources: readonly DeliveredResource[] | undefined;
-  resourcesPosition: ResourcesPosition | undefined;
+  resourcesPosition: ResourcesRevision | undefined;
   /** True from the first registration until the service is forgotten. */
   exists = false;
   readonly #endpoints = new IdMap<Endpoint>();
-  readonly #removals = new Map<InstanceId, Versioned<Removal>>();
+  readonly #removals = new Map<InstanceId, Versioned<EndpointRemoval>>();
   /** For each draining instance, the version in which its drain was first published. Usually small. */
   readonly #drains = new Map<InstanceId, number>();
   /** The change log, oldest first. Ids and versions are parallel arrays, because every instance has an entry. */
@@ -76,7 +76,7 @@ export class ServiceView {
     return this.#endpoints.size;
   }
 
-  get digest(): Digest {
+  get digest(): EndpointSetDigest {
     return { count: this.#endpoints.size, sum: this.#hashSum[0] ?? 0n };
   }
 
@@ -150,7 +150,7 @@ export class ServiceView {
     this.#noteDrain(endpoint, former, version);
   }
 
-  remove(removal: Removal, version: number): void {
+  remove(removal: EndpointRemoval, version: number): void {
     this.#leaveFor(version);
     const former = this.#endpoints.get(removal.id);
     if (this.#drains.size > 0) this.#drains.delete(removal.id);
@@ -189,7 +189,7 @@ export class ServiceView {
   }
 
   /** Returns the current or past version with this digest; `undefined` if no such version can be the base of a delta. */
-  versionOf(digest: Digest): number | undefined {
+  versionOf(digest: EndpointSetDigest): number | undefined {
     if (digestsEqual(digest, this.digest)) return this.version;
     const version = this.#history?.versionOf(digest);
     return version !== undefined && this.canDeltaFrom(version) ? version : undefined;
@@ -205,7 +205,7 @@ export class ServiceView {
   /** Returns the changes after `fromVersion`, with at most one entry per id. */
   delta(fromVersion: number, settled: boolean): EndpointsUpdate {
     const upserts: Endpoint[] = [];
-    const removals: Removal[] = [];
+    const removals: EndpointRemoval[] = [];
     const seen = new Set<InstanceId>();
     for (let i = this.#changedIds.length - 1; i >= 0; i--) {
       const id = this.#changedIds[i];
@@ -268,7 +268,7 @@ export class ServiceView {
   }
 
   /** Lists recent evictions for a snapshot, so that an agent that missed an eviction still closes its connections. */
-  #recentEvictions(): Removal[] {
+  #recentEvictions(): EndpointRemoval[] {
     const evictions = [...this.#removals.values()].filter(({ item }) => item.reason === "evicted");
     evictions.sort((a, b) => b.version - a.version);
     return evictions.slice(0, MAX_SNAPSHOT_EVICTIONS).map(({ item }) => item);

@@ -1,7 +1,7 @@
-import { endpointClass, ORDINARY_CLASS } from "../../balancing/core/endpoint-class.ts";
+import { endpointRank, ORDINARY_RANK } from "../../balancing/core/endpoint-class.ts";
 import { isInSubset } from "../../routing/core/label-subset.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
-import type { Backend, Split } from "../../routing/core/split.ts";
+import type { Backend, TrafficSplit } from "../../routing/core/split.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { withWeight } from "./weighted-endpoint.ts";
 
@@ -22,7 +22,7 @@ export interface SplitShare {
 const TOTAL_WEIGHT = 1_000_000;
 
 /** Returns the split of the rule with this name, or the service's default split if there is no such rule. */
-export function splitNamed(rules: ServiceRules, name: string | undefined): Split {
+export function splitOfRule(rules: ServiceRules, name: string | undefined): TrafficSplit {
   return (rules.rules.find((rule) => rule.name === name) ?? rules.fallback).split;
 }
 
@@ -36,8 +36,8 @@ export function splitSharesOf(
   rules: ServiceRules,
   name: string | undefined,
 ): ReadonlyMap<Endpoint, SplitShare> | undefined {
-  const split = splitNamed(rules, name);
-  const healthy = endpoints.filter((one) => endpointClass(one) === ORDINARY_CLASS);
+  const split = splitOfRule(rules, name);
+  const healthy = endpoints.filter((one) => endpointRank(one) === ORDINARY_RANK);
   const serving = (backends: readonly Backend[]): Backend[] =>
     backends.filter(
       ({ service, subset }) =>
@@ -80,7 +80,7 @@ function divide(
   shares: Map<Endpoint, SplitShare>,
 ): void {
   const weights = new Map<number, number>();
-  for (const { priority, weight } of members.filter((one) => endpointClass(one) === ORDINARY_CLASS))
+  for (const { priority, weight } of members.filter((one) => endpointRank(one) === ORDINARY_RANK))
     weights.set(priority, (weights.get(priority) ?? 0) + weight);
   const priorities = [...weights.keys()].sort((a, b) => a - b);
   for (const member of members) {

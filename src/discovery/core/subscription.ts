@@ -1,6 +1,6 @@
 import type { ServiceAgent } from "./drain-state/drain-barrier.ts";
 import type { ServiceView } from "./service-view.ts";
-import type { InFlightReport, Nonce, ResourceAck } from "./update.ts";
+import type { InFlightReport, ResourceAck, UpdateNonce } from "./update.ts";
 
 /** The limit per stream, far above one agent's needs. A stream that needs more must subscribe to all services. */
 export const MAX_SUBSCRIPTIONS = 10_000;
@@ -18,13 +18,13 @@ export interface UnackedUpdate {
 }
 
 /** Returns a snapshot chunk, encoding it on first use. Each watcher requests the chunks in order. */
-export type SnapshotFrames = (
+export type SnapshotChunkGetter = (
   chunk: number,
 ) => { readonly bytes: Uint8Array; readonly isLast: boolean } | undefined;
 
 /** One watcher's progress through a snapshot. The frames are shared by all watchers at the same version. */
 export interface PendingChunks {
-  readonly frameAt: SnapshotFrames;
+  readonly frameAt: SnapshotChunkGetter;
   readonly version: number;
   next: number;
 }
@@ -129,7 +129,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   }
 
   /** Stops counting the updates up to `nonce` as unacknowledged. Usually there is exactly one such update. */
-  #forgetSent(nonce: Nonce, nowMs: number): void {
+  #forgetSent(nonce: UpdateNonce, nowMs: number): void {
     if (this.#sent === undefined) return;
     let kept = 0;
     for (const update of this.#sent) {
@@ -147,7 +147,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   }
 }
 
-function isCovered(update: UnackedUpdate, { type, version, chunk }: Nonce): boolean {
+function isCovered(update: UnackedUpdate, { type, version, chunk }: UpdateNonce): boolean {
   if (update.type !== type) return false;
   return update.version < version || (update.version === version && update.chunk <= chunk);
 }
@@ -177,7 +177,7 @@ function rejectionText(ack: ResourceAck): string {
 
 /** The flow-control state of one Watch stream. It counts unacknowledged updates but does not queue any. */
 export class WatcherState {
-  /** Identifies one run of the agent: see `agentRun`. */
+  /** Identifies one run of the agent: see `agentRunKey`. */
   readonly agentId: string;
   readonly isDataPlane: boolean;
   unackedCount = 0;

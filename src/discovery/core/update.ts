@@ -1,14 +1,14 @@
-import type { Digest } from "../../shared/core/digest.ts";
-import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { EndpointSetDigest } from "../../shared/core/digest.ts";
+import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
-import type { DeliveredResource, ResourcesPosition } from "../../shared/core/resource.ts";
+import type { DeliveredResource, ResourcesRevision } from "../../shared/core/resource.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 
 /**
  * A message about a service's record or endpoints on a Watch stream. Versions form one sequence per replica epoch.
  * `discovery/wire/update` encodes and decodes these messages.
  */
-export type Update = ServiceUpdate | EndpointsUpdate;
+export type WatchUpdate = ServiceUpdate | EndpointsUpdate;
 
 /** A service's full record, never a delta. Sent before the service's endpoints. */
 export interface ServiceUpdate {
@@ -21,7 +21,7 @@ export interface ServiceUpdate {
   readonly defaults: ServiceDefaults | undefined;
   /** All resources of the service; omitted if it has none. */
   readonly resources?: readonly DeliveredResource[];
-  readonly resourcesPosition?: ResourcesPosition;
+  readonly resourcesPosition?: ResourcesRevision;
 }
 
 /**
@@ -47,9 +47,9 @@ export interface EndpointsUpdate {
   readonly settled: boolean;
   readonly exists: boolean;
   readonly upserts: readonly Endpoint[];
-  readonly removals: readonly Removal[];
+  readonly removals: readonly EndpointRemoval[];
   /** The digest of the whole set after this update; valid only if `isLastChunk` is true. */
-  readonly digest: Digest;
+  readonly digest: EndpointSetDigest;
   /** The replication positions that this update is known to include. Omitted by servers that do not report them. */
   readonly positions?: readonly OriginPosition[];
   /** Set by the receiving client if it has seen newer resources than this update includes. */
@@ -57,7 +57,7 @@ export interface EndpointsUpdate {
 }
 
 /** Identifies an update; the same for every watcher. */
-export interface Nonce {
+export interface UpdateNonce {
   readonly type: "service" | "endpoints";
   readonly namespace: string;
   readonly service: string;
@@ -72,7 +72,7 @@ export interface RejectedEndpoint {
 
 /** Acknowledges everything up to one nonce of one resource. */
 export interface ResourceAck {
-  readonly nonce: Nonce;
+  readonly nonce: UpdateNonce;
   readonly rejected: readonly RejectedEndpoint[];
   readonly digestMismatch: boolean;
   /** Whether the agent retains endpoints that an unsettled server did not list. */
@@ -92,7 +92,7 @@ export interface EndpointListAck {
 export interface ResumeToken {
   readonly epoch: number;
   readonly version: number;
-  readonly digest: Digest;
+  readonly digest: EndpointSetDigest;
 }
 
 /** The number of requests in flight from one agent to one draining endpoint; 0 means idle. */

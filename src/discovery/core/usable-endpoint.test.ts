@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { type Address, NO_LOCALITY, NO_METADATA } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
-import { whyUnusable } from "./usable-endpoint.ts";
+import { whyEndpointUnusable } from "./usable-endpoint.ts";
 
 function endpoint(kind: Address["kind"], value: string, port = 80): Endpoint {
   return {
@@ -28,7 +28,7 @@ test.each([
   endpoint("hostname", "my_service"),
   endpoint("unix", "/run/x.sock", 0),
 ])("an endpoint at $address.kind $address.value is usable", (usable) => {
-  expect(whyUnusable(usable)).toBeUndefined();
+  expect(whyEndpointUnusable(usable)).toBeUndefined();
 });
 
 test.each([
@@ -42,5 +42,5 @@ test.each([
   { bad: { ...endpoint("ip", "10.0.0.1"), weight: -1 }, because: "weight -1" },
   { bad: { ...endpoint("ip", "10.0.0.1"), id: "" as InstanceId }, because: "no id" },
 ])("an endpoint at $bad.address.value is rejected: $because", ({ bad, because }) => {
-  expect(whyUnusable(bad)).toContain(because);
+  expect(whyEndpointUnusable(bad)).toContain(because);
 });

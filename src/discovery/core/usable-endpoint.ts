@@ -14,7 +14,7 @@ const HOST_NAME =
  * Returns why an agent cannot connect to the endpoint, or `undefined` if it can. The agent reports an unusable endpoint
  * and keeps its previous content, instead of failing requests.
  */
-export function whyUnusable(endpoint: Endpoint): string | undefined {
+export function whyEndpointUnusable(endpoint: Endpoint): string | undefined {
   if (endpoint.id.length === 0) return "it has no id";
   if (!Number.isInteger(endpoint.weight) || endpoint.weight < 0) {
     return `weight ${endpoint.weight} is not a whole number of at least 0`;

@@ -5,7 +5,7 @@ interface Reweighted extends Endpoint {
   readonly registered: Endpoint;
 }
 
-export function asRegistered(endpoint: Endpoint): Endpoint {
+export function withRegisteredWeight(endpoint: Endpoint): Endpoint {
   return (endpoint as Partial<Reweighted>).registered ?? endpoint;
 }
 

@@ -5,7 +5,7 @@ export const ACK_BUCKET_BOUNDS_MS: readonly number[] = [
 ];
 
 /** A histogram of the time that agents take to acknowledge updates. */
-export class AckTimes {
+export class AckLatencyHistogram {
   /** The count per bucket, not cumulative. The last bucket holds the times above every bound. */
   readonly counts = new Uint32Array(ACK_BUCKET_BOUNDS_MS.length + 1);
   sumMs = 0;

@@ -1,10 +1,10 @@
 import type { Clock } from "../../shared/timing/clock.ts";
-import type { TapAnswer, TapQuestion } from "../../telemetry/core/tap/tap.ts";
+import type { AgentTapRequest, AgentTapResponse } from "../../telemetry/core/tap/tap.ts";
 import type { Watcher } from "./watcher.ts";
 
 interface Asked {
   readonly watcher: Watcher;
-  readonly end: (answer: TapAnswer | undefined) => void;
+  readonly end: (answer: AgentTapResponse | undefined) => void;
 }
 
 export class PendingTapQuestions {
@@ -19,15 +19,15 @@ export class PendingTapQuestions {
   /** @returns `undefined` when no answer comes in time */
   ask(
     watcher: Watcher,
-    question: Omit<TapQuestion, "number">,
+    question: Omit<AgentTapRequest, "number">,
     timeoutMs: number,
-  ): Promise<TapAnswer | undefined> {
+  ): Promise<AgentTapResponse | undefined> {
     // Give up at once if the stream is under backpressure, because polls are not queued.
     if (!watcher.isWritable) return Promise.resolve(undefined);
     this.#lastNumber = (this.#lastNumber + 1) >>> 0;
     const number = this.#lastNumber;
     return new Promise((resolve) => {
-      const end = (answer: TapAnswer | undefined): void => {
+      const end = (answer: AgentTapResponse | undefined): void => {
         cancel();
         this.#asked.delete(number);
         resolve(answer);
@@ -39,7 +39,7 @@ export class PendingTapQuestions {
   }
 
   /** Delivers an agent's response to a tap poll. Drops a late response, and one from the wrong stream. */
-  answered(watcher: Watcher, answer: TapAnswer): void {
+  answered(watcher: Watcher, answer: AgentTapResponse): void {
     const asked = this.#asked.get(answer.number);
     if (asked?.watcher === watcher) asked.end(answer);
   }

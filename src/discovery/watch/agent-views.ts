@@ -1,12 +1,12 @@
 import { isWildcard, withoutPort } from "../../shared/core/host-port.ts";
 import { isLoopback } from "../../shared/core/loopback.ts";
-import type { Agent } from "../agent-status.ts";
-import type { LostAgent } from "./lost-agents.ts";
+import type { AgentStatus } from "../agent-status.ts";
+import type { DisconnectedAgent } from "./lost-agents.ts";
 import type { StreamSubscription, Watcher } from "./watcher.ts";
 
-export type AgentState = Exclude<Agent["state"], "unknown">;
+export type AgentState = Exclude<AgentStatus["state"], "unknown">;
 
-export interface AgentView extends Agent {
+export interface AgentView extends AgentStatus {
   /** Absent for xDS clients. */
   readonly capabilities?: readonly string[];
   /** The agent's SPIFFE ID, if it has one. */
@@ -17,7 +17,7 @@ export interface AgentView extends Agent {
   readonly meshMetricsAddress?: string | undefined;
 }
 
-export function agentView(watcher: Watcher, nowMs: number): AgentView {
+export function agentViewOf(watcher: Watcher, nowMs: number): AgentView {
   const { hello, subscriptions } = watcher;
   let version = 0;
   let state: AgentState = "synced";
@@ -59,7 +59,10 @@ function reachableAgentAddress(address: string, peer: string): string | undefine
   return isLoopback(address) && !isLoopback(peer) ? undefined : address;
 }
 
-export function lostAgentView({ hello, lostAtMs, services }: LostAgent, nowMs: number): AgentView {
+export function disconnectedAgentView(
+  { hello, lostAtMs, services }: DisconnectedAgent,
+  nowMs: number,
+): AgentView {
   return {
     id: hello.agentId,
     ...(hello.identity && { identity: hello.identity }),
@@ -78,7 +81,7 @@ export function lostAgentView({ hello, lostAtMs, services }: LostAgent, nowMs: n
   };
 }
 
-export function countStates(watchers: Iterable<Watcher>): Map<AgentState, number> {
+export function countAgentsByState(watchers: Iterable<Watcher>): Map<AgentState, number> {
   const counts = new Map<AgentState, number>(SEVERITY.map((state) => [state, 0]));
   for (const watcher of watchers) {
     if (!watcher.isDataPlane) continue;

@@ -7,7 +7,7 @@ import { runInSlices } from "../../shared/timing/in-slices.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import type { UnackedUpdate } from "../core/subscription.ts";
 import type { ResumeToken } from "../core/update.ts";
-import type { FollowedServices } from "../follower.ts";
+import type { DiscoveryForFollowers } from "../follower.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
 import { WatchedService } from "./watched-service.ts";
 import type { StreamSubscription, Watcher } from "./watcher.ts";
@@ -25,12 +25,12 @@ const USUAL_ENDPOINT_BYTES = 200;
  * Sends each watcher the updates since its last version. There are no queues: a watcher under backpressure receives one
  * merged delta later.
  */
-export class FanOut {
+export class UpdateBroadcaster {
   readonly watchers = new Set<Watcher>();
   /** How many watchers were disconnected because they acknowledged nothing. */
   slowCount = 0;
   readonly #clock: Clock;
-  readonly #discovery: FollowedServices;
+  readonly #discovery: DiscoveryForFollowers;
   readonly #encoder: UpdateEncoder;
   readonly #positions: () => readonly OriginPosition[];
   /** Services with at least one subscribed stream. */
@@ -39,7 +39,7 @@ export class FanOut {
 
   constructor(
     clock: Clock,
-    discovery: FollowedServices,
+    discovery: DiscoveryForFollowers,
     encoder: UpdateEncoder,
     positions: () => readonly OriginPosition[],
   ) {
@@ -71,7 +71,7 @@ export class FanOut {
         !watcher.isDirty(subscription);
       const frame = isEven && watcher.mayReceive && service.deltaFrame(before, isSettled);
       if (frame) {
-        update ??= unackedEndpointsUpdate(view.version, 0, frame);
+        update ??= newUnackedUpdate(view.version, 0, frame);
         subscription.sentVersion = view.version;
         writeTrackedFrame(subscription, frame, update, nowMs);
       } else {
@@ -297,11 +297,7 @@ export function writeTrackedFrame(
   if (!watcher.sink.send(frame)) watcher.isWritable = false;
 }
 
-export function unackedEndpointsUpdate(
-  version: number,
-  chunk: number,
-  frame: Uint8Array,
-): UnackedUpdate {
+export function newUnackedUpdate(version: number, chunk: number, frame: Uint8Array): UnackedUpdate {
   return { type: "endpoints", version, chunk, bytes: frame.length };
 }
 
@@ -336,7 +332,7 @@ function sendChanges(step: Step): true {
   if (frame === undefined) return beginSnapshot(step);
   subscription.sentVersion = view.version;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
-  writeTrackedFrame(subscription, frame, unackedEndpointsUpdate(view.version, 0, frame), nowMs);
+  writeTrackedFrame(subscription, frame, newUnackedUpdate(view.version, 0, frame), nowMs);
   return true;
 }
 
@@ -347,7 +343,7 @@ function sendFormer(step: Step): true {
   const frame = service.formerFrame(sentVersion);
   if (frame === undefined) return beginSnapshot(step);
   subscription.lastSent = "unsettled";
-  writeTrackedFrame(subscription, frame, unackedEndpointsUpdate(sentVersion, 0, frame), nowMs);
+  writeTrackedFrame(subscription, frame, newUnackedUpdate(sentVersion, 0, frame), nowMs);
   return true;
 }
 
@@ -355,12 +351,7 @@ function sendNotice(step: Step, kind: "pending" | "resumed" | "absent"): true {
   const { subscription, service, isSettled, nowMs } = step;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
   const frame = service.noticeFrame(kind, isSettled);
-  writeTrackedFrame(
-    subscription,
-    frame,
-    unackedEndpointsUpdate(service.view.version, 0, frame),
-    nowMs,
-  );
+  writeTrackedFrame(subscription, frame, newUnackedUpdate(service.view.version, 0, frame), nowMs);
   return true;
 }
 
@@ -387,7 +378,7 @@ function sendChunk({ subscription, nowMs }: Step): true {
   writeTrackedFrame(
     subscription,
     frame.bytes,
-    unackedEndpointsUpdate(chunks.version, chunk, frame.bytes),
+    newUnackedUpdate(chunks.version, chunk, frame.bytes),
     nowMs,
   );
   return true;

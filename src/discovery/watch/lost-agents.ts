@@ -1,19 +1,19 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { agentRun } from "../core/drain-state/agent-run.ts";
-import { LOST_AGENT_MS } from "../core/drain-state/drain-barrier.ts";
+import { agentRunKey } from "../core/drain-state/agent-run.ts";
+import { DISCONNECT_GRACE_MS } from "../core/drain-state/drain-barrier.ts";
 import type { WatchHello } from "../watch-service.ts";
 
 /** An agent whose stream broke. It may still send requests based on its last known endpoints. */
-export interface LostAgent {
+export interface DisconnectedAgent {
   readonly hello: WatchHello;
   readonly lostAtMs: number;
   readonly services: ReadonlySet<ServiceKey>;
 }
 
-/** Data-plane agents whose streams broke less than `LOST_AGENT_MS` ago, the oldest first. */
-export class LostAgents {
-  /** Keyed by agent id and run id: see `agentRun`. */
-  readonly #agents = new Map<string, LostAgent>();
+/** Data-plane agents whose streams broke less than `DISCONNECT_GRACE_MS` ago, the oldest first. */
+export class DisconnectedAgents {
+  /** Keyed by agent id and run id: see `agentRunKey`. */
+  readonly #agents = new Map<string, DisconnectedAgent>();
   readonly #limit: number;
 
   /** @param limit the maximum number of agents; beyond it, the oldest is evicted */
@@ -21,8 +21,8 @@ export class LostAgents {
     this.#limit = limit;
   }
 
-  add(agent: LostAgent): void {
-    const run = agentRun(agent.hello.agentId, agent.hello.runId);
+  add(agent: DisconnectedAgent): void {
+    const run = agentRunKey(agent.hello.agentId, agent.hello.runId);
     this.#agents.delete(run);
     this.#agents.set(run, agent);
     const [oldest] = this.#agents.keys();
@@ -32,12 +32,12 @@ export class LostAgents {
   /** Forgets a disconnected agent that came back and exited. Matches by run id, as agent ids may not be unique. */
   exited({ agentId, runId = "" }: WatchHello): void {
     // In a secured cluster, the server appends `@` and the caller's identity even to an empty run id.
-    if (runId !== "" && !runId.startsWith("@")) this.#agents.delete(agentRun(agentId, runId));
+    if (runId !== "" && !runId.startsWith("@")) this.#agents.delete(agentRunKey(agentId, runId));
   }
 
-  list(nowMs: number): Iterable<LostAgent> {
+  list(nowMs: number): Iterable<DisconnectedAgent> {
     for (const [run, { lostAtMs }] of this.#agents) {
-      if (nowMs - lostAtMs < LOST_AGENT_MS) break;
+      if (nowMs - lostAtMs < DISCONNECT_GRACE_MS) break;
       this.#agents.delete(run);
     }
     return this.#agents.values();

@@ -2,17 +2,17 @@ import type { LimitDemand, LimitShare, LimitShares } from "../../routing/core/li
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { hasNoInstanceResult } from "../../telemetry/core/request-rows.ts";
-import type { TapAnswer } from "../../telemetry/core/tap/tap.ts";
+import { hasNoInstanceFailure } from "../../telemetry/core/request-rows.ts";
+import type { AgentTapResponse } from "../../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 import { MAX_SUBSCRIPTIONS } from "../core/subscription.ts";
-import type { EndpointListAck, InFlightReport, Nonce, ResourceAck } from "../core/update.ts";
-import type { FollowedServices } from "../follower.ts";
+import type { EndpointListAck, InFlightReport, ResourceAck, UpdateNonce } from "../core/update.ts";
+import type { DiscoveryForFollowers } from "../follower.ts";
 import type { SubscriptionRequest, WatchSession } from "../watch-service.ts";
-import type { AckTimes } from "./ack-times.ts";
+import type { AckLatencyHistogram } from "./ack-times.ts";
 import type { PendingTapQuestions } from "./agent-questions.ts";
 import type { DeferredSubscriptions } from "./deferred-subscriptions.ts";
-import type { FanOut } from "./fan-out.ts";
+import type { UpdateBroadcaster } from "./fan-out.ts";
 import type { Watcher } from "./watcher.ts";
 
 export interface SharedLimitSource {
@@ -23,9 +23,9 @@ export interface SharedLimitSource {
 /** Dependencies shared by all open streams, to keep the memory per stream small. */
 export interface WatchContext {
   readonly clock: Clock;
-  readonly discovery: FollowedServices;
-  readonly fanOut: FanOut;
-  readonly ackTimes: AckTimes;
+  readonly discovery: DiscoveryForFollowers;
+  readonly fanOut: UpdateBroadcaster;
+  readonly ackTimes: AckLatencyHistogram;
   readonly questions: PendingTapQuestions;
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
@@ -33,7 +33,7 @@ export interface WatchContext {
   readonly closed: (watcher: Watcher, isGoodbye: boolean) => void;
 }
 
-export class OpenWatch implements WatchSession {
+export class OpenWatchStream implements WatchSession {
   readonly #watcher: Watcher;
   readonly #held: DeferredSubscriptions;
   readonly #context: WatchContext;
@@ -126,7 +126,7 @@ export class OpenWatch implements WatchSession {
     this.#tell({ shares, toWatch: [] });
   }
 
-  answerTap(answer: TapAnswer): void {
+  answerTap(answer: AgentTapResponse): void {
     this.#context.questions.answered(this.#watcher, answer);
   }
 
@@ -140,7 +140,7 @@ export class OpenWatch implements WatchSession {
     }
     const view = this.#watcher.subscriptions.get(key)?.view;
     // Count an outage even if the service is unknown here: a restarted replica forgets services without instances.
-    if (view && (view.exists || (report.hadInstances && hasNoInstanceResult(report))))
+    if (view && (view.exists || (report.hadInstances && hasNoInstanceFailure(report))))
       traffic?.(report);
     else if (report.unavailable > 0 && !discovery.find(key)?.exists)
       traffic?.({ ...report, isUnknown: true });
@@ -194,6 +194,6 @@ export class OpenWatch implements WatchSession {
   }
 }
 
-function keyOf({ namespace, service }: Pick<Nonce, "namespace" | "service">): ServiceKey {
+function keyOf({ namespace, service }: Pick<UpdateNonce, "namespace" | "service">): ServiceKey {
   return serviceKey(namespace, service);
 }

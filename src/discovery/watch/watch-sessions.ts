@@ -4,28 +4,28 @@ import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
 import type { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { reportSecondsFor } from "../../telemetry/core/report-batcher.ts";
+import { reportIntervalSeconds } from "../../telemetry/core/report-batcher.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
-import { agentRun } from "../core/drain-state/agent-run.ts";
+import { agentRunKey } from "../core/drain-state/agent-run.ts";
 import type { ServiceAgent } from "../core/drain-state/drain-barrier.ts";
 import type { ServiceView } from "../core/service-view.ts";
-import type { FollowedServices, Follower } from "../follower.ts";
+import type { DiscoveryForFollowers, Follower } from "../follower.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
 import type { WatchHello, WatchSession, WatchSink } from "../watch-service.ts";
-import { AckTimes } from "./ack-times.ts";
+import { AckLatencyHistogram } from "./ack-times.ts";
 import { PendingTapQuestions } from "./agent-questions.ts";
 import type { AgentState, AgentView } from "./agent-views.ts";
-import { agentView, countStates, lostAgentView } from "./agent-views.ts";
+import { agentViewOf, countAgentsByState, disconnectedAgentView } from "./agent-views.ts";
 import {
   CATCH_UP_TIMEOUT_MS,
   DeferredSubscriptions,
   LOST_CHANGES_TIMEOUT_MS,
   type WaitForCatchUp,
 } from "./deferred-subscriptions.ts";
-import { FanOut } from "./fan-out.ts";
-import { type LostAgent, LostAgents } from "./lost-agents.ts";
+import { UpdateBroadcaster } from "./fan-out.ts";
+import { type DisconnectedAgent, DisconnectedAgents } from "./lost-agents.ts";
 import type { SharedLimitSource } from "./open-watch.ts";
-import { OpenWatch, type WatchContext } from "./open-watch.ts";
+import { OpenWatchStream, type WatchContext } from "./open-watch.ts";
 import { SimpleModeAdmission } from "./simple-admission.ts";
 import { Watcher } from "./watcher.ts";
 
@@ -44,7 +44,7 @@ const SUBSCRIBE_WITHIN_MS = 500;
 export interface WatchSessionsOptions {
   readonly replicaId: string;
   readonly clock: Clock;
-  readonly discovery: FollowedServices;
+  readonly discovery: DiscoveryForFollowers;
   /** Returns the time since the last message from another replica; 0 for an unknown replica. */
   readonly silentMsOf: (replicaId: string) => number;
   /** Whether this replica has had the full list of instances at least once since it started. */
@@ -68,13 +68,13 @@ export class WatchSessions implements Follower {
   readonly replicaId: string;
   readonly epoch: number;
   readonly heartbeatIntervalMs = HEARTBEAT_INTERVAL_MS;
-  readonly ackTimes = new AckTimes();
+  readonly ackTimes = new AckLatencyHistogram();
   readonly questions: PendingTapQuestions;
   readonly peers: () => readonly ReplicaAddress[];
   readonly #options: WatchSessionsOptions;
-  readonly #fanOut: FanOut;
+  readonly #fanOut: UpdateBroadcaster;
   readonly #slots: Set<Watcher>[] = Array.from({ length: HEARTBEAT_SLOTS }, () => new Set());
-  readonly #lost = new LostAgents(MAX_WATCHERS);
+  readonly #lost = new DisconnectedAgents(MAX_WATCHERS);
   /** Streams whose subscriptions are deferred. Drains must wait for these agents, which already use the services. */
   readonly #waiting = new Map<Watcher, DeferredSubscriptions>();
   readonly #simple = new SimpleModeAdmission();
@@ -90,7 +90,12 @@ export class WatchSessions implements Follower {
     this.epoch = discovery.epoch;
     this.peers = options.peers;
     this.#options = options;
-    this.#fanOut = new FanOut(clock, discovery, encoder, options.positions ?? (() => []));
+    this.#fanOut = new UpdateBroadcaster(
+      clock,
+      discovery,
+      encoder,
+      options.positions ?? (() => []),
+    );
     this.questions = new PendingTapQuestions(clock);
     this.#context = {
       clock,
@@ -152,7 +157,7 @@ export class WatchSessions implements Follower {
       this.#waiting.set(watcher, held);
       void this.#catchUp(watcher, held, hello.seen, whenCaughtUp);
     }
-    return new OpenWatch(watcher, held, this.#context);
+    return new OpenWatchStream(watcher, held, this.#context);
   }
 
   changed(view: ServiceView, before: number): boolean {
@@ -176,7 +181,7 @@ export class WatchSessions implements Follower {
     for (const { hello, lostAtMs, services } of this.#lost.list(nowMs)) {
       if (!services.has(service)) continue;
       backIds ??= new Set(Array.from(subscriptions, ({ agentId }) => agentId));
-      const agentId = agentRun(hello.agentId, hello.runId);
+      const agentId = agentRunKey(hello.agentId, hello.runId);
       if (!backIds.has(agentId)) yield { ...UNHEARD, agentId, lostForMs: nowMs - lostAtMs };
     }
   }
@@ -187,13 +192,13 @@ export class WatchSessions implements Follower {
 
   agentViews(): AgentView[] {
     const nowMs = this.#options.clock.nowMs();
-    const live = Array.from(this.#fanOut.watchers, (watcher) => agentView(watcher, nowMs));
-    return [...live, ...this.lostAgents().map((agent) => lostAgentView(agent, nowMs))];
+    const live = Array.from(this.#fanOut.watchers, (watcher) => agentViewOf(watcher, nowMs));
+    return [...live, ...this.lostAgents().map((agent) => disconnectedAgentView(agent, nowMs))];
   }
 
   agentStates(): ReadonlyMap<AgentState, number> {
     const lostCount = this.lostAgents().length;
-    return countStates(this.#fanOut.watchers).set("disconnected", lostCount);
+    return countAgentsByState(this.#fanOut.watchers).set("disconnected", lostCount);
   }
 
   /** Asks every agent to move to another replica. */
@@ -254,11 +259,11 @@ export class WatchSessions implements Follower {
   }
 
   /** Returns the recently disconnected agents that have not reconnected to this replica. */
-  lostAgents(): LostAgent[] {
+  lostAgents(): DisconnectedAgent[] {
     const nowMs = this.#options.clock.nowMs();
     const live = new Set(Array.from(this.#fanOut.watchers, ({ agentId }) => agentId));
     return [...this.#lost.list(nowMs)].filter(
-      ({ hello }) => !live.has(agentRun(hello.agentId, hello.runId)),
+      ({ hello }) => !live.has(agentRunKey(hello.agentId, hello.runId)),
     );
   }
 
@@ -283,7 +288,7 @@ export class WatchSessions implements Follower {
     const { clock } = this.#options;
     return clock.after(HEARTBEAT_INTERVAL_MS / HEARTBEAT_SLOTS, () => {
       const slot = this.#slots[this.#slot++ % HEARTBEAT_SLOTS];
-      const reportSeconds = reportSecondsFor(this.size);
+      const reportSeconds = reportIntervalSeconds(this.size);
       for (const watcher of slot ?? [])
         if (watcher.isWritable) watcher.sink.heartbeat(reportSeconds);
       this.#fanOut.disconnectSilentWatchers(clock.nowMs());

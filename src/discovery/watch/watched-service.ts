@@ -3,7 +3,7 @@ import { hasMetadata } from "../../shared/core/has-metadata.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
 import { endpointListOf } from "../core/endpoint-list.ts";
 import type { ServiceView } from "../core/service-view.ts";
-import type { SnapshotFrames } from "../core/subscription.ts";
+import type { SnapshotChunkGetter } from "../core/subscription.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
 import type { ServiceList } from "../watch-service.ts";
 import type { StreamSubscription } from "./watcher.ts";
@@ -32,7 +32,7 @@ export class WatchedService {
   #deltas = new Map<number, Uint8Array | undefined>();
   readonly #notices = new Map<NoticeKind, Uint8Array>();
   readonly #formers = new Map<number, Uint8Array>();
-  #snapshot: SnapshotFrames | undefined;
+  #snapshot: SnapshotChunkGetter | undefined;
   #record: Uint8Array | undefined;
   #list: ServiceList | undefined;
   #isSettled = false;
@@ -64,15 +64,15 @@ export class WatchedService {
     return this.#deltas.get(fromVersion);
   }
 
-  snapshotFrames(settled: boolean): SnapshotFrames {
+  snapshotFrames(settled: boolean): SnapshotChunkGetter {
     this.#useSettled(settled);
     this.#snapshot ??= this.#newSnapshot(settled);
     return this.#snapshot;
   }
 
-  #newSnapshot(settled: boolean): SnapshotFrames {
+  #newSnapshot(settled: boolean): SnapshotChunkGetter {
     const chunks = this.view.snapshot(settled, (endpoint) => this.#encoder.sizeOf(endpoint));
-    const frames: ReturnType<SnapshotFrames>[] = [];
+    const frames: ReturnType<SnapshotChunkGetter>[] = [];
     return (chunk) => {
       const update = chunk < frames.length ? undefined : chunks.next().value;
       if (update !== undefined)

@@ -1,4 +1,4 @@
-import { agentRun } from "../core/drain-state/agent-run.ts";
+import { agentRunKey } from "../core/drain-state/agent-run.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import { Subscription, WatcherState } from "../core/subscription.ts";
 import type { WatchHello, WatchSink } from "../watch-service.ts";
@@ -17,7 +17,7 @@ export class Watcher extends WatcherState {
   #dirty: Set<StreamSubscription> | undefined;
 
   constructor(hello: WatchHello, sink: WatchSink, nowMs: number) {
-    super(agentRun(hello.agentId, hello.runId), hello.isDataPlane, nowMs);
+    super(agentRunKey(hello.agentId, hello.runId), hello.isDataPlane, nowMs);
     this.hello = hello;
     this.sink = sink;
     this.openedAtMs = nowMs;

@@ -5,7 +5,7 @@ import {
   type SimpleMode,
 } from "../../gen/weir/v1/discovery.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
-import { MAX_POSITIONS, type OriginPosition } from "../../shared/core/version-vector.ts";
+import { MAX_VECTOR_ENTRIES, type OriginPosition } from "../../shared/core/version-vector.ts";
 import { invalidArgument } from "../../shared/core/violations.ts";
 import { encodeEndpoint } from "../../shared/wire/endpoint.ts";
 import { encodePosition, positionsFromWire } from "../../shared/wire/positions.ts";
@@ -66,7 +66,7 @@ function positionsIn(cursor: Uint8Array): OriginPosition[] | undefined {
   const reader = new BinaryReader(cursor.subarray(1));
   const messages: PositionMessage[] = [];
   try {
-    while (reader.pos < reader.len && messages.length < MAX_POSITIONS)
+    while (reader.pos < reader.len && messages.length < MAX_VECTOR_ENTRIES)
       messages.push(PositionMessage.decode(reader.bytes()));
     return positionsFromWire(messages);
   } catch {

@@ -6,7 +6,12 @@ import {
   WatchResponse,
 } from "../../gen/weir/v1/discovery.ts";
 import { type Endpoint, RemovalReason } from "../../gen/weir/v1/types.ts";
-import { type Digest, digestAdd, digestRemove, EMPTY_DIGEST } from "../../shared/core/digest.ts";
+import {
+  digestAdd,
+  digestRemove,
+  EMPTY_DIGEST,
+  type EndpointSetDigest,
+} from "../../shared/core/digest.ts";
 import { hasMetadata } from "../../shared/core/has-metadata.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 
@@ -23,7 +28,7 @@ export class UpdateFilter {
   readonly #wanted: Metadata;
   /** The endpoints that the client has, by id. */
   readonly #sent = new Map<string, Pick<Endpoint, "hash" | "registrationId">>();
-  #digest: Digest = EMPTY_DIGEST;
+  #digest: EndpointSetDigest = EMPTY_DIGEST;
   #version = 0n;
   #isSettled = false;
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { WatchResponse } from "../../gen/weir/v1/discovery.ts";
-import type { Endpoint, Removal } from "../../shared/core/endpoint.ts";
+import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import type { Address, Port, Protocol } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import {
@@ -10,7 +10,7 @@ import {
   endpointToWire,
   removalToWire,
 } from "../../shared/wire/endpoint.ts";
-import type { EndpointsUpdate, ServiceUpdate, Update } from "../core/update.ts";
+import type { EndpointsUpdate, ServiceUpdate, WatchUpdate } from "../core/update.ts";
 import {
   ackFromWire,
   ackToWire,
@@ -18,8 +18,8 @@ import {
   inFlightFromWire,
   inFlightToWire,
   nonceFromWire,
-  resumeFromWire,
-  resumeToWire,
+  resumeTokenFromWire,
+  resumeTokenToWire,
   updateFromWire,
 } from "./update.ts";
 
@@ -46,7 +46,7 @@ const endpoint: fc.Arbitrary<Endpoint> = fc.record({
   operatorRevision: count,
   firstRegistered: count,
 });
-const removal: fc.Arbitrary<Removal> = fc.record({
+const removal: fc.Arbitrary<EndpointRemoval> = fc.record({
   id: text as fc.Arbitrary<InstanceId>,
   registrationId: text as fc.Arbitrary<RegistrationId>,
   reason: fc.constantFrom("deregistered", "expired", "superseded", "evicted"),
@@ -83,7 +83,7 @@ const serviceUpdate: fc.Arbitrary<ServiceUpdate> = fc.record({
   settled: fc.boolean(),
   defaults: fc.option(fc.record({ protocol, policy: fc.string() }), { nil: undefined }),
 });
-const update: fc.Arbitrary<Update> = fc.oneof(endpointsUpdate, serviceUpdate);
+const update: fc.Arbitrary<WatchUpdate> = fc.oneof(endpointsUpdate, serviceUpdate);
 
 function decode(bytes: Uint8Array) {
   const { message } = WatchResponse.decode(bytes);
@@ -159,6 +159,6 @@ test("acknowledgements, in-flight reports and resume tokens round-trip through t
     version: 9,
     digest: { count: 2, sum: 2n ** 64n - 1n },
   };
-  expect(resumeFromWire(resumeToWire(resume))).toEqual(resume);
-  expect(resumeFromWire(undefined)).toBeUndefined();
+  expect(resumeTokenFromWire(resumeTokenToWire(resume))).toEqual(resume);
+  expect(resumeTokenFromWire(undefined)).toBeUndefined();
 });

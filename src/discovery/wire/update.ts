@@ -12,7 +12,7 @@ import {
   type ResumeToken as ResumeTokenMessage,
 } from "../../gen/weir/v1/discovery.ts";
 import type { Service as ServiceMessage } from "../../gen/weir/v1/types.ts";
-import { type Digest, EMPTY_DIGEST } from "../../shared/core/digest.ts";
+import { EMPTY_DIGEST, type EndpointSetDigest } from "../../shared/core/digest.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import {
   encodeEndpoint,
@@ -20,18 +20,18 @@ import {
   removalFromWire,
   removalToWire,
 } from "../../shared/wire/endpoint.ts";
-import { defaultsToWire, defaultsUnchecked } from "../../shared/wire/instance.ts";
+import { defaultsToWire, uncheckedDefaults } from "../../shared/wire/instance.ts";
 import { safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import { encodePosition, positionsFromWire } from "../../shared/wire/positions.ts";
 import type {
   EndpointsUpdate,
   InFlightReport,
-  Nonce,
   ResourceAck,
   ResumeToken,
   ServiceUpdate,
-  Update,
   UpdateKind,
+  UpdateNonce,
+  WatchUpdate,
 } from "../core/update.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
 
@@ -46,7 +46,7 @@ const POSITIONS = 122;
  * Encodes an update as a complete `weir.v1.WatchResponse`, once for all watchers. Matches the generated encoder's
  * output, but uses cached endpoint bytes. Returns a Buffer, which grpc-js requires.
  */
-export function encodeUpdate(update: Update): Buffer {
+export function encodeUpdate(update: WatchUpdate): Buffer {
   const writer = new BinaryWriter();
   if (update.type === "service") {
     ResourceUpdateMessage.encode(serviceUpdateToWire(update), writer);
@@ -82,7 +82,7 @@ function serviceUpdateToWire(update: ServiceUpdate): ResourceUpdate {
     lastChunk: true,
     settled: update.settled,
     exists: true,
-    serviceRecord: serviceRecord(update),
+    serviceRecord: serviceRecordToWire(update),
     upserts: [],
     removals: [],
     digest: undefined,
@@ -91,7 +91,7 @@ function serviceUpdateToWire(update: ServiceUpdate): ResourceUpdate {
 }
 
 /** Leaves the instance counts at 0, because they change with every endpoint and only operators' listings use them. */
-export function serviceRecord({
+export function serviceRecordToWire({
   namespace,
   service,
   defaults,
@@ -163,11 +163,11 @@ const KIND_CODES: Readonly<Record<UpdateKind, KindCode>> = {
  *
  * @throws MeshError PROTOCOL_VIOLATION for an unknown type or kind.
  */
-export function updateFromWire(message: ResourceUpdate): Update {
+export function updateFromWire(message: ResourceUpdate): WatchUpdate {
   const { namespace, service, settled } = message;
   const version = safeIntegerFromWire(message.version, "version");
   if (resourceTypeFromWire(message.type) === "service") {
-    const defaults = defaultsUnchecked(message.serviceRecord?.defaults);
+    const defaults = uncheckedDefaults(message.serviceRecord?.defaults);
     return {
       type: "service",
       namespace,
@@ -213,7 +213,7 @@ function kindFromWire(code: KindCode): UpdateKind {
   }
 }
 
-function resourceTypeFromWire(code: ResourceType): Nonce["type"] {
+function resourceTypeFromWire(code: ResourceType): UpdateNonce["type"] {
   switch (code) {
     case ResourceType.RESOURCE_TYPE_SERVICE:
       return "service";
@@ -229,7 +229,7 @@ function unknownCode(field: string, code: number): MeshError {
   return new MeshError("PROTOCOL_VIOLATION", message);
 }
 
-function nonceToWire(nonce: Nonce): NonceMessage {
+function nonceToWire(nonce: UpdateNonce): NonceMessage {
   const { namespace, service, chunk } = nonce;
   const type =
     nonce.type === "service"
@@ -239,7 +239,7 @@ function nonceToWire(nonce: Nonce): NonceMessage {
 }
 
 /** @throws MeshError PROTOCOL_VIOLATION if the nonce is missing or has an unknown type. */
-export function nonceFromWire(message: NonceMessage | undefined): Nonce {
+export function nonceFromWire(message: NonceMessage | undefined): UpdateNonce {
   if (message === undefined) {
     throw new MeshError(
       "PROTOCOL_VIOLATION",
@@ -276,12 +276,14 @@ export function inFlightFromWire(message: InFlightMessage): InFlightReport {
   return { ...message };
 }
 
-export function resumeToWire({ epoch, version, digest }: ResumeToken): ResumeTokenMessage {
+export function resumeTokenToWire({ epoch, version, digest }: ResumeToken): ResumeTokenMessage {
   return { epoch: BigInt(epoch), version: BigInt(version), digest: { ...digest } };
 }
 
 /** @returns `undefined` when the agent has no state to resume from. */
-export function resumeFromWire(message: ResumeTokenMessage | undefined): ResumeToken | undefined {
+export function resumeTokenFromWire(
+  message: ResumeTokenMessage | undefined,
+): ResumeToken | undefined {
   if (message === undefined) return undefined;
   return {
     epoch: safeIntegerFromWire(message.epoch, "resume.epoch"),
@@ -290,7 +292,7 @@ export function resumeFromWire(message: ResumeTokenMessage | undefined): ResumeT
   };
 }
 
-function digestFromWire(message: DigestMessage | undefined): Digest {
+function digestFromWire(message: DigestMessage | undefined): EndpointSetDigest {
   return message === undefined ? EMPTY_DIGEST : { count: message.count, sum: message.sum };
 }
 

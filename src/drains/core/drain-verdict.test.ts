@@ -1,9 +1,16 @@
 import { describe, expect, test } from "vitest";
-import type { PendingAgent, PendingKind } from "../../discovery/core/drain-state/drain-barrier.ts";
+import type {
+  DrainBlockReason,
+  PendingAgent,
+} from "../../discovery/core/drain-state/drain-barrier.ts";
 import type { PendingAgentsAnswer } from "../../discovery/core/drain-state/drain-question.ts";
 import { drainVerdict, type PeerReport } from "./drain-verdict.ts";
 
-const agent = (agentId: string, kind: PendingKind): PendingAgent => ({ agentId, kind, detail: "" });
+const agent = (agentId: string, kind: DrainBlockReason): PendingAgent => ({
+  agentId,
+  kind,
+  detail: "",
+});
 
 const says = (of: Partial<PendingAgentsAnswer> = {}): PendingAgentsAnswer => ({
   pending: [],

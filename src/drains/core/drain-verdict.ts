@@ -1,10 +1,10 @@
 import { agentIdOf } from "../../discovery/core/drain-state/agent-run.ts";
 import {
-  LOST_AGENT_MS,
+  DISCONNECT_GRACE_MS,
   type PendingAgent,
 } from "../../discovery/core/drain-state/drain-barrier.ts";
 import {
-  MAX_NAMED_AGENTS,
+  MAX_LISTED_AGENTS,
   type PendingAgentsAnswer,
 } from "../../discovery/core/drain-state/drain-question.ts";
 import { isLive, type ReplicaState } from "../../shared/core/replica-state.ts";
@@ -33,7 +33,7 @@ export interface DrainVerdict {
 /**
  * Combines the replicas' reports on their agents. An agent that moved to another replica is counted there. An
  * unresponsive replica may have agents that still send requests, so it blocks the drain until it has been silent for
- * `LOST_AGENT_MS`.
+ * `DISCONNECT_GRACE_MS`.
  */
 export function drainVerdict(own: PendingAgentsAnswer, peers: readonly PeerReport[]): DrainVerdict {
   const pending: PendingAgent[] = [];
@@ -53,7 +53,7 @@ export function drainVerdict(own: PendingAgentsAnswer, peers: readonly PeerRepor
     if (answer.moreCount > 0) pending.push(more(replicaId, answer.moreCount));
     agentCount += answer.agentCount - (answer.pending.length - held.length);
   }
-  return { pending, agentCount, lostAgentIds: [...lost].slice(0, MAX_NAMED_AGENTS) };
+  return { pending, agentCount, lostAgentIds: [...lost].slice(0, MAX_LISTED_AGENTS) };
 }
 
 interface Answered {
@@ -61,9 +61,9 @@ interface Answered {
   readonly answer: PendingAgentsAnswer;
 }
 
-/** Whether the peer's agents can block a drain. True if the peer is live, or silent for less than `LOST_AGENT_MS`. */
+/** Whether the peer's agents can block a drain. True if the peer is live, or silent for less than `DISCONNECT_GRACE_MS`. */
 function mayHaveAgents({ state, silentMs }: PeerReport): boolean {
-  return isLive(state) || silentMs < LOST_AGENT_MS + LAST_BEAT_MS;
+  return isLive(state) || silentMs < DISCONNECT_GRACE_MS + LAST_BEAT_MS;
 }
 
 function isAnswered(peer: PeerReport): peer is PeerReport & Answered {
@@ -76,7 +76,7 @@ function unreachable({ replicaId: agentId, state, silentMs, answer }: PeerReport
   return {
     agentId,
     kind: "replica-unreachable",
-    detail: `${why}, and was last heard ${silent} ago; agents that were connected to it may still be sending, and count until it is gone for ${LOST_AGENT_MS / 1_000} s`,
+    detail: `${why}, and was last heard ${silent} ago; agents that were connected to it may still be sending, and count until it is gone for ${DISCONNECT_GRACE_MS / 1_000} s`,
   };
 }
 

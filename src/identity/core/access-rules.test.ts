@@ -1,7 +1,12 @@
 import { expect, test } from "vitest";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { normalPath } from "../../shared/core/normal-path.ts";
-import { isCallerPattern, matchAccessRules, readAccessSpec, rulesFor } from "./access-rules.ts";
+import { normalizePath } from "../../shared/core/normal-path.ts";
+import {
+  isCallerPattern,
+  matchAccessRules,
+  readAccessSpec,
+  rulesForCaller,
+} from "./access-rules.ts";
 
 test.each([
   ["/", "/"],
@@ -14,8 +19,8 @@ test.each([
   ["/a%2fb%c3%a4", "/a%2Fb%C3%A4"],
   ["/.well-known/..a", "/.well-known/..a"],
 ])("the request path %s is normalised to %s", (path, normal) => {
-  expect(normalPath(path)).toBe(normal);
-  expect(normalPath(normal)).toBe(normal);
+  expect(normalizePath(path)).toBe(normal);
+  expect(normalizePath(normal)).toBe(normal);
 });
 
 test.each([
@@ -29,7 +34,7 @@ test.each([
   "/a/%252e%252e/b",
   "/a%00",
   "/a/%%32%65",
-])("the path %s is rejected as ambiguous", (path) => expect(normalPath(path)).toBeUndefined());
+])("the path %s is rejected as ambiguous", (path) => expect(normalizePath(path)).toBeUndefined());
 
 test.each([
   ["web", "ns/shop/svc/web", true],
@@ -41,13 +46,16 @@ test.each([
   ["ann", "operator/ann", false],
   ["spiffe://weir/operator/ann", "operator/ann", true],
   ["*", "operator/ann", true],
-])("for an access rule in the namespace shop, matching the pattern %s against the caller %s gives %s", (pattern, path, isNamed) => {
-  expect(isCallerPattern(pattern)).toBe(true);
-  const rules = [{ callers: [pattern] }];
-  const service = "shop/orders" as ServiceKey;
-  expect(rulesFor(rules, `spiffe://weir/${path}`, service).length > 0).toBe(isNamed);
-  expect(rulesFor(rules, "", service)).toEqual([]);
-});
+])(
+  "for an access rule in the namespace shop, matching the pattern %s against the caller %s gives %s",
+  (pattern, path, isNamed) => {
+    expect(isCallerPattern(pattern)).toBe(true);
+    const rules = [{ callers: [pattern] }];
+    const service = "shop/orders" as ServiceKey;
+    expect(rulesForCaller(rules, `spiffe://weir/${path}`, service).length > 0).toBe(isNamed);
+    expect(rulesForCaller(rules, "", service)).toEqual([]);
+  },
+);
 
 test("an access rule with methods and paths allows only HTTP requests that match both", () => {
   const rules = [

@@ -1,5 +1,5 @@
 import { isName, type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
-import { normalPath } from "../../shared/core/normal-path.ts";
+import { normalizePath } from "../../shared/core/normal-path.ts";
 import { parseSpiffeId } from "../../shared/core/spiffe-id.ts";
 import { SECURITY_MODES, type SecurityMode } from "../../shared/core/trust.ts";
 
@@ -44,7 +44,7 @@ export function callerPattern(id: string, service: ServiceKey): string {
 }
 
 /** @param id the caller's verified SPIFFE ID; `""` if it has none */
-export function rulesFor(
+export function rulesForCaller(
   rules: readonly AccessRule[],
   id: string,
   service: ServiceKey,
@@ -74,7 +74,7 @@ export function matchAccessRules(
   }
   if (patterns === undefined) return undefined;
   const queryAt = target.includes("?") ? target.indexOf("?") : target.length;
-  const path = normalPath(target.slice(0, queryAt));
+  const path = normalizePath(target.slice(0, queryAt));
   if (path === undefined) return undefined;
   const matches = (one: string): boolean =>
     one.endsWith("*") ? path.startsWith(one.slice(0, -1)) : path === one;

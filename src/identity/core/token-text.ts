@@ -1,4 +1,4 @@
-import { conditionDetail, hasCondition } from "../../shared/core/error-condition.ts";
+import { errorDetailFor, hasErrorCondition } from "../../shared/core/error-condition.ts";
 import { parseHostPort } from "../../shared/core/host-port.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 
@@ -20,7 +20,7 @@ export function joinTokenText({ id, secret, pin, addresses }: JoinToken): string
 }
 
 /** An error message that omits the token, because the token is secret. */
-export const NOT_A_JOIN_TOKEN =
+export const INVALID_JOIN_TOKEN_TEXT =
   "this is not a whole join token; `weir token create` prints one that begins with weir-join-1";
 
 export function parseJoinToken(text: string): JoinToken | undefined {
@@ -33,7 +33,7 @@ export function parseJoinToken(text: string): JoinToken | undefined {
 /** @throws MeshError INVALID_ARGUMENT */
 export function readJoinToken(text: string): JoinToken {
   const token = parseJoinToken(text);
-  if (token === undefined) throw new MeshError("INVALID_ARGUMENT", NOT_A_JOIN_TOKEN);
+  if (token === undefined) throw new MeshError("INVALID_ARGUMENT", INVALID_JOIN_TOKEN_TEXT);
   return token;
 }
 
@@ -47,12 +47,12 @@ export function parseBearerToken(text: string): Pick<JoinToken, "id" | "secret">
 }
 
 /** The audience required of Kubernetes service account tokens, so that tokens meant for other systems cannot join. */
-export const ACCOUNT_AUDIENCE = "weir";
+export const K8S_TOKEN_AUDIENCE = "weir";
 
 /** The prefix of holders that joined with a service account. Other holders start with their join token's id. */
 export const ACCOUNT_HOLDER_PREFIX = "k8s-";
 
-export function isAccountHolder(holder: string): boolean {
+export function isServiceAccountHolder(holder: string): boolean {
   return holder.startsWith(ACCOUNT_HOLDER_PREFIX);
 }
 
@@ -60,9 +60,9 @@ export function identityMismatchError(tokenFor: string, present: string): MeshEr
   const remedy =
     "give each program a folder of its own with --state-dir or --identity, or remove the present identity's folder";
   const message = `the token is for another identity: ${tokenFor} would replace ${present}; ${remedy}`;
-  return new MeshError("INVALID_ARGUMENT", message, conditionDetail("TOKEN_FOR_ANOTHER_IDENTITY"));
+  return new MeshError("INVALID_ARGUMENT", message, errorDetailFor("TOKEN_FOR_ANOTHER_IDENTITY"));
 }
 
 export function isIdentityMismatchError(error: unknown): boolean {
-  return hasCondition(error, "TOKEN_FOR_ANOTHER_IDENTITY");
+  return hasErrorCondition(error, "TOKEN_FOR_ANOTHER_IDENTITY");
 }

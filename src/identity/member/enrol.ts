@@ -7,7 +7,7 @@ import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { pause } from "../../shared/timing/pause.ts";
 import { identityMismatchError, isIdentityMismatchError } from "../core/token-text.ts";
-import { certificatesIn, generateKey, publicKeyOf, signText } from "../tls/keys.ts";
+import { certificatesIn, generatePrivateKey, publicKeyOf, signText } from "../tls/keys.ts";
 import {
   GRPC_TRANSPORT,
   type IdentityApi,
@@ -102,7 +102,7 @@ export async function joinWithNewKey(
   enrolling: EnrolmentOptions,
   present?: SavedIdentity,
 ): Promise<SavedIdentity> {
-  const key = generateKey();
+  const key = generatePrivateKey();
   const presentId = present === undefined ? "" : idAndHolderOf(present).id;
   const response = await redeemJoinCredential(token, { key, replicaId: "", presentId }, enrolling);
   const saved = savedOf(response, key, enrolling.addresses, enrolling.clock);
@@ -122,7 +122,7 @@ export async function renewSavedIdentity(
   { addresses, clock, transport = GRPC_TRANSPORT }: EnrolmentOptions,
 ): Promise<SavedIdentity> {
   const { callWith, pinnedRoots } = transport;
-  const key = generateKey();
+  const key = generatePrivateKey();
   const publicKey = publicKeyOf(key);
   const signature = signText(former.key, "renewal", publicKey);
   const { receipt = "" } = former.trust;

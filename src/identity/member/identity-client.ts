@@ -1,6 +1,6 @@
 import { Client, Metadata } from "@grpc/grpc-js";
 import { IdentityServiceService, type MeshTrust } from "../../gen/weir/v1/identity.ts";
-import { hasCondition } from "../../shared/core/error-condition.ts";
+import { hasErrorCondition } from "../../shared/core/error-condition.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import {
   CONTROL_PLANE_NAME,
@@ -10,15 +10,15 @@ import {
 } from "../../shared/core/trust.ts";
 import { createUnaryCaller, unaryApi } from "../../shared/grpc/client/api-call.ts";
 import type { ChannelAccess } from "../../shared/grpc/client/channel-access.ts";
-import { OwnedSockets } from "../../shared/grpc/client/owned-sockets.ts";
+import { SocketTrackingCredentials } from "../../shared/grpc/client/owned-sockets.ts";
 import { STREAM_CHANNEL_OPTIONS } from "../../shared/grpc/client/stream-client.ts";
 import { TlsCredentials } from "../../shared/grpc/client/tls-credentials.ts";
 import type { UnaryApi } from "../../shared/grpc/unary-api.ts";
 import type { ClientCertificate } from "../../shared/tls/certificates.ts";
 import type { JoinToken } from "../core/token-text.ts";
 import type { MeshIdentity } from "../mesh-identity.ts";
-import { rootsSince } from "../tls/root-succession.ts";
-import { certificateOf, meshAccess } from "./member-certificate.ts";
+import { rootChainFromPin } from "../tls/root-succession.ts";
+import { certificateGetter, replicaTlsAccess } from "./member-certificate.ts";
 
 export type IdentityApi = UnaryApi<typeof IdentityServiceService>;
 
@@ -37,24 +37,24 @@ export interface IdentityTransport {
 
 export const GRPC_TRANSPORT: IdentityTransport = {
   dialerOf(identity) {
-    const access = meshAccess(certificateOf(identity));
-    return (address) => connectIdentity(address, access);
+    const access = replicaTlsAccess(certificateGetter(identity));
+    return (address) => connectIdentityService(address, access);
   },
   callWith: callAnonymously,
   pinnedRoots: fetchPinnedRoots,
 };
 
-export function connectIdentity(address: string, access: ChannelAccess): IdentityConnection {
-  return connectService(IdentityServiceService, address, access);
+export function connectIdentityService(address: string, access: ChannelAccess): IdentityConnection {
+  return connectGrpcService(IdentityServiceService, address, access);
 }
 
 /** Opens a dedicated connection, so that closing it frees the socket even when the server is frozen. */
-export function connectService<Definition extends object>(
+export function connectGrpcService<Definition extends object>(
   definition: Definition,
   address: string,
   access: ChannelAccess,
 ): { readonly api: UnaryApi<Definition>; close(): void } {
-  const sockets = new OwnedSockets(access.credentials());
+  const sockets = new SocketTrackingCredentials(access.credentials());
   const client = new Client(address, sockets, STREAM_CHANNEL_OPTIONS);
   return {
     api: unaryApi(definition, createUnaryCaller(client, address, access)),
@@ -72,9 +72,9 @@ export async function callAnonymously<T>(
   call: (api: IdentityApi) => Promise<T>,
 ): Promise<T> {
   const certificate = { ca: roots, cert: undefined, key: undefined };
-  const { api, close } = connectIdentity(
+  const { api, close } = connectIdentityService(
     address,
-    meshAccess(() => certificate),
+    replicaTlsAccess(() => certificate),
   );
   return call(api).finally(close);
 }
@@ -84,15 +84,15 @@ export async function callAnonymously<T>(
  * @throws MeshError UNAUTHENTICATED if the server does not belong to the pinned cluster
  */
 export async function fetchPinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
-  const { api, close } = connectIdentity(address, unverifiedAccess());
+  const { api, close } = connectIdentityService(address, unverifiedTlsAccess());
   const { roots } = await api.getRoots({}).finally(close);
   return trustAnchorsForPin(roots, pin, address);
 }
 
 /** TLS that does not verify the server's certificate, for calls whose responses carry their own signatures. */
-export function unverifiedAccess(): ChannelAccess {
+export function unverifiedTlsAccess(): ChannelAccess {
   const unchecked = new TlsCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false);
-  const { explain } = meshAccess(() => UNCHECKED);
+  const { explain } = replicaTlsAccess(() => UNCHECKED);
   return { credentials: () => unchecked, metadata: () => new Metadata(), explain };
 }
 
@@ -102,7 +102,7 @@ export function trustAnchorsForPin(
   pin: string,
   address: string,
 ): string {
-  const since = rootsSince(roots, pin);
+  const since = rootChainFromPin(roots, pin);
   if (since !== undefined)
     return [...new Set(since.slice(-2).map(({ anchor }) => anchor))].join("");
   const message = `${address} does not have the CA that was pinned, so nothing was sent to it: is it a replica of another cluster, or was the cluster initialised again?`;
@@ -111,7 +111,7 @@ export function trustAnchorsForPin(
 
 /** Whether a call failed because one side does not accept the other's certificate. */
 export function isCertificateRejection(error: MeshError): boolean {
-  return error.code === "UNAUTHENTICATED" || hasCondition(error, "SERVER_DISTRUSTED");
+  return error.code === "UNAUTHENTICATED" || hasErrorCondition(error, "SERVER_DISTRUSTED");
 }
 
 const UNCHECKED: ClientCertificate = { ca: undefined, cert: undefined, key: undefined };

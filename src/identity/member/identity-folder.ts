@@ -8,9 +8,9 @@ import { inheritAccess, replaceFile } from "../../shared/files/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../../shared/files/checksummed.ts";
 import { IDENTITY_FILE } from "../../shared/files/formats.ts";
 import { makeFolder } from "../../shared/files/make-folder.ts";
-import { storageFailed } from "../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../shared/files/storage-error.ts";
 import { identityMismatchError } from "../core/token-text.ts";
-import { identityIn } from "../tls/peer-identity.ts";
+import { identityInCertificate } from "../tls/peer-identity.ts";
 
 /** A member's persisted identity. It is a single file, so that key and certificates are replaced atomically. */
 export interface SavedIdentity {
@@ -74,18 +74,18 @@ function parsed(json: string): SavedIdentity | undefined {
 }
 
 /** Creates a writable folder before a join, so that a failed save wastes no token. @throws MeshError STORAGE_FAILED */
-export function prepareFolder(folder: string): void {
+export function prepareIdentityFolder(folder: string): void {
   try {
     makeFolder(folder);
     accessSync(folder, constants.W_OK);
   } catch (error) {
-    throw storageFailed("create", folder, error);
+    throw storageFailedError("create", folder, error);
   }
 }
 
 /** Returns the SPIFFE ID and the holder of an identity's first certificate, which outgoing calls use. */
 export function idAndHolderOf({ certificates: [first = ""] }: SavedIdentity) {
-  const { id = "", holder = "" } = identityIn(new X509Certificate(first)) ?? {};
+  const { id = "", holder = "" } = identityInCertificate(new X509Certificate(first)) ?? {};
   return { id, holder };
 }
 

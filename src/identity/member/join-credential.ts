@@ -1,7 +1,7 @@
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { readSecretFile } from "../../shared/tls/file-error.ts";
 import {
-  isAccountHolder,
+  isServiceAccountHolder,
   type JoinToken,
   joinTokenText,
   readJoinToken,
@@ -24,7 +24,7 @@ export interface JoinSettings {
 }
 
 /** @returns `undefined` if no join credential is configured. @throws MeshError INVALID_ARGUMENT */
-export function credentialOf(settings: JoinSettings): JoinCredential | undefined {
+export function joinCredentialOf(settings: JoinSettings): JoinCredential | undefined {
   const { join, joinTokenFile, joinPin } = settings;
   if (joinTokenFile === undefined && joinPin === undefined)
     return join === undefined ? undefined : tokenCredential(readJoinToken(join));
@@ -37,7 +37,7 @@ export function credentialOf(settings: JoinSettings): JoinCredential | undefined
     isAccount: true,
     // Read on each use, because the kubelet replaces the file.
     shown: () => ({ token: "", serviceAccountToken: readSecretFile(joinTokenFile).trim() }),
-    hasMade: isAccountHolder,
+    hasMade: isServiceAccountHolder,
   };
 }
 

@@ -1,14 +1,14 @@
 import { X509Certificate } from "node:crypto";
 import { Backoff } from "../../shared/core/backoff.ts";
-import { hasCondition } from "../../shared/core/error-condition.ts";
+import { hasErrorCondition } from "../../shared/core/error-condition.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import { BACKDATE_MS, type MemberTrust, mergeTrust } from "../../shared/core/trust.ts";
+import { CERT_BACKDATE_MS, type MemberTrust, mergeTrust } from "../../shared/core/trust.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { repeat } from "../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../shared/timing/repeat.ts";
 import { RetriedSave } from "../../shared/timing/retried-save.ts";
 import { isIdentityMismatchError } from "../core/token-text.ts";
 import type { MeshIdentity, Svid } from "../mesh-identity.ts";
-import { identityIn, whyDistrusted } from "../tls/peer-identity.ts";
+import { identityInCertificate, whyDistrusted } from "../tls/peer-identity.ts";
 import { type EnrolmentOptions, joinWithNewKey, renewSavedIdentity } from "./enrol.ts";
 import { idAndHolderOf, type SavedIdentity, saveIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
@@ -99,7 +99,7 @@ export class ManagedIdentity implements MeshIdentity {
     const halfMs = (this.#svids[0].expiresAtMs - issuedAtMs) * this.#dueShare;
     const ageMs = this.#options.clock.wallMs() - issuedAtMs;
     // Also renew if the clock was set back, because the certificate may then not be valid yet.
-    return this.#isRefused || ageMs >= halfMs || ageMs < -Math.min(halfMs, BACKDATE_MS / 2);
+    return this.#isRefused || ageMs >= halfMs || ageMs < -Math.min(halfMs, CERT_BACKDATE_MS / 2);
   }
 
   /** Renews in the background whenever due. @returns a stop function, which resolves once pending saves finish */
@@ -111,7 +111,7 @@ export class ManagedIdentity implements MeshIdentity {
     this.#isKeptFresh = true;
     if (!this.#file.isSaved) void this.#file.save();
     check();
-    const stop = repeat(clock, CHECK_MS, check);
+    const stop = repeatEvery(clock, CHECK_MS, check);
     return () => {
       stop();
       return this.#file.stop();
@@ -189,7 +189,7 @@ export class ManagedIdentity implements MeshIdentity {
         isIdentityMismatchError(error) ? Promise.reject(error) : renew(),
       );
     return renew().catch((error: MeshError) => {
-      if (!hasCondition(error, "EXPIRED_BEYOND_RENEWAL")) throw error;
+      if (!hasErrorCondition(error, "EXPIRED_BEYOND_RENEWAL")) throw error;
       return joinWithNewKey(token, enrolling, saved);
     });
   }
@@ -215,7 +215,7 @@ export class ManagedIdentity implements MeshIdentity {
     if (problem !== this.#problem) log.warn({}, problem);
     this.#problem = problem;
     // Other rejections, such as one from a replica of another cluster, do not show that peers reject this identity.
-    if (hasCondition(error, "HOLDER_REVOKED", "ROOT_WITHDRAWN", "TOKEN_FOR_ANOTHER_IDENTITY"))
+    if (hasErrorCondition(error, "HOLDER_REVOKED", "ROOT_WITHDRAWN", "TOKEN_FOR_ANOTHER_IDENTITY"))
       this.#whyShutOut = problem;
   }
 
@@ -233,7 +233,7 @@ function isSameSet(some: readonly string[], others: readonly string[]): boolean 
 
 function svidsOf({ certificates, key }: SavedIdentity): [Svid, ...Svid[]] {
   const svids = certificates.map((cert) => {
-    const { id = "", expiresAtMs = 0 } = identityIn(new X509Certificate(cert)) ?? {};
+    const { id = "", expiresAtMs = 0 } = identityInCertificate(new X509Certificate(cert)) ?? {};
     return { id, cert, key, expiresAtMs };
   });
   return svids as [Svid, ...Svid[]];

@@ -4,7 +4,7 @@ import type { ClientCertificate } from "../../shared/tls/certificates.ts";
 import type { MeshIdentity } from "../mesh-identity.ts";
 
 /** @returns a getter for the member's client certificate, which returns the same object until the certificate changes */
-export function certificateOf(identity: MeshIdentity): () => ClientCertificate {
+export function certificateGetter(identity: MeshIdentity): () => ClientCertificate {
   let last: ClientCertificate | undefined;
   return () => {
     const [{ cert, key }] = identity.svids();
@@ -15,7 +15,7 @@ export function certificateOf(identity: MeshIdentity): () => ClientCertificate {
 }
 
 /** Creates TLS access that verifies that the server is a replica. @param certificate `ca` holds the trusted roots */
-export function meshAccess(certificate: () => ClientCertificate): ChannelAccess {
+export function replicaTlsAccess(certificate: () => ClientCertificate): ChannelAccess {
   const certificates = { current: certificate, caName: "the cluster's CA" };
   return channelAccess({ certificates, serverName: CONTROL_PLANE_NAME, program: "member" });
 }

@@ -5,12 +5,12 @@ import { type EnrolmentOptions, joinWithNewKey } from "./enrol.ts";
 import { followTrust } from "./follow-trust.ts";
 import {
   idAndHolderOf,
-  prepareFolder,
+  prepareIdentityFolder,
   readIdentity,
   type SavedIdentity,
   saveIdentity,
 } from "./identity-folder.ts";
-import { credentialOf, type JoinCredential, type JoinSettings } from "./join-credential.ts";
+import { type JoinCredential, type JoinSettings, joinCredentialOf } from "./join-credential.ts";
 import { ManagedIdentity } from "./managed-identity.ts";
 
 /** An identity's folder and join settings. A join token is not used again if the saved identity came from it. */
@@ -21,7 +21,7 @@ export interface IdentitySource extends EnrolmentOptions, JoinSettings {
 /** Loads the identity in a folder, joining first if necessary. @throws MeshError */
 export async function loadIdentity(source: IdentitySource): Promise<ManagedIdentity> {
   const { folder } = source;
-  const token = credentialOf(source);
+  const token = joinCredentialOf(source);
   const saved = readIdentity(folder);
   const keep = (one: SavedIdentity) => new ManagedIdentity(one, { ...source, token });
   if (saved !== undefined && (token === undefined || stemsFrom(saved, token))) return keep(saved);
@@ -29,7 +29,7 @@ export async function loadIdentity(source: IdentitySource): Promise<ManagedIdent
     const message = `${folder} holds no identity; get one with a token of \`weir token create\`: weir join TOKEN --identity ${folder}`;
     throw new MeshError("INVALID_ARGUMENT", message);
   }
-  prepareFolder(folder);
+  prepareIdentityFolder(folder);
   let next: SavedIdentity;
   try {
     next = await joinWithNewKey(token, saved ? { ...source, patienceMs: 0 } : source, saved);
@@ -49,11 +49,11 @@ export async function loadIdentity(source: IdentitySource): Promise<ManagedIdent
 /** Joins for `weir join`, overwriting any other identity in the folder. @throws MeshError */
 export async function joinReplacingIdentity(source: IdentitySource): Promise<ManagedIdentity> {
   const { folder, addresses: joinedAt } = source;
-  const token = credentialOf(source);
+  const token = joinCredentialOf(source);
   const saved = readIdentity(folder);
   if (token === undefined || (saved !== undefined && stemsFrom(saved, token)))
     return loadIdentity(source);
-  prepareFolder(folder);
+  prepareIdentityFolder(folder);
   const next = { ...(await joinWithNewKey(token, source)), joinedAt };
   await saveIdentity(folder, next, true);
   return new ManagedIdentity(next, source);
@@ -68,15 +68,15 @@ export function savedReplicas(folder: string): readonly string[] {
   return readIdentity(folder)?.replicas ?? [];
 }
 
-export interface OpenIdentity {
+export interface IdentityHandle {
   readonly identity: ManagedIdentity;
   stop(): Promise<void>;
 }
 
 /** Loads an identity and keeps it renewed. Needs a control plane only for the first join. @throws MeshError */
-export async function openIdentity(source: IdentitySource): Promise<OpenIdentity> {
+export async function openIdentity(source: IdentitySource): Promise<IdentityHandle> {
   const { folder } = source;
-  const token = credentialOf(source);
+  const token = joinCredentialOf(source);
   const saved = token && readIdentity(folder);
   const isOwn = token?.isAccount === true && saved !== undefined && stemsFrom(saved, token);
   const name = saved === undefined || isOwn ? undefined : idAndHolderOf(saved).id;

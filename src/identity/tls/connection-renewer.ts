@@ -2,11 +2,16 @@ import type { TLSSocket } from "node:tls";
 import { renewalDueAtMs } from "../core/renewal-time.ts";
 import type { MeshIdentity, Svid } from "../mesh-identity.ts";
 import type { MeshConnection } from "./connection-lifetimes.ts";
-import { channelBindingOf, isRenewal, MAX_BINDINGS, requestRenewal } from "./renewal-protocol.ts";
+import {
+  channelBindingOf,
+  isRenewalConnection,
+  MAX_CHANNEL_BINDINGS,
+  requestRenewal,
+} from "./renewal-protocol.ts";
 import type { VerifiedPeer } from "./verified-peer.ts";
 
 /** Starts a renewal handshake with the port of an open connection. @param verified receives the certificates of that handshake */
-export type Redial = (
+export type RenewalDialer = (
   host: string,
   port: number,
   verified: (own: Svid, peer: VerifiedPeer) => void,
@@ -14,7 +19,7 @@ export type Redial = (
 
 interface Renewal {
   readonly connection: MeshConnection;
-  readonly redial: Redial;
+  readonly redial: RenewalDialer;
   triedAtMs: number;
   failures: number;
   /** Set if the peer is an older agent. Renewal is not retried, as that agent would forward it to its application. */
@@ -31,7 +36,7 @@ export class ConnectionRenewer {
     this.#identity = identity;
   }
 
-  add(connection: MeshConnection, redial: Redial): void {
+  add(connection: MeshConnection, redial: RenewalDialer): void {
     this.#renewals.set(connection, { connection, redial, triedAtMs: Date.now(), failures: 0 });
   }
 
@@ -50,7 +55,7 @@ export class ConnectionRenewer {
       if (this.#pending.has(port)) continue;
       this.#pending.add(port);
       // A failed renewal is retried. If no retry succeeds, the connection closes when its certificate expires.
-      void renew(renewals.slice(0, MAX_BINDINGS), nowMs)
+      void renew(renewals.slice(0, MAX_CHANNEL_BINDINGS), nowMs)
         .catch(() => undefined)
         .then(() => this.#pending.delete(port));
     }
@@ -87,7 +92,7 @@ async function renew(renewals: readonly Renewal[], nowMs: number): Promise<void>
     shown = { own, peer };
   });
   socket.once("secureConnect", () => {
-    for (const renewal of renewals) renewal.isUnsupported = !isRenewal(socket);
+    for (const renewal of renewals) renewal.isUnsupported = !isRenewalConnection(socket);
   });
   for (const binding of await requestRenewal(socket.unref(), [...byBinding.keys()])) {
     const renewal = byBinding.get(binding);

@@ -11,15 +11,19 @@ import {
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 import { type EndpointTls, MESH_TCP_PROTOCOL } from "../../shared/core/mesh-tls.ts";
-import { serviceId } from "../../shared/core/spiffe-id.ts";
-import { clientTlsOptions, MESH_TLS, serverIdentity } from "../../shared/listener/tls-options.ts";
+import { serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
+import {
+  clientTlsOptions,
+  MESH_TLS,
+  tlsServerNameOptions,
+} from "../../shared/listener/tls-options.ts";
 import type { MeshIdentity, Svid } from "../mesh-identity.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
 import { ConnectionRenewer } from "./connection-renewer.ts";
 import { RENEWAL_PROTOCOL } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
-export interface TlsDial {
+export interface TlsDialOptions {
   readonly tls: EndpointTls;
   readonly address: AttemptTarget["address"];
   /** Offered by ALPN. */
@@ -49,7 +53,7 @@ export class TlsDialer {
     this.#renewer = identity && new ConnectionRenewer(identity);
   }
 
-  connect({ tls, address, protocols, options, replace }: TlsDial): TLSSocket {
+  connect({ tls, address, protocols, options, replace }: TlsDialOptions): TLSSocket {
     if (tls.kind === "backend") {
       const name = tls.serverName ?? (address.kind === "unix" ? "localhost" : address.value);
       return connect({
@@ -57,7 +61,7 @@ export class TlsDialer {
         ...(protocols.length > 0 && { ALPNProtocols: [...protocols] }),
         secureContext: this.#backendContext(tls),
         rejectUnauthorized: true,
-        servername: serverIdentity(name).servername ?? "",
+        servername: tlsServerNameOptions(name).servername ?? "",
         checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
       });
     }
@@ -74,7 +78,7 @@ export class TlsDialer {
   #connectMesh(
     tls: EndpointTls & { kind: "mesh" },
     protocols: readonly string[],
-    options: TlsDial["options"],
+    options: TlsDialOptions["options"],
     verified: (own: Svid, peer: VerifiedPeer) => void,
   ): TLSSocket {
     const identity = this.#identity;
@@ -87,7 +91,7 @@ export class TlsDialer {
       rejectUnauthorized: true,
       checkServerIdentity: (_, certificate: PeerCertificate) => {
         const trust = identity.trust();
-        const wanted = serviceId(trust.trustDomain, tls.service);
+        const wanted = serviceSpiffeId(trust.trustDomain, tls.service);
         const peer = VerifiedPeer.of(certificate);
         const why =
           peer?.identity.id === wanted

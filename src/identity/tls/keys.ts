@@ -10,7 +10,7 @@ import {
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /** Generates a P-256 private key, as PKCS #8 PEM. */
-export function generateKey(): string {
+export function generatePrivateKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return String(privateKey.export({ type: "pkcs8", format: "pem" }));
 }

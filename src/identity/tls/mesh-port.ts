@@ -2,20 +2,20 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
-import { serviceId } from "../../shared/core/spiffe-id.ts";
+import { serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
 import { takeClientChain } from "../../shared/listener/client-chain.ts";
 import type { ServerCertificates } from "../../shared/tls/certificates.ts";
-import type { Caller, MeshIdentity, Svid } from "../mesh-identity.ts";
+import type { InboundCaller, MeshIdentity, Svid } from "../mesh-identity.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
-import { identityIn } from "./peer-identity.ts";
-import { answerRenewal, channelBindingOf, isRenewal } from "./renewal-protocol.ts";
+import { identityInCertificate } from "./peer-identity.ts";
+import { answerRenewal, channelBindingOf, isRenewalConnection } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
 /** The delay before a rejected anonymous caller must reconnect, which limits the rate of its handshakes. */
 const RECONNECT_AFTER_MS = 1_000;
 
 /** The server side of mutual TLS for one service: provides its certificate and identifies its callers. */
-export class MeshPort {
+export class MutualTlsAcceptor {
   readonly certificates: ServerCertificates;
   readonly #identity: MeshIdentity;
   readonly #lifetimes: ConnectionLifetimes;
@@ -46,7 +46,7 @@ export class MeshPort {
    * Identifies the caller of a connection. Call it once per connection, after the handshake.
    * @param replace makes the caller use another connection for new requests
    */
-  identifyCaller(socket: Socket | TLSSocket, replace: () => void): Caller {
+  identifyCaller(socket: Socket | TLSSocket, replace: () => void): InboundCaller {
     if (!("encrypted" in socket)) return new AnonymousCaller(replace);
     socket.disableRenegotiation();
     const leaf = takeClientChain(socket);
@@ -59,7 +59,7 @@ export class MeshPort {
     }
     this.#lifetimes.add({ socket, own: this.#own, peer, replace });
     const fault = socket.authorized ? "it names no identity" : String(socket.authorizationError);
-    const name = identityIn(leaf)?.id;
+    const name = identityInCertificate(leaf)?.id;
     const remedy =
       fault === "CERT_HAS_EXPIRED"
         ? "its agent renews it once it reaches the control plane"
@@ -70,7 +70,7 @@ export class MeshPort {
 
   /** Handles a renewal connection. Call it before `identifyCaller`. @returns `false` for any other connection */
   tryHandleRenewal(socket: Socket): boolean {
-    if (!isRenewal(socket)) return false;
+    if (!isRenewalConnection(socket)) return false;
     socket.disableRenegotiation();
     const leaf = takeClientChain(socket);
     const peer = leaf && socket.authorized ? VerifiedPeer.of(leaf) : undefined;
@@ -95,7 +95,7 @@ export class MeshPort {
 
   #current(): Svid | undefined {
     if (this.#service === undefined) return this.#identity.svids()[0];
-    const wanted = serviceId(this.#identity.trust().trustDomain, this.#service);
+    const wanted = serviceSpiffeId(this.#identity.trust().trustDomain, this.#service);
     return this.#identity.svids().find(({ id }) => id === wanted);
   }
 }
@@ -104,7 +104,7 @@ export class MeshPort {
  * A caller without a certificate. A rejection forces a reconnect, as the caller may have a certificate by then: gRPC
  * clients otherwise keep their connection, and Go clients only present a certificate whose root the server names.
  */
-class AnonymousCaller implements Caller {
+class AnonymousCaller implements InboundCaller {
   readonly id = "";
   readonly distrust = undefined;
   readonly #replace: () => void;
@@ -119,7 +119,7 @@ class AnonymousCaller implements Caller {
   }
 }
 
-class VerifiedCaller implements Caller {
+class VerifiedCaller implements InboundCaller {
   readonly id: string;
   /** The connection's `peer` changes when its certificate is renewed. */
   readonly #connection: { readonly peer: VerifiedPeer };

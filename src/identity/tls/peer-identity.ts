@@ -1,7 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { parseSpiffeId } from "../../shared/core/spiffe-id.ts";
-import { isRevoked, type Trust } from "../../shared/core/trust.ts";
+import { type ClusterTrust, isRevoked } from "../../shared/core/trust.ts";
 
 export interface PeerIdentity {
   /** The SPIFFE ID. */
@@ -14,7 +14,7 @@ export interface PeerIdentity {
 }
 
 /** Reads a leaf certificate without verifying it. @returns `undefined` unless its only URI is a mesh SPIFFE ID */
-export function identityIn(leaf: X509Certificate): PeerIdentity | undefined {
+export function identityInCertificate(leaf: X509Certificate): PeerIdentity | undefined {
   const alternatives = leaf.subjectAltName ?? "";
   // Node quotes names that contain the separator. Only a forged certificate has such a name.
   const names = alternatives.includes('"') ? [] : alternatives.split(", ");
@@ -36,7 +36,11 @@ export function identityIn(leaf: X509Certificate): PeerIdentity | undefined {
  * Checks the trust domain, revocation and expiry of a verified peer, at the handshake and repeatedly later.
  * @returns the reason for rejecting the peer, with the remedy; `undefined` if the peer is trusted
  */
-export function whyDistrusted(peer: PeerIdentity, trust: Trust, nowMs: number): string | undefined {
+export function whyDistrusted(
+  peer: PeerIdentity,
+  trust: ClusterTrust,
+  nowMs: number,
+): string | undefined {
   if (parseSpiffeId(peer.id)?.trustDomain !== trust.trustDomain)
     return `${peer.id} is not of the trust domain ${trust.trustDomain}; join this cluster with a token of it`;
   if (isRevoked(trust, peer.holder))

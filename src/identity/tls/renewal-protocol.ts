@@ -6,22 +6,22 @@
  */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 
 /** The ALPN protocol of a renewal. An agent that supports it never forwards such a connection to its application. */
 export const RENEWAL_PROTOCOL = "weir-renew";
 
 /** Limits the channel bindings that an agent buffers per renewal. Further connections need another handshake. */
-export const MAX_BINDINGS = 4_000;
+export const MAX_CHANNEL_BINDINGS = 4_000;
 
 /** A generous timeout, because both sides may be busy, and no request waits for a renewal. */
 const TIMEOUT_MS = 10_000;
 
 const BINDING_BYTES = 16;
-const MAX_LINE_LENGTH = MAX_BINDINGS * (2 * BINDING_BYTES + 1);
+const MAX_LINE_LENGTH = MAX_CHANNEL_BINDINGS * (2 * BINDING_BYTES + 1);
 
-export function isRenewal(socket: Socket): socket is TLSSocket {
+export function isRenewalConnection(socket: Socket): socket is TLSSocket {
   return "alpnProtocol" in socket && socket.alpnProtocol === RENEWAL_PROTOCOL;
 }
 
@@ -65,7 +65,7 @@ export async function answerRenewal(
 
 /** Reads one line of channel bindings, and closes the connection after `TIMEOUT_MS`. Never rejects. */
 function readBindings(socket: TLSSocket): Promise<ReadonlySet<string>> {
-  const cancelTimeout = peerTimeout(systemClock, TIMEOUT_MS, () => socket.destroy());
+  const cancelTimeout = startPeerTimeout(systemClock, TIMEOUT_MS, () => socket.destroy());
   let line = "";
   return new Promise((resolve) => {
     socket.on("error", () => undefined);

@@ -7,7 +7,7 @@ import {
   hkdfSync,
   type KeyObject,
 } from "node:crypto";
-import { generateKey, publicKeyOf } from "./keys.ts";
+import { generatePrivateKey, publicKeyOf } from "./keys.ts";
 
 const TAG_BYTES = 16;
 
@@ -16,7 +16,7 @@ const NONCE = Buffer.alloc(12);
 
 /** Encrypts with ECIES: ECDH with a one-time key, HKDF, AES-256-GCM. @param publicKey the recipient's key */
 export function sealText(text: string, publicKey: string): string {
-  const once = generateKey();
+  const once = generatePrivateKey();
   const sender = publicKeyOf(once);
   const cipher = createCipheriv("aes-256-gcm", sharedKey(once, publicKey, sender), NONCE);
   const parts = [cipher.update(text), cipher.final(), cipher.getAuthTag()];

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
-import type { Trust } from "../../shared/core/trust.ts";
-import { identityIn, type PeerIdentity, whyDistrusted } from "./peer-identity.ts";
+import type { ClusterTrust } from "../../shared/core/trust.ts";
+import { identityInCertificate, type PeerIdentity, whyDistrusted } from "./peer-identity.ts";
 
 /** The size of the cache of parsed certificates. A peer opens many connections with the same certificate. */
 const MAX_KNOWN = 1_000;
@@ -18,7 +18,7 @@ let parsedRoots = { pem: "", roots: [] as readonly X509Certificate[] };
 export class VerifiedPeer {
   readonly identity: PeerIdentity;
   readonly #chain: readonly X509Certificate[];
-  #trust: Trust | undefined;
+  #trust: ClusterTrust | undefined;
   #why: string | undefined;
 
   private constructor(identity: PeerIdentity, chain: readonly X509Certificate[]) {
@@ -35,7 +35,7 @@ export class VerifiedPeer {
     const cached = known.get(fingerprint256);
     if (cached !== undefined) return cached;
     const chain = chainOf(leaf);
-    const identity = chain[0] && identityIn(chain[0]);
+    const identity = chain[0] && identityInCertificate(chain[0]);
     if (identity === undefined) return undefined;
     if (known.size >= MAX_KNOWN) known.clear();
     const peer = new VerifiedPeer(identity, chain);
@@ -44,7 +44,7 @@ export class VerifiedPeer {
   }
 
   /** @returns the reason for rejecting the peer, with the remedy. Cheap enough to call per request. */
-  whyDistrusted(trust: Trust, nowMs: number): string | undefined {
+  whyDistrusted(trust: ClusterTrust, nowMs: number): string | undefined {
     if (nowMs >= this.identity.expiresAtMs) return whyDistrusted(this.identity, trust, nowMs);
     if (trust !== this.#trust) {
       this.#trust = trust;
@@ -60,7 +60,7 @@ export class VerifiedPeer {
   }
 
   /** Checks the chain's signatures up to a trusted root. A peer can send certificates that the handshake did not use. */
-  #whyUnrooted({ roots: pem }: Trust): string | undefined {
+  #whyUnrooted({ roots: pem }: ClusterTrust): string | undefined {
     if (pem !== parsedRoots.pem)
       parsedRoots = { pem, roots: (pem.match(PEM) ?? []).map((one) => new X509Certificate(one)) };
     let link = this.#chain[0];

@@ -1,11 +1,11 @@
 import type { Socket } from "node:net";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
-import { closeIfInReserve } from "../../shared/process/open-files.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
+import { closeIfLowOnFiles } from "../../shared/process/open-files.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
-import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
+import { openEndpointSocket, type PoolTlsSupport } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "./socket-writer.ts";
 import { isPortConflict, SourcePorts } from "./source-ports.ts";
@@ -76,7 +76,7 @@ const NOTHING = Buffer.alloc(0);
 
 interface ConnectionWay {
   /** Needed for targets with TLS. */
-  readonly tls?: PoolTls | undefined;
+  readonly tls?: PoolTlsSupport | undefined;
   /** Whether the connection tunnels one client's TCP connection. */
   readonly isTunnel?: boolean;
   /** A stream of a multiplexed connection, to use instead of a new socket. */
@@ -152,7 +152,7 @@ export class EndpointConnection implements RequestCarrier {
     );
     this.socket.on("connect", () => {
       this.#cancelTimeout();
-      if (closeIfInReserve(this.socket, "dialled")) return;
+      if (closeIfLowOnFiles(this.socket, "dialled")) return;
       if (target.tls === undefined || stream !== undefined) this.#connected();
       else
         this.#cancelTimeout = this.startOpenTimeout(
@@ -252,7 +252,7 @@ export class EndpointConnection implements RequestCarrier {
   /** Limits one step of opening the connection. Returns a function that cancels the timeout. */
   startOpenTimeout(timeoutMs: number, problem: string): () => void {
     const { readCount, openedCount } = this.#owner;
-    return peerTimeout(systemClock, timeoutMs, () => {
+    return startPeerTimeout(systemClock, timeoutMs, () => {
       // The endpoint may just be slow if it accepted the connection and has responded before. Requests that wait for
       // the connection have their own timeouts.
       const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);

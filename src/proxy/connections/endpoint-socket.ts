@@ -5,9 +5,9 @@ import { invariant } from "../../shared/core/invariant.ts";
 import { dialOptions } from "../../shared/listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
-import { RecordGatherer } from "./record-gatherer.ts";
+import { TlsRecordBatcher } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
-import { READ_BUFFER_BYTES, readTunnel } from "./socket-reader.ts";
+import { READ_BUFFER_BYTES, readTunnelBytes } from "./socket-reader.ts";
 
 /** The delay before TCP keep-alive probes, which detect dead machines while a stream is silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
@@ -15,14 +15,14 @@ export const KEEP_ALIVE_DELAY_MS = 30_000;
 /** Shared by all connections, because bytes are forwarded before the next read. */
 const READ_BUFFER = new SharedBuffer(READ_BUFFER_BYTES);
 
-export interface PoolTls {
+export interface PoolTlsSupport {
   readonly dialer: TlsDialer;
   /** Retires an endpoint's connections, so that new requests open new connections. */
   retire(key: string): void;
 }
 
 interface SocketOptions {
-  readonly tls: PoolTls | undefined;
+  readonly tls: PoolTlsSupport | undefined;
   /** Whether the socket tunnels one client's TCP connection. */
   readonly isTunnel: boolean;
   /** The local port for a target with a source address; 0 lets the system choose. */
@@ -57,7 +57,7 @@ export function openEndpointSocket(
     const version = protocol === "http2" || protocol === "grpc" ? "h2" : "http/1.1";
     const offered = tls.kind === "mesh" && version !== "h2" ? [MUX_PROTOCOL, version] : [version];
     const protocols = isOpaque ? [] : offered;
-    const records = new RecordGatherer(received, () => socket.pause());
+    const records = new TlsRecordBatcher(received, () => socket.pause());
     const gather = (length: number): boolean => records.add(READ_BUFFER.first(length));
     const onread = { buffer: READ_BUFFER.whole, callback: gather };
     const socket: Socket = pool.dialer.connect({
@@ -72,7 +72,7 @@ export function openEndpointSocket(
   // Create the TCP socket separately from the TLS socket, because `resetSocket` needs the TCP socket.
   const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
   const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
-  readTunnel(socket, received);
+  readTunnelBytes(socket, received);
   return socket;
 }
 

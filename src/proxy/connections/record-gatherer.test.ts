@@ -1,6 +1,6 @@
 import { setImmediate as endOfTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { RecordGatherer } from "./record-gatherer.ts";
+import { TlsRecordBatcher } from "./record-gatherer.ts";
 
 const FULL = 16 * 1024;
 
@@ -8,7 +8,7 @@ function aGatherer(goesOn = true) {
   const pieces: string[] = [];
   const pause = vi.fn();
   const received = (bytes: Buffer) => pieces.push(bytes.toString()) > 0 && goesOn;
-  const gatherer = new RecordGatherer(received, pause);
+  const gatherer = new TlsRecordBatcher(received, pause);
   return {
     pieces,
     pause,

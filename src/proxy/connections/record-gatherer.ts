@@ -5,7 +5,7 @@ const RECORD_BYTES = 16 * 1024;
 const GATHERED = Buffer.allocUnsafeSlow(7 * RECORD_BYTES);
 
 /** The only connection with bytes in `GATHERED`. `length` is the number of those bytes. */
-let holder: RecordGatherer | undefined;
+let holder: TlsRecordBatcher | undefined;
 let length = 0;
 let isFlushDue = false;
 
@@ -18,7 +18,7 @@ function flushAtEndOfTurn(): void {
  * Joins the TLS records that Node decrypts from one read. Node reports each record separately, and forwarding each with
  * its own system call would cost more than the decryption.
  */
-export class RecordGatherer {
+export class TlsRecordBatcher {
   readonly #received: (bytes: Buffer) => boolean;
   readonly #pause: () => void;
 

@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { MuxStream } from "../mux/mux-stream.ts";
-import { RecordGatherer } from "./record-gatherer.ts";
+import { TlsRecordBatcher } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
 /** Large enough for a 64 KiB body plus HTTP headers. */
@@ -44,12 +44,12 @@ export function readBorrowedBytes(socket: Socket, received: (bytes: Buffer) => v
  * Reads one side of a TCP tunnel until it closes. TLS records that arrive together are passed on together.
  * @param received gets bytes that are valid only during the call, and returns `false` to pause the socket
  */
-export function readTunnel(socket: Socket, received: (bytes: Buffer) => boolean): void {
+export function readTunnelBytes(socket: Socket, received: (bytes: Buffer) => boolean): void {
   // Stop reading entirely. Read-ahead would copy a third of a bulk transfer into new buffers, causing full GCs.
   const pause = (): void => void Socket.prototype.pause.call(socket);
   if (!("encrypted" in socket))
     return void readBorrowedBytes(socket, (bytes) => received(bytes) || pause());
-  const records = new RecordGatherer(received, pause);
+  const records = new TlsRecordBatcher(received, pause);
   readBorrowedBytes(socket, (bytes) => records.add(bytes) || pause());
   for (const event of ["end", "error", "close"])
     socket.prependListener(event, () => records.flush());

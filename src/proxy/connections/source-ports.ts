@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { errorParts } from "../../shared/network/error-text.ts";
+import { errorCodeAndMessage } from "../../shared/network/error-text.ts";
 
 /**
  * Chooses local ports for connections with a source address. Node binds such a socket before connecting, so Linux
@@ -32,5 +32,5 @@ export class SourcePorts {
 
 /** Whether a connect from a reused port failed because the port is taken, or its previous connection has not ended. */
 export function isPortConflict(error: unknown): boolean {
-  return ["EADDRINUSE", "EADDRNOTAVAIL"].includes(errorParts(error).code);
+  return ["EADDRINUSE", "EADDRNOTAVAIL"].includes(errorCodeAndMessage(error).code);
 }

@@ -60,12 +60,12 @@ export function grpcStatusName(code: number): string {
 }
 
 /** Maps a gRPC code to an HTTP status for metrics and logs. Unrecognized codes give 500. */
-export function httpStatusOf(grpcCode: number): number {
+export function httpStatusOfGrpcCode(grpcCode: number): number {
   return HTTP_STATUSES[grpcCode] ?? 500;
 }
 
-/** The inverse of `httpStatusOf`. Returns INTERNAL for 500, and UNAVAILABLE for a status without a gRPC code. */
-export function grpcCodeOfStatus(httpStatus: number): number {
+/** The inverse of `httpStatusOfGrpcCode`. Returns INTERNAL for 500, and UNAVAILABLE for a status without a gRPC code. */
+export function grpcCodeOfHttpStatus(httpStatus: number): number {
   const code = httpStatus === 500 ? GRPC_INTERNAL : HTTP_STATUSES.indexOf(httpStatus);
   return code === -1 ? GRPC_UNAVAILABLE : code;
 }
@@ -74,7 +74,7 @@ export function grpcCodeOfStatus(httpStatus: number): number {
  * The gRPC status of an HTTP response without `grpc-status`, as sent by servers and proxies that speak HTTP
  * only. Source: grpc/doc/http-grpc-status-mapping.md.
  */
-export function grpcCodeOfPlainHttpResponse(httpStatus: number): number {
+export function grpcCodeOfNonGrpcReply(httpStatus: number): number {
   switch (httpStatus) {
     case 400:
       return GRPC_INTERNAL;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
-import { grpcCodeOfPlainHttpResponse } from "./grpc-status.ts";
-import { type AttemptEnd, outcomeOfAttempt, outcomeOfCall } from "./outcome.ts";
+import { grpcCodeOfNonGrpcReply } from "./grpc-status.ts";
+import { type AttemptEndReason, outcomeOfAttempt, outcomeOfGrpcCode } from "./outcome.ts";
 
 test.each([
   ["responded", 200, "success"],
@@ -22,7 +22,7 @@ test.each([
   ["client-gone", 200, "cancelled"],
   ["client-slow", 0, "cancelled"],
   ["client-invalid", 0, "cancelled"],
-] satisfies [AttemptEnd, number, AttemptOutcome][])(
+] satisfies [AttemptEndReason, number, AttemptOutcome][])(
   "an attempt that ends as %s with status %i has the outcome %s",
   (end, status, outcome) => {
     expect(outcomeOfAttempt(end, status, Number.POSITIVE_INFINITY, 60_000)).toBe(outcome);
@@ -62,7 +62,7 @@ test.each([
   ["UNAUTHENTICATED", 16, "client_error"],
   ["an undefined code", 99, "failure"],
 ] as const)("a gRPC call that ends with %s (%i) counts as a %s", (_name, code, outcome) => {
-  expect(outcomeOfCall(code)).toBe(outcome);
+  expect(outcomeOfGrpcCode(code)).toBe(outcome);
 });
 
 test.each([
@@ -76,6 +76,6 @@ test.each([
 ] as const)(
   "a gRPC call that gets HTTP %i without grpc-status counts as a %s",
   (status, outcome) => {
-    expect(outcomeOfCall(grpcCodeOfPlainHttpResponse(status))).toBe(outcome);
+    expect(outcomeOfGrpcCode(grpcCodeOfNonGrpcReply(status))).toBe(outcome);
   },
 );

@@ -1,15 +1,15 @@
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import {
-  ABANDONED,
+  ABANDONED_RESULT,
   type RequestResult,
-  SUCCESS,
-  TIMED_OUT,
+  SUCCESS_RESULT,
+  TIMEOUT_RESULT,
 } from "../../shared/core/request-outcome.ts";
 import {
   CLIENT_CLOSED_REQUEST,
   GRPC_DEADLINE_EXCEEDED,
   grpcStatusName,
-  httpStatusOf,
+  httpStatusOfGrpcCode,
 } from "./grpc-status.ts";
 
 /**
@@ -29,7 +29,7 @@ import {
  * - `body-too-large`: the client's body exceeds the limit of a rule.
  * - `too-large`: nothing was sent, because the request's headers exceed the limit that the endpoint announced.
  */
-export type AttemptEnd =
+export type AttemptEndReason =
   | "responded"
   | "connect-failed"
   | "pool-full"
@@ -46,28 +46,28 @@ export type AttemptEnd =
   | "too-large";
 
 /** @param status the status of a complete HTTP response; 0 for a TCP connection */
-export function outcomeOfStatus(status: number): AttemptOutcome {
+export function outcomeOfHttpStatus(status: number): AttemptOutcome {
   if (status === CLIENT_CLOSED_REQUEST) return "cancelled";
   if (status >= 500) return "failure";
   return status >= 400 ? "client_error" : "success";
 }
 
 /** @param code the status of a gRPC call, set by its server or its client. */
-export function outcomeOfCall(code: number): AttemptOutcome {
-  return outcomeOfStatus(httpStatusOf(code));
+export function outcomeOfGrpcCode(code: number): AttemptOutcome {
+  return outcomeOfHttpStatus(httpStatusOfGrpcCode(code));
 }
 
 /** @param status 0 for a TCP connection */
-export function resultOfStatus(status: number): RequestResult {
-  if (status < 400) return SUCCESS;
-  if (status === CLIENT_CLOSED_REQUEST) return ABANDONED;
+export function resultOfHttpStatus(status: number): RequestResult {
+  if (status < 400) return SUCCESS_RESULT;
+  if (status === CLIENT_CLOSED_REQUEST) return ABANDONED_RESULT;
   return { outcome: status < 500 ? "client_error" : "server_error", cause: String(status) };
 }
 
-export function resultOfCall(code: number): RequestResult {
+export function resultOfGrpcCode(code: number): RequestResult {
   // The caller, the agents and the server all enforce the deadline, and any of them may report it first.
-  if (code === GRPC_DEADLINE_EXCEEDED) return TIMED_OUT;
-  const result = resultOfStatus(httpStatusOf(code));
+  if (code === GRPC_DEADLINE_EXCEEDED) return TIMEOUT_RESULT;
+  const result = resultOfHttpStatus(httpStatusOfGrpcCode(code));
   return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };
 }
 
@@ -77,14 +77,14 @@ export function resultOfCall(code: number): RequestResult {
  * @param elapsedMs time since the request arrived.
  */
 export function outcomeOfAttempt(
-  end: AttemptEnd,
+  end: AttemptEndReason,
   status: number,
   timeoutMs: number,
   elapsedMs: number,
 ): AttemptOutcome {
   switch (end) {
     case "responded":
-      return outcomeOfStatus(status);
+      return outcomeOfHttpStatus(status);
     case "client-gone":
       // A disconnect at the deadline is a failure, because gRPC clients cancel instead of waiting for an error.
       return isDeadlineOver(timeoutMs, elapsedMs) ? "failure" : "cancelled";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { PoolWaiters } from "./pool-waiters.ts";
+import { PoolWaitQueue } from "./pool-waiters.ts";
 
 test("a call that has waited too long is sent after newer calls", () => {
-  const waiters = new PoolWaiters<{ id: number; yieldsToNewer(): boolean }>(() => 0);
+  const waiters = new PoolWaitQueue<{ id: number; yieldsToNewer(): boolean }>(() => 0);
   const cancelled = { id: 0, yieldsToNewer: () => true };
   waiters.add(cancelled);
   for (const id of [1, 2, 3]) waiters.add({ id, yieldsToNewer: () => id === 1 });
@@ -19,7 +19,7 @@ test.each([
   "after %d requests give up waiting and %d ms pass, the pool serves the %s request first",
   (losses, laterMs, name) => {
     let nowMs = 0;
-    const waiters = new PoolWaiters<{ name?: string; yieldsToNewer?(): boolean }>(() => nowMs);
+    const waiters = new PoolWaitQueue<{ name?: string; yieldsToNewer?(): boolean }>(() => nowMs);
     const lost = Array.from({ length: losses }, () => ({}));
     for (const waiter of [...lost, { name: "old" }]) waiters.add(waiter);
     nowMs = 1_000;

@@ -1,4 +1,4 @@
-export interface Waiter {
+export interface QueuedRequest {
   /** Returns true if the request has used so much of its deadline that fresher requests should go first. */
   yieldsToNewer?(): boolean;
 }
@@ -15,7 +15,7 @@ const CONGESTION = { losses: 8, withinMs: 1_000, forMs: 5_000 };
  * The queue of requests that wait for a pool's connection. Under lasting overload, FIFO order would send each request
  * just before its client gives up. Requests that have waited long are therefore sent only when no newer request waits.
  */
-export class PoolWaiters<Item extends Waiter> {
+export class PoolWaitQueue<Item extends QueuedRequest> {
   readonly #nowMs: () => number;
   /** The requests that are not late, with their arrival times. */
   readonly #fresh = new Map<Item, number>();

@@ -1,7 +1,7 @@
 /** A gateway marks its requests with this header, so that downstream agents reveal no mesh details to the client. */
-export const PUBLIC_HEADER = "x-weir-public";
+export const PUBLIC_REQUEST_HEADER = "x-weir-public";
 
 /** The generic error message for clients outside the mesh. */
-export function publicMessage(status: number, reason: string): string {
+export function publicErrorMessage(status: number, reason: string): string {
   return `Error ${status} (${reason}).`;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { claimText, hasRequiredClaim, whyTokenInvalid } from "./token-claims.ts";
+import { claimAsHeaderValue, hasRequiredClaim, whyTokenInvalid } from "./token-claims.ts";
 
 const RULE = { issuer: "a", audiences: ["shop", "admin"] };
 const GOOD = { iss: "a", aud: "shop", exp: 1_000 };
@@ -33,7 +33,7 @@ test.each([
   ["a.b.c.d", { a: { b: {}, "b.c": { d: 1 } } }, "1"],
   ["constructor.name", {}, ""],
 ])("the JWT claim %s in %o is encoded as a safe header value", (name, claims, text) => {
-  expect(claimText(claims, name)).toBe(text);
+  expect(claimAsHeaderValue(claims, name)).toBe(text);
 });
 
 test.each([
@@ -45,6 +45,9 @@ test.each([
   ["roles", [["a"]], "a", false],
   ["verified", true, "true", true],
   ["verified", undefined, "undefined", false],
-])("hasRequiredClaim for the claim %s with the value %j and the requirement %j returns %s", (name, value, required, isMet) => {
-  expect(hasRequiredClaim({ [name]: value }, name, required)).toBe(isMet);
-});
+])(
+  "hasRequiredClaim for the claim %s with the value %j and the requirement %j returns %s",
+  (name, value, required, isMet) => {
+    expect(hasRequiredClaim({ [name]: value }, name, required)).toBe(isMet);
+  },
+);

@@ -1,10 +1,10 @@
 import type { ClaimRequirement, ClaimValue, JwtSpec } from "../../routing/core/filter-spec.ts";
 
 /** The payload of a JSON Web Token with a verified signature. */
-export type Claims = Readonly<Record<string, unknown>>;
+export type JwtClaims = Readonly<Record<string, unknown>>;
 
 /** The claims whose value is a space-separated list. Source: RFC 8693, 4.2, and Microsoft Entra (`scp`). */
-export const SCOPE_CLAIMS: readonly string[] = ["scope", "scp"];
+export const SPACE_SEPARATED_CLAIMS: readonly string[] = ["scope", "scp"];
 
 /**
  * Returns why the token's issuer, audience or validity period is unacceptable; `""` if the token is valid. Source: RFC
@@ -19,7 +19,7 @@ export function whyTokenInvalid(
     aud = use === "access" ? clientId : undefined,
     exp,
     nbf = 0,
-  }: Claims,
+  }: JwtClaims,
   { issuer, audiences }: Pick<JwtSpec, "issuer" | "audiences">,
   wallMs: number,
   skewMs: number,
@@ -34,13 +34,13 @@ export function whyTokenInvalid(
 
 /** Whether a claim has the required values. An absent claim has no values. @param name a claim name or dotted path */
 export function hasRequiredClaim(
-  claims: Claims,
+  claims: JwtClaims,
   name: string,
   required: ClaimRequirement,
 ): boolean {
   const claim = claimAt(claims, name);
   const values =
-    typeof claim === "string" && SCOPE_CLAIMS.includes(name)
+    typeof claim === "string" && SPACE_SEPARATED_CLAIMS.includes(name)
       ? claim.split(" ")
       : [claim ?? []].flat();
   const has = (wanted: ClaimValue): boolean =>
@@ -54,7 +54,7 @@ export function hasRequiredClaim(
  * change the header's meaning are percent-encoded.
  * @param name a claim name or dotted path. @returns `""` if the claim is absent
  */
-export function claimText(claims: Claims, name: string): string {
+export function claimAsHeaderValue(claims: JwtClaims, name: string): string {
   const value = claimAt(claims, name);
   if (!Array.isArray(value)) return encoded(value);
   return value.map((one) => encoded(one).replaceAll(",", "%2C")).join(",");
@@ -75,7 +75,7 @@ function claimAt(parent: unknown, path: string): unknown {
 
 function child(parent: unknown, name: string): unknown {
   const has = typeof parent === "object" && parent !== null && Object.hasOwn(parent, name);
-  return has ? (parent as Claims)[name] : undefined;
+  return has ? (parent as JwtClaims)[name] : undefined;
 }
 
 function encoded(value: unknown): string {

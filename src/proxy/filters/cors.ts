@@ -2,7 +2,7 @@ import { VARY_ORIGIN } from "../../routing/core/cache-protection.ts";
 import type { CorsSpec } from "../../routing/core/filter-spec.ts";
 import { buildHeaderChanges, type HeaderList } from "../../routing/core/message-changes.ts";
 import { preflightMethod } from "../../routing/core/rule-choice.ts";
-import type { Exchange, OwnResponse } from "../exchange.ts";
+import type { DirectResponse, Exchange } from "../exchange.ts";
 import type { FilterFactory } from "./filter.ts";
 
 const ALLOW_ORIGIN = "access-control-allow-origin";
@@ -77,7 +77,7 @@ function grants(spec: CorsSpec, exchange: Exchange, method: string): HeaderList 
   ]);
 }
 
-function preflight(granted: HeaderList): OwnResponse {
+function preflight(granted: HeaderList): DirectResponse {
   const vary = [
     "vary",
     "origin, access-control-request-method, access-control-request-headers",

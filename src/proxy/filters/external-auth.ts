@@ -7,14 +7,14 @@ import {
 } from "../../routing/core/message-changes.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
 import type { AppliedFilter } from "../../routing/core/service-rules.ts";
-import { serviceNamed } from "../../routing/core/split.ts";
-import { SPEC_READERS } from "../../routing/schema/route-schema.ts";
+import { resolveServiceKey } from "../../routing/core/split.ts";
+import { SPEC_VALUE_PARSERS } from "../../routing/schema/route-schema.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
-import { normalPath } from "../../shared/core/normal-path.ts";
+import { normalizePath } from "../../shared/core/normal-path.ts";
 import { TokenBucket } from "../../shared/core/token-bucket.ts";
-import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
-import { PUBLIC_HEADER } from "../core/public-request.ts";
-import type { OwnResponse } from "../exchange.ts";
+import { grpcCodeOfNonGrpcReply } from "../core/grpc-status.ts";
+import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
+import type { DirectResponse } from "../exchange.ts";
 import { FILTER_UNAVAILABLE_RESPONSE, type FilterContext, type FilterFactory } from "./filter.ts";
 import type { FilterCallResponse } from "./filter-dependencies.ts";
 
@@ -33,10 +33,10 @@ const WARNINGS_PER_SECOND = 0.1;
 export const open: FilterFactory<"externalAuth"> = (use, context) => {
   const { spec, service: own, rule } = use;
   const { path = "/", port, allowedHeaders = [], allowedResponseHeaders = [] } = spec;
-  const service = serviceNamed(spec.service, own);
+  const service = resolveServiceKey(spec.service, own);
   const to = { ...splitServiceKey(service), port };
   const limits = {
-    timeoutMs: SPEC_READERS.durationMs(spec.timeout ?? DEFAULT_TIMEOUT),
+    timeoutMs: SPEC_VALUE_PARSERS.durationMs(spec.timeout ?? DEFAULT_TIMEOUT),
     maxBodyBytes: MAX_BODY_BYTES,
   };
   const sent = [...new Set([...ALWAYS_SENT, ...allowedHeaders.map((name) => name.toLowerCase())])];
@@ -87,11 +87,11 @@ function authRequestHeaders(
     ["x-forwarded-method", exchange.method],
     ["x-forwarded-proto", exchange.header("x-forwarded-proto") === "https" ? "https" : "http"],
     ["x-forwarded-host", exchange.host],
-    ["x-forwarded-uri", (normalPath(path) ?? path) + exchange.path.slice(path.length)],
+    ["x-forwarded-uri", (normalizePath(path) ?? path) + exchange.path.slice(path.length)],
     ["x-forwarded-for", clientAddress],
     ["x-real-ip", clientAddress],
     ["x-request-id", exchange.requestId ?? exchange.header("x-request-id")],
-    [PUBLIC_HEADER, "1"],
+    [PUBLIC_REQUEST_HEADER, "1"],
   ];
   const theirs = sent.map((name) => [name, exchange.header(name)] as const);
   return withDefaultHeaders(own, theirs).filter(([, value]) => value !== "");
@@ -101,11 +101,11 @@ function authRequestHeaders(
 function refusal(
   { status, headers: given, body }: FilterCallResponse,
   { rule, owner }: AppliedFilter,
-): OwnResponse {
+): DirectResponse {
   const headers = given.some(([name]) => name === "set-cookie")
     ? [...given, CACHE_CONTROL_PRIVATE]
     : given;
-  const grpcCode = grpcCodeOfPlainHttpResponse(status < 400 ? 401 : status);
+  const grpcCode = grpcCodeOfNonGrpcReply(status < 400 ? 401 : status);
   const message = `${status}: the authentication service of the ${owner} ${rule} does not admit the request.`;
   return { status, reason: "AD", message, headers, body, by: `rule:${rule}`, grpcCode };
 }

@@ -36,7 +36,7 @@ export interface SavedKeySet {
 }
 
 /** The I/O and cryptography for verifying JWTs. Only `save` can reject its promise. */
-export interface JwtKeyTools {
+export interface JwtKeyProvider {
   /** Parses a JSON Web Key Set. @returns `undefined` if the text is not a key set */
   keysOf(text: string): VerifyingKeys | undefined;
   /** Downloads from a server outside the mesh, without following redirects. */
@@ -54,5 +54,5 @@ export interface FilterDependencies {
     call: FilterHttpRequest,
     done: (result: FilterCallResult) => void,
   ): Exchange | undefined;
-  tokenTools(): Promise<JwtKeyTools>;
+  tokenTools(): Promise<JwtKeyProvider>;
 }

@@ -1,5 +1,5 @@
 import type { FilterField } from "../../routing/core/filter-spec.ts";
-import type { RouteMatch } from "../../routing/core/match.ts";
+import type { ServiceMatch } from "../../routing/core/match.ts";
 import {
   combineMessageChanges,
   type HeaderList,
@@ -9,9 +9,9 @@ import {
 import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
-import type { Claims } from "../core/token-claims.ts";
-import type { Exchange, OwnResponse } from "../exchange.ts";
+import { grpcCodeOfNonGrpcReply } from "../core/grpc-status.ts";
+import type { JwtClaims } from "../core/token-claims.ts";
+import type { DirectResponse, Exchange } from "../exchange.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
 import type {
   FilterCallResult,
@@ -20,7 +20,7 @@ import type {
 } from "./filter-dependencies.ts";
 
 /** A filter's result: a response that ends the request, or `undefined` to continue. */
-export type FilterVerdict = OwnResponse | undefined;
+export type FilterVerdict = DirectResponse | undefined;
 
 /** Applies one filter to a request. Returns a promise only if the filter has to wait. */
 export type RouteFilter = (filterContext: FilterContext) => FilterVerdict | Promise<FilterVerdict>;
@@ -39,7 +39,7 @@ export interface FilterRuntime {
   readonly newId: () => string;
   /** Calls a mesh service through the normal request path. */
   call(
-    to: Pick<RouteMatch, "namespace" | "service" | "port">,
+    to: Pick<ServiceMatch, "namespace" | "service" | "port">,
     call: FilterHttpRequest,
   ): Promise<FilterCallResult>;
 }
@@ -52,7 +52,7 @@ export class FilterContext {
   readonly ruleHeaders: HeaderList;
   changes: MessageChanges | undefined;
   /** The claims of the request's verified token. */
-  claims: Claims | undefined;
+  claims: JwtClaims | undefined;
 
   constructor(exchange: Exchange, trustedProxies: TrustedProxies, ruleHeaders: HeaderList = []) {
     this.exchange = exchange;
@@ -80,7 +80,7 @@ export function denialResponse(
   status: 401 | 403,
   why: string,
   headers: HeaderList = [],
-): OwnResponse {
+): DirectResponse {
   const message = `${status}: the ${owner} ${rule} ${why}.`;
   return {
     status,
@@ -88,12 +88,12 @@ export function denialResponse(
     message,
     headers,
     by: `rule:${rule}`,
-    grpcCode: grpcCodeOfPlainHttpResponse(status),
+    grpcCode: grpcCodeOfNonGrpcReply(status),
   };
 }
 
 /** The response when an auth filter cannot decide. The cause is only logged, because it may reveal internal details. */
-export const FILTER_UNAVAILABLE_RESPONSE: OwnResponse = {
+export const FILTER_UNAVAILABLE_RESPONSE: DirectResponse = {
   status: 503,
   reason: "UA",
   message: "Error 503 (UA).",

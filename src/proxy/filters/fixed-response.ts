@@ -1,5 +1,5 @@
 import { withDefaultHeaders } from "../../routing/core/message-changes.ts";
-import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
+import { grpcCodeOfNonGrpcReply } from "../core/grpc-status.ts";
 import type { FilterFactory } from "./filter.ts";
 
 export const open: FilterFactory<"response"> = ({ spec, rule }) => {
@@ -12,7 +12,7 @@ export const open: FilterFactory<"response"> = ({ spec, rule }) => {
     message: `The response has the status ${status}.`,
     body: new TextEncoder().encode(body),
     by: `rule:${rule}`,
-    grpcCode: grpcCodeOfPlainHttpResponse(status),
+    grpcCode: grpcCodeOfNonGrpcReply(status),
   } as const;
   return ({ ruleHeaders }) => ({
     ...response,

@@ -3,9 +3,14 @@ import { MESH_DOMAIN, meshServiceOf } from "../../routing/core/match.ts";
 import { buildHeaderChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
 import { headerOrCookieValue } from "../../routing/core/request-match.ts";
 import type { AppliedFilter } from "../../routing/core/service-rules.ts";
-import { SPEC_READERS } from "../../routing/schema/route-schema.ts";
+import { SPEC_VALUE_PARSERS } from "../../routing/schema/route-schema.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
-import { type Claims, claimText, hasRequiredClaim, whyTokenInvalid } from "../core/token-claims.ts";
+import {
+  claimAsHeaderValue,
+  hasRequiredClaim,
+  type JwtClaims,
+  whyTokenInvalid,
+} from "../core/token-claims.ts";
 import type { Exchange } from "../exchange.ts";
 import {
   denialResponse,
@@ -37,8 +42,8 @@ const FAULTS: Readonly<Record<SignatureFault, string>> = {
 interface Verifier {
   readonly issuer: string;
   /** Returns the cached claims of a token that this issuer's keys have already verified. */
-  known(token: string): Claims | undefined;
-  judge(filterContext: FilterContext, claims: Claims): FilterVerdict;
+  known(token: string): JwtClaims | undefined;
+  judge(filterContext: FilterContext, claims: JwtClaims): FilterVerdict;
   verify(filterContext: FilterContext, token: string): Promise<FilterVerdict>;
 }
 
@@ -70,8 +75,8 @@ export const open: FilterFactory<"jwt"> = (use, context) => {
 function verifierOf(use: AppliedFilter<"jwt">, context: FilterRuntime): Verifier {
   const { spec } = use;
   const keys = keySetOf(use, context);
-  const refreshMs = SPEC_READERS.durationMs(spec.refresh ?? DEFAULT_REFRESH);
-  const skewMs = SPEC_READERS.durationMs(spec.clockSkew ?? DEFAULT_SKEW);
+  const refreshMs = SPEC_VALUE_PARSERS.durationMs(spec.refresh ?? DEFAULT_REFRESH);
+  const skewMs = SPEC_VALUE_PARSERS.durationMs(spec.clockSkew ?? DEFAULT_SKEW);
   const changesFor = claimChanges(spec.claimHeaders);
   const required = Object.entries(spec.requiredClaims ?? {});
   const judge: Verifier["judge"] = (filterContext, claims) => {
@@ -135,12 +140,12 @@ function claimChanges(claimHeaders: Readonly<Record<string, string>> = {}) {
   const pairs = Object.entries(claimHeaders);
   if (pairs.length === 0) return undefined;
   const removed = new Set(pairs.flatMap(([header]) => headerNameSpellings(header)));
-  const made = new WeakMap<Claims, MessageChanges>();
-  return (claims: Claims): MessageChanges => {
+  const made = new WeakMap<JwtClaims, MessageChanges>();
+  return (claims: JwtClaims): MessageChanges => {
     const known = made.get(claims);
     if (known !== undefined) return known;
     const headers = pairs.map(
-      ([header, claim]) => [header.toLowerCase(), claimText(claims, claim)] as const,
+      ([header, claim]) => [header.toLowerCase(), claimAsHeaderValue(claims, claim)] as const,
     );
     const request = buildHeaderChanges(
       removed,

@@ -4,10 +4,10 @@ import { replaceFile } from "../../shared/files/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../../shared/files/checksummed.ts";
 import { assertSupportedFileVersion, KEY_SET_FILE } from "../../shared/files/formats.ts";
 import { makeFolder } from "../../shared/files/make-folder.ts";
-import type { JwtKeyTools, SavedKeySet } from "./filter-dependencies.ts";
+import type { JwtKeyProvider, SavedKeySet } from "./filter-dependencies.ts";
 
 /** Caches each URL's signing keys on disk, for startup while the key server is down. An agent's workers share the files. */
-export function createKeySetFileCache(stateDir: string): Pick<JwtKeyTools, "load" | "save"> {
+export function createKeySetFileCache(stateDir: string): Pick<JwtKeyProvider, "load" | "save"> {
   const folder = join(stateDir, "signing-keys");
   const pathOf = (uri: string) => join(folder, createHash("sha256").update(uri).digest("hex"));
   return {

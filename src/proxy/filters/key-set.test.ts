@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { FilterRuntime } from "./filter.ts";
-import type { FilterCallResult, JwtKeyTools, SavedKeySet } from "./filter-dependencies.ts";
+import type { FilterCallResult, JwtKeyProvider, SavedKeySet } from "./filter-dependencies.ts";
 import { MAX_KEY_AGE_MS, SigningKeyCache } from "./key-set.ts";
 
 const REFRESH_MS = 60_000;
@@ -17,7 +17,7 @@ function aKeyServer() {
     held: Promise.resolve(),
   };
   let saved: SavedKeySet | undefined;
-  const tools: JwtKeyTools = {
+  const tools: JwtKeyProvider = {
     keysOf: (text) => ({
       verify: async (token) => (text.split(",").includes(token) ? { token } : "unknown-key"),
     }),

@@ -1,12 +1,12 @@
 import { meshServiceOf } from "../../routing/core/match.ts";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
 import { TokenBucket } from "../../shared/core/token-bucket.ts";
-import type { Claims } from "../core/token-claims.ts";
+import type { JwtClaims } from "../core/token-claims.ts";
 import type { FilterRuntime } from "./filter.ts";
 import type {
   FilterCallResponse,
   FilterCallResult,
-  JwtKeyTools,
+  JwtKeyProvider,
   SignatureFault,
   VerifyingKeys,
 } from "./filter-dependencies.ts";
@@ -37,7 +37,7 @@ const INDEXED_CHARACTERS = 32;
 
 interface VerifiedToken {
   readonly token: string;
-  readonly claims: Claims;
+  readonly claims: JwtClaims;
 }
 
 /** One version of a key set, with a cache of the tokens that it has verified. Both are discarded together. */
@@ -53,7 +53,7 @@ class Keys {
     this.#keys = keys;
   }
 
-  known(token: string): Claims | undefined {
+  known(token: string): JwtClaims | undefined {
     const end = token.slice(-INDEXED_CHARACTERS);
     const recent = this.#recent.get(end);
     if (recent?.token === token) return recent.claims;
@@ -63,13 +63,13 @@ class Keys {
     return older.claims;
   }
 
-  async verify(token: string): Promise<Claims | SignatureFault> {
+  async verify(token: string): Promise<JwtClaims | SignatureFault> {
     const result = await this.#keys.verify(token);
     if (typeof result !== "string" && this.known(token) === undefined) this.#keep(token, result);
     return result;
   }
 
-  #keep(token: string, claims: Claims): void {
+  #keep(token: string, claims: JwtClaims): void {
     this.#characters += token.length;
     if (this.#characters > MAX_CACHED_CHARACTERS)
       [this.#older, this.#recent, this.#characters] = [this.#recent, new Map(), token.length];
@@ -84,7 +84,7 @@ export class SigningKeyCache {
   readonly #url: URL;
   readonly #context: FilterRuntime;
   readonly #downloads = new TokenBucket();
-  #tools: Promise<JwtKeyTools> | undefined;
+  #tools: Promise<JwtKeyProvider> | undefined;
   #keys: Keys | undefined;
   #fetchedAtMs = Number.NEGATIVE_INFINITY;
   #download: Promise<void> | undefined;
@@ -107,14 +107,14 @@ export class SigningKeyCache {
   }
 
   /** Returns the cached claims of a token that the current keys have already verified. */
-  known(token: string, refreshMs: number): Claims | undefined {
+  known(token: string, refreshMs: number): JwtClaims | undefined {
     const ageMs = this.#ageMs;
     if (ageMs >= refreshMs && this.#keys !== undefined) this.#startDownload();
     return this.#isUsable(ageMs, refreshMs) ? this.#keys?.known(token) : undefined;
   }
 
   /** @returns `undefined` if the result depends on keys that the key server has not delivered */
-  async verify(token: string, refreshMs: number): Promise<Claims | SignatureFault | undefined> {
+  async verify(token: string, refreshMs: number): Promise<JwtClaims | SignatureFault | undefined> {
     await this.#opened();
     const hasWaited = !this.#isUsable(this.#ageMs, refreshMs) && (await this.#renewed());
     const keys = this.#keys;
@@ -137,7 +137,7 @@ export class SigningKeyCache {
     return ageMs < (this.#isFailing ? MAX_KEY_AGE_MS : 2 * refreshMs);
   }
 
-  #opened(): Promise<JwtKeyTools> {
+  #opened(): Promise<JwtKeyProvider> {
     this.#tools ??= this.#context.deps.tokenTools().then((tools) => {
       const { text = "", fetchedAtWallMs = 0 } = tools.load(this.#url.href) ?? {};
       const { clock } = this.#context;
@@ -199,14 +199,14 @@ export class SigningKeyCache {
     return "";
   }
 
-  #get(tools: JwtKeyTools): Promise<FilterCallResult> {
+  #get(tools: JwtKeyProvider): Promise<FilterCallResult> {
     const { href, hostname: host, pathname, search } = this.#url;
     const service = meshServiceOf(host, "");
     if (service === undefined) return tools.download(href, LIMITS);
     return this.#context.call(service, { host, path: pathname + search, headers: [], ...LIMITS });
   }
 
-  #take(tools: JwtKeyTools, text: string): boolean {
+  #take(tools: JwtKeyProvider, text: string): boolean {
     if (text === this.#keys?.text) return true;
     const keys = tools.keysOf(text);
     if (keys !== undefined) this.#keys = new Keys(text, keys);

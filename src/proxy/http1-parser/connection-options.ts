@@ -1,5 +1,5 @@
 import type { HeaderChanges } from "../../routing/core/message-changes.ts";
-import { PUBLIC_HEADER } from "../core/public-request.ts";
+import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
 import { HeadFieldReader, trimSpacesAndTabs } from "./head-fields.ts";
 
 /** Source: RFC 9110, 7.6.1. */
@@ -40,13 +40,13 @@ const KEPT: ReadonlySet<string> = new Set([
   "host",
   "content-length",
   "transfer-encoding",
-  PUBLIC_HEADER,
+  PUBLIC_REQUEST_HEADER,
 ]);
 
 const reader = new HeadFieldReader();
 
 /** Removes the fields in `names`, except the protected fields in `KEPT`. @param lines complete header lines */
-export function withoutFields(lines: string, names: ReadonlySet<string>): string {
+export function withoutHeaderFields(lines: string, names: ReadonlySet<string>): string {
   if (names.size === 0) return lines;
   let kept = "";
   reader.begin(lines, 0, lines.length);
@@ -82,7 +82,7 @@ export function applyHeaderLineChanges(
  * @param wanted in lower case
  * @returns the value of a field, joined by commas when it is repeated; `""` without one.
  */
-export function fieldValue(text: string, wanted: string): string {
+export function findHeaderValue(text: string, wanted: string): string {
   let value = "";
   // Compare the name's length first, to avoid slicing lines with long tokens and cookies.
   for (let at = text.indexOf("\n") + 1; at > 0; at = text.indexOf("\n", at) + 1) {

@@ -17,7 +17,7 @@ export interface Refusal {
   readonly message: string;
   /** Additional header lines, each with CRLF. */
   readonly moreFields?: string;
-  /** Additional headers, as in `OwnResponse`. */
+  /** Additional headers, as in `DirectResponse`. */
   readonly headers?: HeaderList;
   readonly body?: Uint8Array;
   /** A custom error page to send instead of `message`. */

@@ -5,14 +5,14 @@ import {
   appendToCommaList,
   type ConnectionOptions,
   parseConnectionHeader,
-  withoutFields,
+  withoutHeaderFields,
 } from "./connection-options.ts";
 import { canBeginHead, HeadFieldReader, isFieldNameChar } from "./head-fields.ts";
 import { findKnownHeaderName, type KnownHeaderName } from "./known-names.ts";
 import { readLatin1 } from "./latin1.ts";
 import type { Refusal } from "./refusal.ts";
 
-export interface HeadFault {
+export interface HeadParseError {
   readonly status: number;
   /** The error description. It completes a sentence that begins with "Bad request: ". */
   readonly message: string;
@@ -54,7 +54,7 @@ export function readHeadText(
   bytes: Buffer,
   start: number,
   previous = "",
-): string | HeadFault | undefined {
+): string | HeadParseError | undefined {
   if (previous !== "" && followsEmptyLine(bytes, start + previous.length)) {
     const text = readLatin1(bytes, start, start + previous.length);
     // The new head may be shorter than the previous one, so cut it at its first empty line.
@@ -117,7 +117,7 @@ export class RequestHead {
   passedOn: (RoutedPath & { readonly text: string; readonly format: string }) | undefined;
   /** The header lines to forward to the endpoint, each with CRLF. */
   lines = "";
-  #fault: HeadFault | undefined;
+  #fault: HeadParseError | undefined;
   #hosts = 0;
   #connection = "";
   /** Normalised Content-Length and Transfer-Encoding lines, which replace ambiguous spellings. */
@@ -131,7 +131,7 @@ export class RequestHead {
   }
 
   /** @param text the complete head with its empty line, one character per byte. */
-  static read(text: string): RequestHead | HeadFault {
+  static read(text: string): RequestHead | HeadParseError {
     const lineEnd = text.indexOf("\r\n");
     let methodEnd = 0;
     while (isFieldNameChar(text.charCodeAt(methodEnd))) methodEnd++;
@@ -173,7 +173,7 @@ export class RequestHead {
     return this.hasBody ? new BodyFraming("length", this.contentLength) : NO_BODY;
   }
 
-  #readFields(start: number): HeadFault | undefined {
+  #readFields(start: number): HeadParseError | undefined {
     const { text } = this;
     const end = text.length - 2;
     // Copies consecutive forwarded lines together; most heads need a single copy.
@@ -290,7 +290,7 @@ export class RequestHead {
   #obeyConnection(): void {
     this.options = parseConnectionHeader(this.#connection);
     const { fields } = this.options;
-    this.lines = withoutFields(this.lines, fields);
+    this.lines = withoutHeaderFields(this.lines, fields);
     if (fields.has("expect")) this.expectsContinue = false;
     if (fields.has("traceparent")) this.traceparent = "";
     if (fields.has("x-forwarded-for")) this.forwardedFor = "";
@@ -306,7 +306,7 @@ export class RequestHead {
     return protocols.filter((name) => name !== "" && !NOT_RELAYED.test(name)).join(", ");
   }
 
-  #framingFault(): HeadFault | undefined {
+  #framingFault(): HeadParseError | undefined {
     if (this.isChunked && this.contentLength !== NO_LENGTH) {
       return { status: 400, message: "there are both Content-Length and Transfer-Encoding" };
     }
@@ -330,7 +330,7 @@ export class RequestHead {
   }
 }
 
-function wrongVersion(text: string, lineEnd: number): HeadFault {
+function wrongVersion(text: string, lineEnd: number): HeadParseError {
   const version = / HTTP\/\d(?:\.\d)?$/.exec(text.slice(0, lineEnd))?.[0];
   if (version === undefined)
     return { status: 400, message: "the first line is not a request line" };

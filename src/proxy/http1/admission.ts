@@ -1,19 +1,19 @@
 import type { Socket } from "node:net";
 import {
-  connectTarget,
+  parseConnectTarget,
+  parseRequestTarget,
   type RequestTarget,
-  requestTarget,
 } from "../../routing/core/request-target.ts";
 import { PROXY_CHALLENGE } from "../../shared/listener/credentials.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
-import type { HeadFault } from "../http1-parser/request-head.ts";
-import type { ClientTokens } from "../relay/client-tokens.ts";
+import type { HeadParseError } from "../http1-parser/request-head.ts";
+import type { ClientTokenVerifier } from "../relay/client-tokens.ts";
 
 /** The maximum number of X-Forwarded-For entries. Each proxy adds one, so more indicate a loop. */
 const MAX_PROXIES = 32;
 
 /** The parts of a request's head that admission checks, for any version of HTTP. */
-export interface HeadForAdmission {
+export interface AdmissionFields {
   readonly method: string;
   readonly target: string;
   /** The requested host; `""` if the request has none. */
@@ -32,8 +32,8 @@ export interface HeadForAdmission {
  * @returns the target of the request, or why it is refused.
  */
 export function admitRequestHead(
-  head: HeadForAdmission,
-  tokens: ClientTokens | undefined,
+  head: AdmissionFields,
+  tokens: ClientTokenVerifier | undefined,
   socket: Socket,
 ): RequestTarget | Refusal {
   // Not cached, because tokens may change while a connection is open.
@@ -42,24 +42,24 @@ export function admitRequestHead(
   return head.admitted;
 }
 
-function decide(head: HeadForAdmission): RequestTarget | Refusal {
+function decide(head: AdmissionFields): RequestTarget | Refusal {
   const { forwardedFor } = head;
   const isLoop =
     forwardedFor !== "" && forwardedFor.split(",", MAX_PROXIES + 1).length > MAX_PROXIES;
   if (isLoop) return LOOP;
   const target = targetOf(head);
-  return typeof target === "string" ? badRequest({ status: 400, message: target }) : target;
+  return typeof target === "string" ? badRequestResponse({ status: 400, message: target }) : target;
 }
 
-export function badRequest({ status, message }: HeadFault): Refusal {
+export function badRequestResponse({ status, message }: HeadParseError): Refusal {
   return { status, reason: "BR", message: `Bad request: ${message}.` };
 }
 
 /** Parses the request target. `OPTIONS *` refers to the server as a whole. Source: RFC 9112, 3.2.4. */
-function targetOf({ method, target, host }: HeadForAdmission): RequestTarget | string {
-  if (method === "CONNECT") return connectTarget(target);
-  if (method !== "OPTIONS" || target !== "*") return requestTarget(target, host);
-  const root = requestTarget("/", host);
+function targetOf({ method, target, host }: AdmissionFields): RequestTarget | string {
+  if (method === "CONNECT") return parseConnectTarget(target);
+  if (method !== "OPTIONS" || target !== "*") return parseRequestTarget(target, host);
+  const root = parseRequestTarget("/", host);
   return typeof root === "string" ? root : { ...root, path: "*" };
 }
 

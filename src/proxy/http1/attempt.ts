@@ -1,6 +1,6 @@
 import { readOrcaReport } from "../../balancing/core/orca-report.ts";
 import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
-import { NOT_SENT_DETAIL } from "../../shared/network/not-sent.ts";
+import { NOT_SENT_ERROR_TEXT } from "../../shared/network/not-sent.ts";
 import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import {
   type ConnectionUser,
@@ -8,12 +8,12 @@ import {
   RequestNotStartedError,
 } from "../connections/endpoint-connection.ts";
 import { decideAfterPoolWait, explainPoolFull } from "../connections/pool-wait.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 import type { AttemptLimits, AttemptListener } from "../exchange.ts";
 import type { RequestHead } from "../http1-parser/request-head.ts";
-import type { ConnectionWaiter, RequestPool } from "./connection-pool.ts";
+import type { ConnectionWaiter, Http1ConnectionSource } from "./connection-pool.ts";
 import type { Http1ExchangeClient } from "./exchange-client.ts";
-import { loadReportHeaderLine, withoutLoadReport } from "./own-report.ts";
+import { loadReportHeaderLine, withoutReportRequest } from "./own-report.ts";
 import type { RequestUpload } from "./request-upload.ts";
 import { ResponseRelay } from "./response-relay.ts";
 
@@ -47,7 +47,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   /** Whether a reused connection closed without a response, because the endpoint was already closing it. */
   isStale = false;
   readonly #context: AttemptContext;
-  readonly #pool: RequestPool;
+  readonly #pool: Http1ConnectionSource;
   readonly #limits: AttemptLimits;
   readonly #listener: AttemptListener;
   /** The request's head, as sent to this endpoint. */
@@ -61,7 +61,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
 
   constructor(
     context: AttemptContext,
-    pool: RequestPool,
+    pool: Http1ConnectionSource,
     limits: AttemptLimits,
     headText: string,
     timeoutMs: number,
@@ -69,7 +69,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   ) {
     const { head, client } = context;
     const ownReport = head.asksForReport ? listener.ownReport : undefined;
-    const request = ownReport === undefined ? head : withoutLoadReport(head);
+    const request = ownReport === undefined ? head : withoutReportRequest(head);
     const addedLines = (status: number) =>
       context.addedLines + (ownReport ? loadReportHeaderLine(ownReport(status)) : "");
     this.response = new ResponseRelay(request, client, pool.heads, addedLines);
@@ -202,7 +202,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   /** Fails the attempt. If the client has received part of the response, its connection is aborted. */
-  fail(end: AttemptEnd, detail: string): void {
+  fail(end: AttemptEndReason, detail: string): void {
     const { isRelayed, isUndelimited, status } = this.response;
     // The client must not mistake the partial response for a complete one.
     if (isRelayed) this.#context.client.cut(isUndelimited);
@@ -256,7 +256,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
         this.#switch();
         return;
       case "not-sent":
-        this.fail("connect-failed", NOT_SENT_DETAIL);
+        this.fail("connect-failed", NOT_SENT_ERROR_TEXT);
         return;
       case "dropped":
         this.fail("refused", "a rule retries its status");
@@ -333,7 +333,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   /** Ends the attempt. Later events have no effect. */
-  #end(end: AttemptEnd, status: number, detail: string): void {
+  #end(end: AttemptEndReason, status: number, detail: string): void {
     if (this.#phase === "over") return;
     if (this.#phase === "connecting") this.#pool.forget(this);
     this.#phase = "over";

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import { resetSocket } from "../connections/reset-socket.ts";
 import { readBorrowedBytes } from "../connections/socket-reader.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "../connections/socket-writer.ts";
@@ -12,9 +12,9 @@ import {
 } from "../http1-parser/request-head.ts";
 import { sanitiseEdgeHead } from "../relay/forwarding-headers.ts";
 import { LazyTimer } from "../relay/lazy-timer.ts";
-import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
+import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { startRequest } from "../relay/start-request.ts";
-import { admitRequestHead, badRequest } from "./admission.ts";
+import { admitRequestHead, badRequestResponse } from "./admission.ts";
 import type { Http1ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
 
@@ -54,11 +54,11 @@ const NOTHING = Buffer.alloc(0);
 type Phase = "idle" | "head" | "answer" | "closing";
 
 /** A client's HTTP/1.1 connection. Reads requests one at a time, each after the response to the previous one. */
-export class Http1ClientConnection implements Http1ExchangeClient, ClientRelay {
+export class Http1ClientConnection implements Http1ExchangeClient, ClientConnectionRelay {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   readonly scheme: "http" | "https";
-  readonly caller: Caller | undefined;
+  readonly caller: InboundCaller | undefined;
   readonly timer = new LazyTimer(() => this.#exchange?.timePassed());
   idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS;
   readonly #context: RelayContext;
@@ -84,7 +84,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientRelay {
   #isLast = false;
   #isDraining = false;
 
-  constructor(context: RelayContext, socket: Socket, caller?: Caller) {
+  constructor(context: RelayContext, socket: Socket, caller?: InboundCaller) {
     this.caller = caller;
     this.#context = context;
     this.#socket = socket;
@@ -257,7 +257,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientRelay {
       return bytes.length;
     }
     if (typeof text === "string") return this.#begin(text, bytes, start + text.length);
-    this.#refuseConnection(badRequest(text));
+    this.#refuseConnection(badRequestResponse(text));
     return bytes.length;
   }
 
@@ -267,7 +267,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientRelay {
       this.#isTrusted === undefined ? sent : sanitiseEdgeHead(sent, this.scheme, this.#isTrusted);
     const head = text === this.#lastHead?.text ? this.#lastHead : RequestHead.read(text);
     if (!(head instanceof RequestHead)) {
-      this.#refuseConnection(badRequest(head));
+      this.#refuseConnection(badRequestResponse(head));
       return bytes.length;
     }
     this.#lastHead = text.length <= MAX_KEPT_HEAD_BYTES ? head : undefined;

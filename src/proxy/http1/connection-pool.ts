@@ -4,11 +4,11 @@ import {
   EndpointConnection,
   type RequestCarrier,
 } from "../connections/endpoint-connection.ts";
-import type { PoolTls } from "../connections/endpoint-socket.ts";
+import type { PoolTlsSupport } from "../connections/endpoint-socket.ts";
 import { PoolPermits } from "../connections/pool-permits.ts";
 import type { PoolWaitState } from "../connections/pool-wait.ts";
 import type { ConnectionPool } from "../connections/pools-by-process.ts";
-import { PoolWaiters, type Waiter } from "../core/pool-waiters.ts";
+import { PoolWaitQueue, type QueuedRequest } from "../core/pool-waiters.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxClient } from "../mux/mux-client.ts";
@@ -16,14 +16,14 @@ import { StreamOpenThrottle } from "../mux/stream-pace.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
 import { ResponseHeadCache } from "./response-head.ts";
 
-export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
+export interface ConnectionWaiter<Carrier = RequestCarrier> extends QueuedRequest {
   connected(connection: Carrier): void;
   connectFailed(error: Error): void;
   /** Fails a request that has waited too long, because the endpoint is overloaded. */
   foundNoRoom(): void;
 }
 
-export interface RequestPool extends PoolWaitState {
+export interface Http1ConnectionSource extends PoolWaitState {
   readonly heads: ResponseHeadCache;
   /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined;
@@ -53,7 +53,9 @@ const MAX_HANDSHAKES = 16;
 const STREAM_CHECK_MS = 50;
 
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
-export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner, RequestPool {
+export class Http1Pool
+  implements ConnectionPool, PermitHolder, ConnectionOwner, Http1ConnectionSource
+{
   readonly target: AttemptTarget;
   readonly heads = new ResponseHeadCache();
   readCount = 0;
@@ -66,7 +68,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   readonly #shared = new Map<EndpointConnection, MuxClient>();
   /** Whether the next TLS connection is expected to be multiplexed, so that one handshake is enough. */
   #mayShare: boolean;
-  readonly #waiting = new PoolWaiters<ConnectionWaiter<EndpointConnection>>(() =>
+  readonly #waiting = new PoolWaitQueue<ConnectionWaiter<EndpointConnection>>(() =>
     performance.now(),
   );
   readonly #pace = new StreamOpenThrottle();
@@ -80,10 +82,10 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   /** The limits of the latest request. They are updated per request, because the service's settings may change. */
   #limits: AttemptLimits | undefined;
 
-  readonly #tls: PoolTls | undefined;
+  readonly #tls: PoolTlsSupport | undefined;
   readonly #permits: PoolPermits;
 
-  constructor(target: AttemptTarget, tls?: PoolTls, permits?: ConnectionPermits) {
+  constructor(target: AttemptTarget, tls?: PoolTlsSupport, permits?: ConnectionPermits) {
     this.#permits = new PoolPermits(permits, `http1 ${target.key} ${target.port}`, this);
     this.#tls = tls;
     this.#mayShare = target.tls?.kind === "mesh";

@@ -1,5 +1,5 @@
 import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
@@ -15,7 +15,7 @@ export interface RequestOrigin {
   readonly address: string;
   /** The scheme that the client used to connect to this proxy. */
   readonly scheme: "http" | "https";
-  readonly caller?: Caller | undefined;
+  readonly caller?: InboundCaller | undefined;
 }
 
 /**

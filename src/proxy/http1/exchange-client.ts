@@ -1,4 +1,4 @@
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import type { LazyTimer } from "../relay/lazy-timer.ts";
 import type { ResponseSink } from "./response-relay.ts";
@@ -8,7 +8,7 @@ export interface Http1ExchangeClient extends ResponseSink {
   readonly address: string;
   /** The scheme that the client used to connect to this proxy. */
   readonly scheme: "http" | "https";
-  readonly caller?: Caller | undefined;
+  readonly caller?: InboundCaller | undefined;
   readonly timer: LazyTimer;
   /** How long a client may leave the end of a response unread. */
   idleTimeoutMs: number;

@@ -1,22 +1,22 @@
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { ErrorPage } from "../../routing/core/error-pages.ts";
 import { type HeaderList, withDefaultHeaders } from "../../routing/core/message-changes.ts";
 import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
-import { NOT_SENT_OPTION } from "../../shared/network/not-sent.ts";
+import { NOT_SENT_HEADER_TOKEN } from "../../shared/network/not-sent.ts";
 import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import type { RequestCarrier } from "../connections/endpoint-connection.ts";
 import type {
   AttemptLimits,
   AttemptListener,
+  DirectResponse,
   Exchange,
   ForwardedFailureKind,
-  OwnResponse,
   ReasonFlag,
   RequestCopy,
   RoutedPath,
 } from "../exchange.ts";
-import { fieldValue } from "../http1-parser/connection-options.ts";
+import { findHeaderValue } from "../http1-parser/connection-options.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import type { RequestHead } from "../http1-parser/request-head.ts";
 import type { EndpointPools } from "../relay/endpoint-pools.ts";
@@ -34,7 +34,7 @@ import { UpgradeTunnel } from "./tunnel.ts";
  */
 const HALF_CLOSE_GRACE_MS = 1_000;
 
-const NOT_SENT_FIELD = `connection: ${NOT_SENT_OPTION}\r\n`;
+const NOT_SENT_FIELD = `connection: ${NOT_SENT_HEADER_TOKEN}\r\n`;
 
 export class Http1Exchange implements Exchange, AttemptContext {
   readonly traffic = "http";
@@ -77,7 +77,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.client.address;
   }
 
-  get caller(): Caller | undefined {
+  get caller(): InboundCaller | undefined {
     return this.client.caller;
   }
 
@@ -119,7 +119,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   }
 
   header(name: string): string {
-    return fieldValue(this.head.text, name);
+    return findHeaderValue(this.head.text, name);
   }
 
   addHeader(name: string, values: readonly string[]): void {
@@ -176,7 +176,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     this.#refuse({ status, reason, message, moreFields });
   }
 
-  respond(response: OwnResponse): void {
+  respond(response: DirectResponse): void {
     clearTimeout(this.#halfClose);
     if (!this.client.isGone) this.#refuse(response);
   }

@@ -1,13 +1,13 @@
 import type { ServerLoadReport } from "../../balancing/core/load-report.ts";
 import { formatOrcaReport, REPORT_HEADER } from "../../balancing/core/orca-report.ts";
-import type { RelayedRequest } from "./response-relay.ts";
+import type { RelayedRequestTraits } from "./response-relay.ts";
 
 export function loadReportHeaderLine(report: ServerLoadReport): string {
   return `${REPORT_HEADER}: ${formatOrcaReport(report)}\r\n`;
 }
 
 /** Returns a copy of `request` that does not ask for the application's load report. The agent adds its own report. */
-export function withoutLoadReport(request: RelayedRequest): RelayedRequest {
+export function withoutReportRequest(request: RelayedRequestTraits): RelayedRequestTraits {
   const { isHead, isOld, upgrade, expectsContinue } = request;
   return { isHead, isOld, upgrade, expectsContinue, asksForReport: false };
 }

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { ResponseHead, ResponseHeadCache, type ResponseRequestInfo } from "./response-head.ts";
+import { type RequestTraits, ResponseHead, ResponseHeadCache } from "./response-head.ts";
 
 const GET = { isHead: false, isOld: false, asksForReport: false };
 
-function read(lines: readonly string[], request: Partial<ResponseRequestInfo> = {}): ResponseHead {
+function read(lines: readonly string[], request: Partial<RequestTraits> = {}): ResponseHead {
   return new ResponseHead(`${lines.join("\r\n")}\r\n\r\n`, { ...GET, ...request });
 }
 

@@ -1,4 +1,4 @@
-import { NOT_SENT_OPTION } from "../../shared/network/not-sent.ts";
+import { NOT_SENT_HEADER_TOKEN } from "../../shared/network/not-sent.ts";
 import {
   BodyFraming,
   type BodyKind,
@@ -8,13 +8,13 @@ import {
 import {
   appendToCommaList,
   parseConnectionHeader,
-  withoutFields,
+  withoutHeaderFields,
 } from "../http1-parser/connection-options.ts";
 import { HeadFieldReader, isFieldValueChar } from "../http1-parser/head-fields.ts";
 import { findKnownHeaderName, type KnownHeaderName } from "../http1-parser/known-names.ts";
 
 /** The properties of a request that determine how its response ends. */
-export interface ResponseRequestInfo {
+export interface RequestTraits {
   /** A HEAD request, whose response has no body whatever its head announces. */
   readonly isHead: boolean;
   /** An HTTP/1.0 client, which does not understand chunked bodies. */
@@ -54,7 +54,7 @@ export class ResponseHead {
   /** Why the response cannot be forwarded; `""` if it can. */
   fault = "";
   readonly text: string;
-  readonly #request: ResponseRequestInfo;
+  readonly #request: RequestTraits;
   #length = "";
   #coding = "";
   #connection = "";
@@ -63,7 +63,7 @@ export class ResponseHead {
   #completed = "";
 
   /** @param text the complete head with its empty line, one character per byte. */
-  constructor(text: string, request: ResponseRequestInfo) {
+  constructor(text: string, request: RequestTraits) {
     this.text = text;
     this.#request = request;
     const lineEnd = text.indexOf("\r\n");
@@ -88,7 +88,7 @@ export class ResponseHead {
   }
 
   /** Whether parsing `text` would give the same result. */
-  matchesInput(text: string, request: ResponseRequestInfo): boolean {
+  matchesInput(text: string, request: RequestTraits): boolean {
     const { isHead, isOld, asksForReport } = this.#request;
     const isSameRequest = request.isHead === isHead && request.isOld === isOld;
     return text === this.text && isSameRequest && request.asksForReport === asksForReport;
@@ -167,7 +167,7 @@ export class ResponseHead {
     const { isClose, isKeepAlive, fields } = parseConnectionHeader(this.#connection);
     this.keepsConnection = isOld ? isKeepAlive : !isClose;
     if (fields.size > 0) this.lines = this.#withoutNamed(fields);
-    this.isNotSent = fields.has(NOT_SENT_OPTION);
+    this.isNotSent = fields.has(NOT_SENT_HEADER_TOKEN);
     if (this.#coding !== "" && (this.#coding !== "chunked" || isOld)) {
       this.fault = `the transfer coding ${this.#coding.slice(0, 50)} is not understood`;
     } else if (this.#coding !== "" && this.#length !== "" && !this.#request.isHead) {
@@ -189,7 +189,9 @@ export class ResponseHead {
 
   #withoutNamed(fields: ReadonlySet<string>): string {
     const firstField = this.lines.indexOf("\r\n") + 2;
-    return this.lines.slice(0, firstField) + withoutFields(this.lines.slice(firstField), fields);
+    return (
+      this.lines.slice(0, firstField) + withoutHeaderFields(this.lines.slice(firstField), fields)
+    );
   }
 }
 
@@ -201,7 +203,7 @@ export class ResponseHeadCache {
     return this.#last?.text;
   }
 
-  read(text: string, request: ResponseRequestInfo): ResponseHead {
+  read(text: string, request: RequestTraits): ResponseHead {
     if (this.#last?.matchesInput(text, request) === true) return this.#last;
     this.#last = new ResponseHead(text, request);
     return this.#last;

@@ -4,7 +4,7 @@ import type { AttemptListener } from "../exchange.ts";
 import { type BodyFraming, NO_BODY } from "../http1-parser/body-framing.ts";
 import { applyHeaderLineChanges } from "../http1-parser/connection-options.ts";
 import { readHeadText } from "../http1-parser/request-head.ts";
-import type { ResponseHead, ResponseHeadCache, ResponseRequestInfo } from "./response-head.ts";
+import type { RequestTraits, ResponseHead, ResponseHeadCache } from "./response-head.ts";
 
 /** Start of a response in any version of HTTP/1. */
 const PROTOCOL = "HTTP/1.";
@@ -32,7 +32,7 @@ export interface ResponseSink {
   write(text: string, part?: Buffer, from?: number): void;
 }
 
-export interface RelayedRequest extends ResponseRequestInfo {
+export interface RelayedRequestTraits extends RequestTraits {
   /** The protocol that the client wants to upgrade to; `""` for none. */
   readonly upgrade: string;
   /** The client sends its body only after a 100 (Continue). */
@@ -94,7 +94,7 @@ export class ResponseRelay {
   listener: AttemptListener | undefined;
   /** Measures the traffic after a protocol upgrade, starting with the bytes that followed the head. */
   meter: ConnectionMeter | undefined;
-  readonly #request: RelayedRequest;
+  readonly #request: RelayedRequestTraits;
   readonly #sink: ResponseSink;
   readonly #heads: ResponseHeadCache;
   readonly #addedLines: (status: number) => string;
@@ -108,7 +108,7 @@ export class ResponseRelay {
    * @param addedLines returns the header lines that the agent adds; called when the final response begins.
    */
   constructor(
-    request: RelayedRequest,
+    request: RelayedRequestTraits,
     sink: ResponseSink,
     heads: ResponseHeadCache,
     addedLines: (status: number) => string,

@@ -1,19 +1,19 @@
 import { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { encodeFrame, type Frame } from "../../../test/support/proxy/http2-frames.ts";
-import { ProgramAdmission } from "../../shared/listener/admission.ts";
+import { encodeFrame, type Http2Frame } from "../../../test/support/proxy/http2-frames.ts";
+import { AdmissionQueues } from "../../shared/listener/admission.ts";
 import type { Exchange } from "../exchange.ts";
 import { EndpointPools } from "../relay/endpoint-pools.ts";
 import { encodeLiteralField } from "./block-builder.ts";
 import { Http2ClientConnection } from "./client-connection.ts";
 import {
+  CLIENT_PREFACE,
   DATA,
   END_HEADERS,
   END_STREAM,
   HEADERS,
   PING,
-  PREFACE,
   PUSH_PROMISE,
   RST_STREAM,
   WINDOW_UPDATE,
@@ -30,7 +30,7 @@ class DeafClient extends Socket {
     return this;
   }
 
-  say(frames: readonly Frame[]): void {
+  say(frames: readonly Http2Frame[]): void {
     this.emit("data", Buffer.concat(frames.map(encodeFrame)));
   }
 }
@@ -45,7 +45,7 @@ function connect() {
       protocolOf: async () => undefined,
     },
     pools,
-    admission: new ProgramAdmission(),
+    admission: new AdmissionQueues(),
     scheme: "http" as const,
     tokens: undefined,
     isStopping: false,
@@ -53,7 +53,7 @@ function connect() {
     speakHttp2: () => {},
     openTunnel: () => {},
   };
-  const connection = new Http2ClientConnection(context, client, PREFACE);
+  const connection = new Http2ClientConnection(context, client, CLIENT_PREFACE);
   onTestFinished(() => {
     client.destroy();
     pools.destroy();
@@ -61,7 +61,7 @@ function connect() {
   return { client, connection, exchanges };
 }
 
-function request(id: number, method = "GET", path = "/"): Frame {
+function request(id: number, method = "GET", path = "/"): Http2Frame {
   const fields = { ":method": method, ":scheme": "http", ":path": path, ":authority": "a.weir" };
   const payload = Buffer.concat(
     Object.entries(fields).map(([name, value]) => encodeLiteralField(name, value)),
@@ -70,7 +70,7 @@ function request(id: number, method = "GET", path = "/"): Frame {
 }
 
 /** A frame that causes a protocol error, which closes the connection. */
-const FAULT: Frame = { type: PUSH_PROMISE, flags: 0, id: 1, payload: Buffer.alloc(4) };
+const FAULT: Http2Frame = { type: PUSH_PROMISE, flags: 0, id: 1, payload: Buffer.alloc(4) };
 
 test("the connection is closed if too many responses are queued for a client that does not read", async () => {
   const { client } = connect();
@@ -105,7 +105,7 @@ test("TCP keep-alive is enabled on client connections, to detect dead machines",
 });
 
 /** The frames that grpc-go sends for each received message, to size its flow-control windows. */
-const SIZING: readonly Frame[] = [
+const SIZING: readonly Http2Frame[] = [
   { type: WINDOW_UPDATE, flags: 0, id: 0, payload: Buffer.from([0, 0, 0, 1]) },
   { type: PING, flags: 0, id: 0, payload: Buffer.alloc(8) },
 ];

@@ -1,15 +1,16 @@
 import type { Socket } from "node:net";
-import type { Caller } from "../../identity/mesh-identity.ts";
-import type { ProgramAdmission } from "../../shared/listener/admission.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
+import type { AdmissionQueues } from "../../shared/listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
-import { admitRequestHead, badRequest } from "../http1/admission.ts";
+import { admitRequestHead, badRequestResponse } from "../http1/admission.ts";
 import { addDateIfPublic } from "../http1-parser/refusal.ts";
-import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
+import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { isShedOnArrival, shedStream, startRequest } from "../relay/start-request.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
 import { isBodyLengthMismatch } from "./body-length.ts";
 import { FloodGuard, FRAME_FLOOD_MESSAGE, RESET_FLOOD_COST } from "./flood-guard.ts";
 import {
+  CLIENT_PREFACE,
   ConnectionFault,
   DATA,
   DEFAULT_WINDOW,
@@ -19,7 +20,6 @@ import {
   MAX_STREAM_ID,
   NO_ERROR,
   PING,
-  PREFACE,
   PROTOCOL_ERROR,
   REFUSED_STREAM,
   RST_STREAM,
@@ -31,7 +31,7 @@ import { Http2Stream } from "./http2-stream.ts";
 import { ClientKeepalive } from "./liveness.ts";
 import { CachingRequestBlockReader } from "./repeated-blocks.ts";
 import type { RequestHeaderBlock } from "./request-block.ts";
-import { RequestOrigin } from "./request-origin.ts";
+import { ForwardingHeaderBuilder } from "./request-origin.ts";
 import { readTrailers } from "./request-trailers.ts";
 import { ShedRequestCache } from "./shed-outlines.ts";
 import { refuseStream } from "./stream-refusal.ts";
@@ -60,19 +60,22 @@ const AFTER_END = "it sent more after the end of its request";
 const EIGHT_BYTES = Buffer.alloc(8);
 
 /** A client's HTTP/2 connection. Each stream is a separate request, and gets its own endpoint. */
-export class Http2ClientConnection extends Http2Connection implements ClientRelay, TickListener {
+export class Http2ClientConnection
+  extends Http2Connection
+  implements ClientConnectionRelay, TickListener
+{
   readonly answers = true;
   readonly address: string;
-  readonly caller: Caller | undefined;
+  readonly caller: InboundCaller | undefined;
   readonly isPublic: boolean;
   readonly budget = new WindowBudget(MAX_CLIENT_BUDGET, agentBudget);
   readonly keepalive = new ClientKeepalive();
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   readonly #context: RelayContext;
   readonly #socket: Socket;
   readonly #blocks: CachingRequestBlockReader;
   readonly #outlines: ShedRequestCache;
-  #prefaceLeft = PREFACE.length;
+  #prefaceLeft = CLIENT_PREFACE.length;
   #guard = new FloodGuard();
   /** The highest stream ids: accepted (`#lastId`), opened by the client (`#openedId`), reset or ignored (`#resetId`). */
   #lastId = 0;
@@ -85,14 +88,14 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   #isOver = false;
 
   /** @param bytes received so far, starting with the preface. */
-  constructor(context: RelayContext, socket: Socket, bytes: Buffer, caller?: Caller) {
+  constructor(context: RelayContext, socket: Socket, bytes: Buffer, caller?: InboundCaller) {
     super(socket);
     this.caller = caller;
     this.#context = context;
     this.admission = context.admission;
     this.#socket = socket;
     this.address = socket.remoteAddress ?? "";
-    const origin = new RequestOrigin(this.address, context.scheme, caller?.id);
+    const origin = new ForwardingHeaderBuilder(this.address, context.scheme, caller?.id);
     origin.isTrusted = context.trusts?.(this.address) ?? true;
     this.isPublic = context.trusts !== undefined;
     origin.isPublic = this.isPublic;
@@ -186,7 +189,9 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     const hasNoBody = stream.hasPeerEnded && isBodyLengthMismatch(request.contentLength, true);
     const fault = hasNoBody ? NO_BODY : request.fault;
     const target =
-      fault === undefined ? admitRequestHead(request, tokens, this.#socket) : badRequest(fault);
+      fault === undefined
+        ? admitRequestHead(request, tokens, this.#socket)
+        : badRequestResponse(fault);
     if ("reason" in target) {
       stream.isMalformed = fault?.status === 400;
       handler.rejected?.({ ...target, clientAddress: this.address, caller: this.caller });
@@ -296,9 +301,9 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
       this.read(bytes);
       return;
     }
-    const start = PREFACE.length - this.#prefaceLeft;
+    const start = CLIENT_PREFACE.length - this.#prefaceLeft;
     const size = Math.min(this.#prefaceLeft, bytes.length);
-    if (PREFACE.compare(bytes, 0, size, start, start + size) !== 0) {
+    if (CLIENT_PREFACE.compare(bytes, 0, size, start, start + size) !== 0) {
       this.breakOff(new ConnectionFault(PROTOCOL_ERROR, "the preface of HTTP/2 is incomplete"));
       return;
     }

@@ -1,7 +1,7 @@
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
-import { FakeStreamUser } from "../../../test/support/proxy/fake-carrier.ts";
+import { FakeStreamHandler } from "../../../test/support/proxy/fake-carrier.ts";
 import { encodeFrame } from "../../../test/support/proxy/http2-frames.ts";
 import { Http2Pool } from "./connection-pool.ts";
 import type { Http2EndpointConnection, Http2ResponseReceiver } from "./endpoint-connection.ts";
@@ -11,7 +11,7 @@ import { WindowBudget } from "./window-budget.ts";
 
 const LIMITS = { connectTimeoutMs: 10_000, idleTimeoutMs: 10_000, maxConnectionsPerEndpoint: 2 };
 
-class Asker extends FakeStreamUser implements Http2ResponseReceiver {
+class Asker extends FakeStreamHandler implements Http2ResponseReceiver {
   readonly budget = new WindowBudget(0);
   readonly maxSilenceMs = Number.POSITIVE_INFINITY;
   lostBecause = "";

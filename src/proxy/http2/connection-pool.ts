@@ -1,15 +1,15 @@
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { type ConnectionOwner, EndpointConnection } from "../connections/endpoint-connection.ts";
-import type { PoolTls } from "../connections/endpoint-socket.ts";
+import type { PoolTlsSupport } from "../connections/endpoint-socket.ts";
 import { PoolPermits } from "../connections/pool-permits.ts";
 import type { ConnectionPool } from "../connections/pools-by-process.ts";
 import { ConcurrencyLimit } from "../core/concurrency-limit.ts";
-import { PoolWaiters, type Waiter } from "../core/pool-waiters.ts";
+import { PoolWaitQueue, type QueuedRequest } from "../core/pool-waiters.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
 import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-connection.ts";
 
-export interface StreamWaiter extends Waiter {
+export interface StreamWaiter extends QueuedRequest {
   connected(connection: Http2EndpointConnection): void;
   connectFailed(error: Error): void;
   /** Fails a request that has waited too long, because the endpoint is overloaded. */
@@ -28,16 +28,16 @@ export class Http2Pool
   openedCount = 0;
   readonly #all = new Set<EndpointConnection>();
   readonly #open = new Map<EndpointConnection, Http2EndpointConnection>();
-  readonly #waiting = new PoolWaiters<StreamWaiter>(() => performance.now());
+  readonly #waiting = new PoolWaitQueue<StreamWaiter>(() => performance.now());
   readonly #limit = new ConcurrencyLimit();
   #isRetired = false;
   /** The limits of the latest request. They are updated per request, because the service's settings may change. */
   #limits: AttemptLimits | undefined;
 
-  readonly #tls: PoolTls | undefined;
+  readonly #tls: PoolTlsSupport | undefined;
   readonly #permits: PoolPermits;
 
-  constructor(target: AttemptTarget, tls?: PoolTls, permits?: ConnectionPermits) {
+  constructor(target: AttemptTarget, tls?: PoolTlsSupport, permits?: ConnectionPermits) {
     this.#permits = new PoolPermits(permits, `http2 ${target.key} ${target.port}`, this);
     this.#tls = tls;
     this.target = target;

@@ -18,7 +18,7 @@ import {
   WINDOW_UPDATE,
 } from "./frames.ts";
 
-export const SETTING_BYTES = 6;
+export const SETTING_ENTRY_BYTES = 6;
 
 interface Shape {
   readonly name: string;
@@ -35,7 +35,7 @@ const SHAPES: Readonly<Record<number, Shape>> = {
     name: "SETTINGS",
     hasStream: false,
     hasLength: (length, flags) =>
-      (flags & ACK) === 0 ? length % SETTING_BYTES === 0 : length === 0,
+      (flags & ACK) === 0 ? length % SETTING_ENTRY_BYTES === 0 : length === 0,
   },
   [PING]: { name: "PING", hasStream: false, hasLength: (length) => length === 8 },
   [GOAWAY]: { name: "GOAWAY", hasStream: false, hasLength: (length) => length >= 8 },
@@ -55,7 +55,7 @@ export function checkControlFrame(type: number, flags: number, id: number, lengt
 }
 
 /** @throws ConnectionFault for a value out of range. Source: RFC 9113, 6.5.2. */
-export function checkSetting(setting: number, value: number): void {
+export function checkSettingValue(setting: number, value: number): void {
   if (setting === INITIAL_WINDOW_SIZE && value > MAX_WINDOW) throw windowTooLargeFault();
   const isWrong =
     (setting === ENABLE_PUSH && value > 1) ||
@@ -64,7 +64,7 @@ export function checkSetting(setting: number, value: number): void {
 }
 
 /** Validates a stream priority, which is otherwise ignored. @param at its offset. Source: RFC 7540, 5.3.1. */
-export function checkPriority(id: number, bytes: Buffer, at: number): void {
+export function checkStreamPriority(id: number, bytes: Buffer, at: number): void {
   if ((bytes.readUInt32BE(at) & 0x7fffffff) === id)
     throw new ConnectionFault(PROTOCOL_ERROR, "a stream depends on itself");
 }

@@ -4,13 +4,13 @@ import { SWEEP_INTERVAL_MS } from "../connections/pools-by-process.ts";
 import { headerListBytes } from "./block-fields.ts";
 import {
   CANCEL,
+  CLIENT_PREFACE,
   type ConnectionFault,
   ENABLE_CONNECT_PROTOCOL,
   ENABLE_PUSH,
   MAX_CONCURRENT_STREAMS,
   MAX_HEADER_LIST_SIZE,
   MAX_STREAM_ID,
-  PREFACE,
   SETTINGS,
 } from "./frames.ts";
 import { Http2Connection, undecodableBlockFault } from "./http2-connection.ts";
@@ -99,7 +99,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     );
     connection.socket.once("close", this.#cancelReadyTimeout);
     connection.user = this;
-    this.output.bytes(PREFACE);
+    this.output.bytes(CLIENT_PREFACE);
     this.greet([[ENABLE_PUSH, 0]]);
   }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { encodeFrame, type Frame } from "../../../test/support/proxy/http2-frames.ts";
+import { encodeFrame, type Http2Frame } from "../../../test/support/proxy/http2-frames.ts";
 import { type FrameHandler, FrameReader } from "./frame-reader.ts";
 import {
   CONTINUATION,
@@ -9,11 +9,11 @@ import {
   END_STREAM,
   ENHANCE_YOUR_CALM,
   FRAME_SIZE_ERROR,
-  HAS_PRIORITY,
   HEADERS,
   MAX_FRAME_BYTES,
   PADDED,
   PING,
+  PRIORITY_FLAG,
   PROTOCOL_ERROR,
   SETTINGS,
 } from "./frames.ts";
@@ -37,12 +37,12 @@ class Listener implements FrameHandler {
   }
 }
 
-function frame(type: number, flags: number, payload: string, id = 1): Frame {
+function frame(type: number, flags: number, payload: string, id = 1): Http2Frame {
   return { type, flags, id, payload: Buffer.from(payload, "latin1") };
 }
 
 /** @returns the frames, and the code of the error that ended the connection. */
-function read(frames: readonly Frame[], pieceBytes = Number.POSITIVE_INFINITY) {
+function read(frames: readonly Http2Frame[], pieceBytes = Number.POSITIVE_INFINITY) {
   const listener = new Listener();
   const reader = new FrameReader(listener);
   const bytes = Buffer.concat(frames.map(encodeFrame));
@@ -104,7 +104,7 @@ test.each([
   { what: "headers", sent: frame(HEADERS, PADDED | END_HEADERS, "\x01ab\0"), is: 'headers 1 "ab"' },
   {
     what: "headers with a priority",
-    sent: frame(HEADERS, PADDED | HAS_PRIORITY | END_HEADERS, "\x0112345ab\0"),
+    sent: frame(HEADERS, PADDED | PRIORITY_FLAG | END_HEADERS, "\x0112345ab\0"),
     is: 'headers 1 "ab"',
   },
 ])("the frame reader removes padding from $what", ({ sent, is }) => {
@@ -126,12 +126,12 @@ test.each([
   { what: "more padding than bytes", frames: [frame(DATA, PADDED, "\x02a")], code: PROTOCOL_ERROR },
   {
     what: "headers without room for their priority",
-    frames: [frame(HEADERS, HAS_PRIORITY | END_HEADERS, "1234")],
+    frames: [frame(HEADERS, PRIORITY_FLAG | END_HEADERS, "1234")],
     code: PROTOCOL_ERROR,
   },
   {
     what: "a priority that ends in the padding",
-    frames: [frame(HEADERS, PADDED | HAS_PRIORITY | END_HEADERS, "\x011234\0")],
+    frames: [frame(HEADERS, PADDED | PRIORITY_FLAG | END_HEADERS, "\x011234\0")],
     code: PROTOCOL_ERROR,
   },
   {

@@ -1,4 +1,4 @@
-import { checkPriority } from "./control-frames.ts";
+import { checkStreamPriority } from "./control-frames.ts";
 import {
   CONTINUATION,
   ConnectionFault,
@@ -8,10 +8,10 @@ import {
   ENHANCE_YOUR_CALM,
   FRAME_HEAD_BYTES,
   FRAME_SIZE_ERROR,
-  HAS_PRIORITY,
   HEADERS,
   MAX_FRAME_BYTES,
   PADDED,
+  PRIORITY_FLAG,
   PROTOCOL_ERROR,
 } from "./frames.ts";
 
@@ -142,9 +142,9 @@ export class FrameReader {
       to = unpadded(bytes, from, end);
       start++;
     }
-    if ((flags & HAS_PRIORITY) !== 0) start += 5;
+    if ((flags & PRIORITY_FLAG) !== 0) start += 5;
     if (start > to) throw new ConnectionFault(PROTOCOL_ERROR, "a HEADERS frame is too short");
-    if ((flags & HAS_PRIORITY) !== 0) checkPriority(id, bytes, start - 5);
+    if ((flags & PRIORITY_FLAG) !== 0) checkStreamPriority(id, bytes, start - 5);
     if ((flags & END_HEADERS) !== 0) {
       this.#user.headers(id, bytes, start, to, (flags & END_STREAM) !== 0);
       return;

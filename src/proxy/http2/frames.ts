@@ -22,7 +22,7 @@ export const ACK = 1;
 export const END_STREAM = 1;
 export const END_HEADERS = 4;
 export const PADDED = 8;
-export const HAS_PRIORITY = 32;
+export const PRIORITY_FLAG = 32;
 
 /** The identifiers of settings. */
 export const HEADER_TABLE_SIZE = 1;
@@ -72,7 +72,7 @@ export const DEFAULT_WINDOW = 65_535;
 export const MAX_WINDOW = 2 ** 31 - 1;
 export const MAX_STREAM_ID = 2 ** 31 - 1;
 
-export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
+export const CLIENT_PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 
 /** A protocol error of the peer, which ends the connection with an error code. */
 export class ConnectionFault extends Error {

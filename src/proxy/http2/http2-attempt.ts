@@ -4,10 +4,10 @@ import { classifyConnectError, errorText } from "../../shared/network/error-text
 import { decideAfterPoolWait, explainPoolFull } from "../connections/pool-wait.ts";
 import {
   GRPC_DEADLINE_EXCEEDED,
-  grpcCodeOfPlainHttpResponse,
-  httpStatusOf,
+  grpcCodeOfNonGrpcReply,
+  httpStatusOfGrpcCode,
 } from "../core/grpc-status.ts";
-import { type AttemptEnd, isDeadlineOver } from "../core/outcome.ts";
+import { type AttemptEndReason, isDeadlineOver } from "../core/outcome.ts";
 import type { AttemptLimits, AttemptListener } from "../exchange.ts";
 import { ResponseOrderValidator } from "./answer-order.ts";
 import { applyHeaderBlockChanges, replaceHeaderBlockValue } from "./block-fields.ts";
@@ -202,7 +202,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   /** Whether a retry rule discards the response. A head has a gRPC status only if the call failed without a message. */
   #isDropped({ status, grpcStatus, refusedBy }: ResponseHeaderBlock): boolean {
     if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
-    const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
+    const result = grpcStatus === undefined ? status : httpStatusOfGrpcCode(grpcStatus);
     return result >= 400 && this.#listener.dropsResponse?.(result) === true;
   }
 
@@ -336,12 +336,12 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   get #grpcCode(): number {
-    return this.#grpcStatus ?? grpcCodeOfPlainHttpResponse(this.#status);
+    return this.#grpcStatus ?? grpcCodeOfNonGrpcReply(this.#status);
   }
 
   /** The effective HTTP status. gRPC calls fail with HTTP 200, so their gRPC status is converted instead. */
   get #resultStatus(): number {
-    return this.#exchange.traffic === "grpc" ? httpStatusOf(this.#grpcCode) : this.#status;
+    return this.#exchange.traffic === "grpc" ? httpStatusOfGrpcCode(this.#grpcCode) : this.#status;
   }
 
   #finish(): void {
@@ -351,7 +351,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   /** Fails the attempt. If the client has received part of the response, its stream is aborted. */
-  #fail(end: AttemptEnd, detail: string, code = INTERNAL_ERROR): void {
+  #fail(end: AttemptEndReason, detail: string, code = INTERNAL_ERROR): void {
     if (this.#phase !== "relaying") {
       this.#end(end, 0, detail);
       return;
@@ -359,7 +359,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     this.#breakOff(end === "timed-out" ? 504 : 503, "truncated", detail, code);
   }
 
-  #breakOff(status: number, end: AttemptEnd, detail: string, code = INTERNAL_ERROR): void {
+  #breakOff(status: number, end: AttemptEndReason, detail: string, code = INTERNAL_ERROR): void {
     const message = `${status}: the endpoint's answer broke off: ${detail}.`;
     this.#exchange.breakOff(status, message, code);
     this.#end(end, this.#status, detail);
@@ -375,7 +375,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   /** Ends the attempt. Later events have no effect. */
-  #end(end: AttemptEnd, status: number, detail: string): void {
+  #end(end: AttemptEndReason, status: number, detail: string): void {
     if (this.#phase === "over") return;
     if (this.#phase === "connecting") this.#pool.forget(this);
     this.#phase = "over";

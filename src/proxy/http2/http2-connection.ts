@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import {
   checkControlFrame,
-  checkPriority,
-  checkSetting,
-  SETTING_BYTES,
+  checkSettingValue,
+  checkStreamPriority,
+  SETTING_ENTRY_BYTES,
   windowTooLargeFault,
 } from "./control-frames.ts";
 import { FrameOutput } from "./frame-output.ts";
@@ -105,7 +105,7 @@ export abstract class Http2Connection implements FrameHandler, StreamConnection 
   protected greet(settings: readonly (readonly [setting: number, value: number])[]): void {
     // Without a dynamic table, blocks are self-contained and can be forwarded unchanged.
     const all = [[HEADER_TABLE_SIZE, 0] as const, ...settings];
-    const payload = Buffer.allocUnsafe(all.length * SETTING_BYTES);
+    const payload = Buffer.allocUnsafe(all.length * SETTING_ENTRY_BYTES);
     let at = 0;
     for (const [setting, value] of all) {
       at = payload.writeUInt16BE(setting, at);
@@ -196,7 +196,7 @@ export abstract class Http2Connection implements FrameHandler, StreamConnection 
         return;
       default:
         // Priorities and unknown frame types are ignored. Source: RFC 9113, 4.1 and 5.3.2.
-        if (type === PRIORITY) checkPriority(id, bytes, from);
+        if (type === PRIORITY) checkStreamPriority(id, bytes, from);
         this.wasted(1);
     }
   }
@@ -251,17 +251,17 @@ export abstract class Http2Connection implements FrameHandler, StreamConnection 
 
   #obey(bytes: Buffer, from: number, to: number): void {
     let window = this.streamWindow;
-    for (let at = from; at < to; at += SETTING_BYTES) {
+    for (let at = from; at < to; at += SETTING_ENTRY_BYTES) {
       const setting = bytes.readUInt16BE(at);
       const value = bytes.readUInt32BE(at + 2);
-      checkSetting(setting, value);
+      checkSettingValue(setting, value);
       if (setting === INITIAL_WINDOW_SIZE) window = value;
       else this.setting(setting, value);
     }
     // Acknowledge before sending queued data, because the peer applies the new window from the acknowledgement on.
     this.output.frame(SETTINGS, ACK, 0, NOTHING, 0, 0);
     if (window !== this.streamWindow) this.#changeWindows(window);
-    this.settled((to - from) / SETTING_BYTES);
+    this.settled((to - from) / SETTING_ENTRY_BYTES);
   }
 
   /** Applies a new initial window to every stream. Runs once per SETTINGS frame, and counts towards the flood limit. */

@@ -1,17 +1,17 @@
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { ErrorPage } from "../../routing/core/error-pages.ts";
 import { type HeaderList, withDefaultHeaders } from "../../routing/core/message-changes.ts";
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
-import { grpcCodeOfStatus } from "../core/grpc-status.ts";
+import { grpcCodeOfHttpStatus } from "../core/grpc-status.ts";
 import type {
   AddedHeader,
   AttemptLimits,
   AttemptListener,
+  DirectResponse,
   Exchange,
   ForwardedFailureKind,
-  OwnResponse,
   ReasonFlag,
   RequestCopy,
   RoutedPath,
@@ -105,7 +105,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     return this.client.address;
   }
 
-  get caller(): Caller | undefined {
+  get caller(): InboundCaller | undefined {
     return this.client.caller;
   }
 
@@ -189,8 +189,8 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     this.#attempt?.clientLeft(message);
   }
 
-  respond(response: OwnResponse): void {
-    this.grpcStatus = response.grpcCode ?? grpcCodeOfStatus(response.status);
+  respond(response: DirectResponse): void {
+    this.grpcStatus = response.grpcCode ?? grpcCodeOfHttpStatus(response.status);
     if (!this.stream.isClosed) this.#refuse(response);
   }
 

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { FakeStreamConnection, FakeStreamUser } from "../../../test/support/proxy/fake-carrier.ts";
+import {
+  FakeStreamConnection,
+  FakeStreamHandler,
+} from "../../../test/support/proxy/fake-carrier.ts";
 import { MAX_FRAME_BYTES } from "./frames.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { WindowBudget } from "./window-budget.ts";
@@ -9,7 +12,7 @@ const TRAILERS = Buffer.from("trailers");
 function streamOf({ window = 100, connectionWindow = 1_000, answers = false } = {}) {
   const carrier = new FakeStreamConnection(connectionWindow, answers);
   const stream = new Http2Stream(1, carrier, window, new WindowBudget(0));
-  const user = new FakeStreamUser();
+  const user = new FakeStreamHandler();
   stream.user = user;
   const say = (text: string, isEnd = false) => {
     const bytes = Buffer.from(text);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { encodeLiteralField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { CachingRequestBlockReader } from "./repeated-blocks.ts";
-import { RequestOrigin } from "./request-origin.ts";
+import { ForwardingHeaderBuilder } from "./request-origin.ts";
 
 const HEAD = [
   encodeLiteralField(":method", "GET"),
@@ -19,7 +19,10 @@ function remembered(name: string, value: string): Buffer {
 
 function newBlocks() {
   const reader = new HeaderReader();
-  const blocks = new CachingRequestBlockReader(reader, new RequestOrigin("10.0.0.9", "http"));
+  const blocks = new CachingRequestBlockReader(
+    reader,
+    new ForwardingHeaderBuilder("10.0.0.9", "http"),
+  );
   return (...fields: readonly Buffer[]) => {
     const bytes = Buffer.concat([...HEAD, ...fields]);
     const block = blocks.read(bytes, 0, bytes.length);

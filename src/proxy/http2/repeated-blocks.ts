@@ -1,7 +1,7 @@
 import { startsWithBytes } from "./copy-bytes.ts";
 import type { HeaderReader } from "./header-reader.ts";
 import { RequestHeaderBlock } from "./request-block.ts";
-import type { RequestOrigin } from "./request-origin.ts";
+import type { ForwardingHeaderBuilder } from "./request-origin.ts";
 
 /** The size limit for a cached block. Longer blocks are rare, and seldom repeated. */
 const MAX_KEPT_BYTES = 1_024;
@@ -9,12 +9,12 @@ const MAX_KEPT_BYTES = 1_024;
 /** Reads a client's header blocks, and caches the latest, because most clients repeat it. Parsed blocks are immutable. */
 export class CachingRequestBlockReader {
   readonly #reader: HeaderReader;
-  readonly #origin: RequestOrigin;
+  readonly #origin: ForwardingHeaderBuilder;
   #last: Buffer | undefined;
   #block: RequestHeaderBlock | undefined;
   #tableChangeCount = 0;
 
-  constructor(reader: HeaderReader, origin: RequestOrigin) {
+  constructor(reader: HeaderReader, origin: ForwardingHeaderBuilder) {
     this.#reader = reader;
     this.#origin = origin;
   }

@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { encodeLiteralField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { RequestHeaderBlock } from "./request-block.ts";
-import { RequestOrigin } from "./request-origin.ts";
+import { ForwardingHeaderBuilder } from "./request-origin.ts";
 
 type Field = readonly [name: string, value: string];
 
-const ORIGIN = new RequestOrigin("10.0.0.9", "http");
+const ORIGIN = new ForwardingHeaderBuilder("10.0.0.9", "http");
 
 const HEAD: readonly Field[] = [
   [":method", "GET"],

@@ -1,9 +1,9 @@
 import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
 import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { RoutedPath } from "../exchange.ts";
-import type { HeadForAdmission } from "../http1/admission.ts";
+import type { AdmissionFields } from "../http1/admission.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
-import type { HeadFault } from "../http1-parser/request-head.ts";
+import type { HeadParseError } from "../http1-parser/request-head.ts";
 import { isRemovedAtEdge } from "../relay/forwarding-headers.ts";
 import {
   encodeLiteralField,
@@ -19,7 +19,7 @@ import { INVALID_LENGTH_MESSAGE, parseContentLength, UNKNOWN_LENGTH } from "./bo
 import { INVALID_NAME_MESSAGE } from "./field-names.ts";
 import { parseGrpcTimeout } from "./grpc-timeout.ts";
 import { HeaderReader } from "./header-reader.ts";
-import type { RequestOrigin } from "./request-origin.ts";
+import type { ForwardingHeaderBuilder } from "./request-origin.ts";
 
 const NOTHING = Buffer.alloc(0);
 
@@ -37,7 +37,7 @@ const SCHEME = /^[A-Za-z][A-Za-z0-9+\-.]*$/;
 export const GRPC_CONTENT_TYPE = /^application\/grpc(?:$|[+;])/i;
 
 /** A request's header block: the fields that the relay uses, and the block for endpoints. */
-export class RequestHeaderBlock implements HeadForAdmission {
+export class RequestHeaderBlock implements AdmissionFields {
   method = "";
   /** The requested host in the client's spelling; `""` without one. */
   host = "";
@@ -55,7 +55,7 @@ export class RequestHeaderBlock implements HeadForAdmission {
   /** The block to send to endpoints. It does not use the HPACK dynamic table. */
   bytes: Buffer = NOTHING;
   /** Why the request is refused; `undefined` if it is valid. */
-  fault: HeadFault | undefined;
+  fault: HeadParseError | undefined;
   #forwardedHost = "";
   #forwardedProto = "";
   #forwardedPrefix = "";
@@ -82,7 +82,7 @@ export class RequestHeaderBlock implements HeadForAdmission {
     source: Buffer,
     from: number,
     to: number,
-    origin: RequestOrigin,
+    origin: ForwardingHeaderBuilder,
   ): RequestHeaderBlock | undefined {
     const block = new RequestHeaderBlock();
     sharedBlockBuilder.begin(source);
@@ -287,14 +287,14 @@ export class RequestHeaderBlock implements HeadForAdmission {
     else this.#said += name;
   }
 
-  #forwardedFields(origin: RequestOrigin): Buffer {
+  #forwardedFields(origin: ForwardingHeaderBuilder): Buffer {
     const last = { for: this.forwardedFor, proto: this.#forwardedProto, host: this.#forwardedHost };
     if (last.for === "" && last.proto === "" && last.host === "")
       return origin.fieldsFor(this.host);
     return origin.fieldsBehind(last, this.host);
   }
 
-  #findFault(): HeadFault | undefined {
+  #findFault(): HeadParseError | undefined {
     if (this.method === "CONNECT") {
       return { status: 405, message: "CONNECT is understood in HTTP/1.1 only" };
     }

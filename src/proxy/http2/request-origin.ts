@@ -1,10 +1,10 @@
 import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
-import { PUBLIC_HEADER } from "../core/public-request.ts";
+import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
 import { encodeLiteralField } from "./block-builder.ts";
 
 const NOTHING = Buffer.alloc(0);
 
-const PUBLIC_FIELD = encodeLiteralField(PUBLIC_HEADER, "1");
+const PUBLIC_FIELD = encodeLiteralField(PUBLIC_REQUEST_HEADER, "1");
 
 /** Values of the X-Forwarded headers from earlier proxies; `""` for missing ones. */
 export interface ForwardedHeaders {
@@ -14,7 +14,7 @@ export interface ForwardedHeaders {
 }
 
 /** Builds the X-Forwarded headers and the caller header for the requests of one connection. */
-export class RequestOrigin {
+export class ForwardingHeaderBuilder {
   /** Whether the peer's forwarding headers are passed on. */
   isTrusted = true;
   /** Whether the port is a gateway's. */

@@ -3,7 +3,7 @@ import { isShedOnArrival } from "../relay/start-request.ts";
 import { startsWithBytes } from "./copy-bytes.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { RequestHeaderBlock } from "./request-block.ts";
-import type { RequestOrigin } from "./request-origin.ts";
+import type { ForwardingHeaderBuilder } from "./request-origin.ts";
 
 const MAX_OUTLINES = 16;
 const MAX_PREFIX_BYTES = 512;
@@ -31,12 +31,12 @@ interface Pattern {
  */
 export class ShedRequestCache {
   readonly #reader: HeaderReader;
-  readonly #origin: RequestOrigin;
+  readonly #origin: ForwardingHeaderBuilder;
   readonly #streams: AdmissionQueue;
   readonly #known: Pattern[] = [];
 
   /** @param reader the connection's HPACK reader. Parsing is skipped only while the dynamic table is disabled. */
-  constructor(reader: HeaderReader, origin: RequestOrigin, streams: AdmissionQueue) {
+  constructor(reader: HeaderReader, origin: ForwardingHeaderBuilder, streams: AdmissionQueue) {
     this.#reader = reader;
     this.#origin = origin;
     this.#streams = streams;

@@ -1,6 +1,6 @@
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
-import type { ProgramAdmission } from "../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../shared/listener/admission.ts";
 import type { AddedHeader } from "../exchange.ts";
 import type { UploadRateMonitor } from "../relay/upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";
@@ -11,9 +11,9 @@ import type { WindowBudget } from "./window-budget.ts";
 export interface Http2StreamClient {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
-  readonly caller?: Caller | undefined;
+  readonly caller?: InboundCaller | undefined;
   readonly isPublic: boolean;
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   readonly budget: WindowBudget;
   readonly keepalive: ClientKeepalive;
 }

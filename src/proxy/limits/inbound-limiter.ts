@@ -1,6 +1,6 @@
 import { parseSpiffeId } from "../../shared/core/spiffe-id.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import type { Exchange, OwnResponse } from "../exchange.ts";
+import type { DirectResponse, Exchange } from "../exchange.ts";
 import type { AdmittedRequest } from "../request/access-gate.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
 import type { RequestOriginResolver, ServiceLimits } from "./service-limits.ts";
@@ -15,16 +15,16 @@ function originsOf(trusted: (() => TrustedProxies) | undefined): RequestOriginRe
   };
 }
 
-export interface LimitedInstance {
+export interface InboundLimiterTarget {
   readonly inFlight: number;
   send(exchange: Exchange, admitted: AdmittedRequest | undefined): void;
-  refuse(exchange: Exchange, response: OwnResponse, admitted: AdmittedRequest | undefined): void;
+  refuse(exchange: Exchange, response: DirectResponse, admitted: AdmittedRequest | undefined): void;
 }
 
 /** Applies a service's rate limits and concurrency limit at one inbound listener. */
 export class InboundLimiter {
   readonly #limitsOf: () => ServiceLimits | undefined;
-  readonly #program: LimitedInstance;
+  readonly #program: InboundLimiterTarget;
   readonly #clock: Clock;
   readonly #origins: RequestOriginResolver;
   /** The waiting requests, oldest first, each with the function that sends it. */
@@ -33,7 +33,7 @@ export class InboundLimiter {
 
   constructor(
     limitsOf: () => ServiceLimits | undefined,
-    program: LimitedInstance,
+    program: InboundLimiterTarget,
     clock: Clock,
     trusted?: () => TrustedProxies,
   ) {

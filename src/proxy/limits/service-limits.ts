@@ -1,23 +1,23 @@
 import { isIPv6 } from "node:net";
 import {
-  claimOf,
-  type LimitPlace,
+  claimKeyOf,
+  type LimitLocation,
   type LimitsSpec,
   type RateSpec,
 } from "../../routing/core/limits/limit-spec.ts";
-import { type KeyAllowance, RateLimiter } from "../../routing/core/limits/rate-limiter.ts";
+import { type KeyRateBudget, RateLimiter } from "../../routing/core/limits/rate-limiter.ts";
 import { MatchIndex } from "../../routing/core/match-index.ts";
 import { compileMatch, headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
-import { normalMatch } from "../../routing/core/rule-path.ts";
+import { normalizeMatch } from "../../routing/core/rule-path.ts";
 import { limitsSchema } from "../../routing/schema/limits-schema.ts";
-import { SPEC_READERS } from "../../routing/schema/route-schema.ts";
+import { SPEC_VALUE_PARSERS } from "../../routing/schema/route-schema.ts";
 import { subscriberNetwork } from "../../shared/core/ip-address.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { normalPath } from "../../shared/core/normal-path.ts";
-import { PUBLIC_HEADER } from "../core/public-request.ts";
-import { type Claims, claimText } from "../core/token-claims.ts";
-import type { Exchange, OwnResponse } from "../exchange.ts";
+import { normalizePath } from "../../shared/core/normal-path.ts";
+import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
+import { claimAsHeaderValue, type JwtClaims } from "../core/token-claims.ts";
+import type { DirectResponse, Exchange } from "../exchange.ts";
 
 /** The default queue wait: long enough for a slot to free up in a burst, and short compared with a caller's timeout. */
 const DEFAULT_WAIT_MS = 500;
@@ -29,7 +29,7 @@ export interface ConcurrencySettings {
 }
 
 export interface RequestOriginResolver {
-  readonly place: LimitPlace;
+  readonly place: LimitLocation;
   /** Returns the calling service as `NAMESPACE/SERVICE`; `""` if it is unknown. */
   callerOf(exchange: Exchange): string;
   addressOf(exchange: Exchange): string;
@@ -58,7 +58,7 @@ export class ServiceLimits {
     const kept = new Map(former?.rates.map((rate) => [textOf(rate.limiter.spec), rate]));
     this.rates = (spec.rates ?? []).map((one) => kept.get(textOf(one)) ?? rateOf(service, one));
     const { max, queue, wait } = spec.concurrency ?? {};
-    const waitMs = wait === undefined ? DEFAULT_WAIT_MS : SPEC_READERS.durationMs(wait);
+    const waitMs = wait === undefined ? DEFAULT_WAIT_MS : SPEC_VALUE_PARSERS.durationMs(wait);
     this.concurrency = max === undefined ? undefined : { max, queue: queue ?? max, waitMs };
   }
 
@@ -72,9 +72,9 @@ export class ServiceLimits {
     target: string,
     origins: RequestOriginResolver,
     nowMs: number,
-    claims?: Claims,
-  ): OwnResponse | undefined {
-    const asked: { limiter: RateLimiter; allowance: KeyAllowance; waitMs: number }[] = [];
+    claims?: JwtClaims,
+  ): DirectResponse | undefined {
+    const asked: { limiter: RateLimiter; allowance: KeyRateBudget; waitMs: number }[] = [];
     for (const rate of this.rates) {
       const { limiter } = rate;
       const key = keyFor(rate, exchange, target, origins, claims);
@@ -106,7 +106,7 @@ export class ServiceLimits {
     name: string,
     why: string,
     waitMs: number,
-  ): OwnResponse {
+  ): DirectResponse {
     const seconds = Math.ceil(waitMs / 1_000);
     const hint = traffic === "grpc" ? [["grpc-retry-pushback-ms", String(waitMs)] as const] : [];
     return {
@@ -137,12 +137,12 @@ export function readLimits(
 
 function rateOf(service: ServiceKey, spec: RateSpec): Rate {
   const matches = spec.matches?.map((one) =>
-    compileMatch(normalMatch(one), true as const, service, SPEC_READERS.regExp),
+    compileMatch(normalizeMatch(one), true as const, service, SPEC_VALUE_PARSERS.regExp),
   );
   return {
     limiter: new RateLimiter(spec),
     index: matches && new MatchIndex(matches),
-    claim: claimOf(spec),
+    claim: claimKeyOf(spec),
   };
 }
 
@@ -152,13 +152,13 @@ function keyFor(
   exchange: Exchange,
   target: string,
   origins: RequestOriginResolver,
-  claims: Claims | undefined,
+  claims: JwtClaims | undefined,
 ): string | undefined {
   const { at = "callers", per } = limiter.spec;
   if (at !== origins.place || (claim === undefined) !== (claims === undefined)) return undefined;
   if (index && !isMatched(index, exchange, target, origins)) return undefined;
   // Include the issuer in the key, because two issuers may give different users the same name.
-  if (claim && claims) return `${claimText(claims, claim)} ${claims["iss"]}`;
+  if (claim && claims) return `${claimAsHeaderValue(claims, claim)} ${claims["iss"]}`;
   return per ? keyOf(per, exchange, target, origins) : "";
 }
 
@@ -171,7 +171,7 @@ function isMatched(
 ): boolean {
   if (exchange.traffic === "tcp") return false;
   const path = withoutQuery(target);
-  const normal = normalPath(path);
+  const normal = normalizePath(path);
   if (normal === undefined) return true;
   const caller = (): string => origins.callerOf(exchange);
   return index.find(exchange, normal + target.slice(path.length), caller) !== undefined;
@@ -183,7 +183,7 @@ function keyOf(
   target: string,
   origins: RequestOriginResolver,
 ): string {
-  if (per === "path") return normalPath(withoutQuery(target)) ?? "";
+  if (per === "path") return normalizePath(withoutQuery(target)) ?? "";
   if (per === "ip") return addressKey(exchange, origins);
   if (per !== "caller") return headerOrCookieValue(exchange, per);
   return origins.callerOf(exchange) || addressKey(exchange, origins);
@@ -193,6 +193,6 @@ function keyOf(
 function addressKey(exchange: Exchange, origins: RequestOriginResolver): string {
   const address = origins.addressOf(exchange);
   const isSubscriber =
-    address.includes(":") && exchange.header(PUBLIC_HEADER) !== "" && isIPv6(address);
+    address.includes(":") && exchange.header(PUBLIC_REQUEST_HEADER) !== "" && isIPv6(address);
   return isSubscriber ? subscriberNetwork(address) : address;
 }

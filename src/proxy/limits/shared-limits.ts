@@ -8,7 +8,7 @@ import type { Clock } from "../../shared/timing/clock.ts";
 import type { ServiceTable } from "../upstream/service-table.ts";
 
 /** The agent's side of shared rate limits: reports the local demand, and applies the shares that it receives. */
-export class SharedLimits {
+export class SharedLimitSync {
   readonly #table: ServiceTable;
   readonly #clock: Clock;
   #takenAtMs: number;

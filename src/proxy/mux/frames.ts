@@ -4,22 +4,22 @@
  */
 export const MUX_PROTOCOL = "weir-mux-1";
 
-export const HEAD_BYTES = 9;
+export const FRAME_HEADER_BYTES = 9;
 
 /** The frame type for stream data. Only DATA and CREDIT frames have a payload. */
-export const DATA = 0;
+export const DATA_FRAME = 0;
 /** A client sends this frame to open a stream, and the server sends it back to accept the stream. */
-export const OPEN = 1;
+export const OPEN_FRAME = 1;
 /** The sender will send no more data. */
-export const END = 2;
+export const END_FRAME = 2;
 /** The sender has closed the stream normally. Data that was already sent remains valid. */
-export const CLOSE = 3;
+export const CLOSE_FRAME = 3;
 /** The sender has aborted the stream, and the receiver must report an error. */
-export const RESET = 4;
+export const RESET_FRAME = 4;
 /** Grants the peer flow-control credit. The payload is a 32-bit byte count. */
-export const CREDIT = 5;
+export const CREDIT_FRAME = 5;
 /** Asks the client to open new streams on another connection. */
-export const GO_AWAY = 6;
+export const GO_AWAY_FRAME = 6;
 
 export const MAX_PAYLOAD_BYTES = 32 * 1024;
 

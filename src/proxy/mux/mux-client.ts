@@ -1,6 +1,6 @@
 import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
 import { MAX_STREAM_ID } from "../http2/frames.ts";
-import { GO_AWAY, MAX_STREAMS, OPEN } from "./frames.ts";
+import { GO_AWAY_FRAME, MAX_STREAMS, OPEN_FRAME } from "./frames.ts";
 import { MuxConnection } from "./mux-connection.ts";
 import { MuxStream } from "./mux-stream.ts";
 import type { StreamOpenThrottle } from "./stream-pace.ts";
@@ -33,7 +33,7 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
     this.streams.set(stream.id, stream);
     const askedAtMs = performance.now();
     stream.once("connect", () => this.#pace?.confirmed(performance.now() - askedAtMs));
-    this.signal(OPEN, stream.id);
+    this.signal(OPEN_FRAME, stream.id);
     return stream;
   }
 
@@ -59,11 +59,11 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
 
   protected control(type: number, id: number): boolean {
     const stream = this.streams.get(id);
-    if (type === GO_AWAY) this.#isLeaving = true;
-    else if (type === OPEN && stream?.isAccepted === false) {
+    if (type === GO_AWAY_FRAME) this.#isLeaving = true;
+    else if (type === OPEN_FRAME && stream?.isAccepted === false) {
       stream.isAccepted = true;
       stream.emit("connect");
     }
-    return type === GO_AWAY || type === OPEN;
+    return type === GO_AWAY_FRAME || type === OPEN_FRAME;
   }
 }

@@ -1,6 +1,14 @@
 import type { Socket } from "node:net";
 import { FrameOutput } from "../http2/frame-output.ts";
-import { CLOSE, CREDIT, DATA, END, HEAD_BYTES, MAX_PAYLOAD_BYTES, RESET } from "./frames.ts";
+import {
+  CLOSE_FRAME,
+  CREDIT_FRAME,
+  DATA_FRAME,
+  END_FRAME,
+  FRAME_HEADER_BYTES,
+  MAX_PAYLOAD_BYTES,
+  RESET_FRAME,
+} from "./frames.ts";
 import type { MuxStream, MuxStreamParent } from "./mux-stream.ts";
 
 /** Streams stop writing while the connection has more unsent bytes than this. */
@@ -21,7 +29,7 @@ export abstract class MuxConnection implements MuxStreamParent {
   protected readonly streams = new Map<number, MuxStream>();
   protected readonly socket: Socket;
   /** The header of the current frame, followed by the payload if it is a CREDIT frame. */
-  readonly #head = Buffer.alloc(HEAD_BYTES + 4);
+  readonly #head = Buffer.alloc(FRAME_HEADER_BYTES + 4);
   #headLength = 0;
   /** The remaining byte count and the stream id of the current DATA frame. */
   #dataLeft = 0;
@@ -81,7 +89,9 @@ export abstract class MuxConnection implements MuxStreamParent {
     let at = from;
     for (;;) {
       const wanted =
-        this.#headLength >= HEAD_BYTES && head[3] === CREDIT ? head.length : HEAD_BYTES;
+        this.#headLength >= FRAME_HEADER_BYTES && head[3] === CREDIT_FRAME
+          ? head.length
+          : FRAME_HEADER_BYTES;
       if (this.#headLength === wanted) break;
       if (at === bytes.length) return at;
       head[this.#headLength++] = bytes[at++] ?? 0;
@@ -93,17 +103,17 @@ export abstract class MuxConnection implements MuxStreamParent {
 
   /** @returns whether the frame is valid */
   #frame(type: number, id: number, length: number): boolean {
-    if (type === DATA) {
+    if (type === DATA_FRAME) {
       this.#dataId = id;
       this.#dataLeft = length;
       return length <= MAX_PAYLOAD_BYTES;
     }
-    if (length !== (type === CREDIT ? 4 : 0)) return false;
+    if (length !== (type === CREDIT_FRAME ? 4 : 0)) return false;
     const stream = this.streams.get(id);
-    if (type === CREDIT) stream?.credited(this.#head.readUInt32BE(HEAD_BYTES));
-    else if (type === END) stream?.peerEnded();
-    else if (type === CLOSE) stream?.peerLeft();
-    else if (type === RESET) stream?.peerLeft(new Error("the connection was reset"));
+    if (type === CREDIT_FRAME) stream?.credited(this.#head.readUInt32BE(FRAME_HEADER_BYTES));
+    else if (type === END_FRAME) stream?.peerEnded();
+    else if (type === CLOSE_FRAME) stream?.peerLeft();
+    else if (type === RESET_FRAME) stream?.peerLeft(new Error("the connection was reset"));
     else return this.control(type, id);
     return true;
   }

@@ -2,8 +2,8 @@ import type { Socket } from "node:net";
 import { admitConnection } from "../../shared/listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
 import { readBorrowedBytes } from "../connections/socket-reader.ts";
-import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
-import { GO_AWAY, MAX_STREAMS, OPEN, RESET } from "./frames.ts";
+import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
+import { GO_AWAY_FRAME, MAX_STREAMS, OPEN_FRAME, RESET_FRAME } from "./frames.ts";
 import { MuxConnection } from "./mux-connection.ts";
 import { MuxStream } from "./mux-stream.ts";
 
@@ -20,7 +20,7 @@ export interface MuxServerOptions {
   readonly drain: (stream: Socket) => void;
 }
 
-export class MuxServer extends MuxConnection implements ClientRelay {
+export class MuxServer extends MuxConnection implements ClientConnectionRelay {
   readonly #context: RelayContext;
   readonly #options: MuxServerOptions;
   #isDraining = false;
@@ -45,7 +45,7 @@ export class MuxServer extends MuxConnection implements ClientRelay {
   }
 
   drain(): void {
-    if (!this.#isDraining) this.signal(GO_AWAY, 0);
+    if (!this.#isDraining) this.signal(GO_AWAY_FRAME, 0);
     this.#isDraining = true;
     for (const stream of this.streams.values()) this.#options.drain(asSocket(stream));
     this.#closeIfStopped();
@@ -57,16 +57,16 @@ export class MuxServer extends MuxConnection implements ClientRelay {
   }
 
   protected control(type: number, id: number): boolean {
-    if (type !== OPEN || this.streams.has(id)) return false;
+    if (type !== OPEN_FRAME || this.streams.has(id)) return false;
     if (this.streams.size >= (this.#options.isVerified ? MAX_STREAMS : MAX_UNVERIFIED_STREAMS)) {
-      this.signal(RESET, id);
+      this.signal(RESET_FRAME, id);
       return true;
     }
     const stream = new MuxStream(id, this).on("error", () => undefined);
     this.streams.set(id, stream);
     // Confirm the stream before queueing it, as the kernel does for TCP, so that the caller does not mistake the wait
     // for a dead machine.
-    this.signal(OPEN, id);
+    this.signal(OPEN_FRAME, id);
     admitConnection(this.#context.admission.connections, asSocket(stream), () => {
       this.#options.accept(asSocket(stream));
       if (this.#isDraining) this.#options.drain(asSocket(stream));

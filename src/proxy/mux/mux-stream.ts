@@ -2,13 +2,13 @@ import { Duplex } from "node:stream";
 import type { FrameOutput } from "../http2/frame-output.ts";
 import { ByteQueue } from "../http2/held-bytes.ts";
 import {
-  CLOSE,
-  CREDIT,
-  DATA,
-  END,
+  CLOSE_FRAME,
+  CREDIT_FRAME,
+  DATA_FRAME,
+  END_FRAME,
   FIRST_WINDOW_BYTES,
   MAX_PAYLOAD_BYTES,
-  RESET,
+  RESET_FRAME,
 } from "./frames.ts";
 
 /** Allows 200 MB/s at a round trip of 20 ms. */
@@ -54,7 +54,7 @@ export class MuxStream extends Duplex {
   /** Data received while paused. Node's own buffer would use malloc, which retains the memory after a burst. */
   readonly #held = new ByteQueue(undefined, true);
   #hasPeerEnded = false;
-  #farewell = CLOSE;
+  #farewell = CLOSE_FRAME;
 
   constructor(id: number, home: MuxStreamParent) {
     super({ decodeStrings: false });
@@ -112,7 +112,7 @@ export class MuxStream extends Duplex {
   }
 
   resetAndDestroy(): void {
-    this.#farewell = RESET;
+    this.#farewell = RESET_FRAME;
     this.destroy();
   }
 
@@ -130,13 +130,13 @@ export class MuxStream extends Duplex {
       this.#send(Buffer.from(chunk, encoding), done);
     else {
       this.#sendable -= chunk.length;
-      this.#home.output.frame(DATA, 0, this.id, TEXT, 0, TEXT.write(chunk, "latin1"));
+      this.#home.output.frame(DATA_FRAME, 0, this.id, TEXT, 0, TEXT.write(chunk, "latin1"));
       done();
     }
   }
 
   override _final(done: () => void): void {
-    if (!this.isDeaf) this.#home.signal(END, this.id);
+    if (!this.isDeaf) this.#home.signal(END_FRAME, this.id);
     done();
   }
 
@@ -172,7 +172,7 @@ export class MuxStream extends Duplex {
     let at = this.isDeaf ? bytes.length : 0;
     while (at < bytes.length && this.#sendable > 0 && !this.#home.isBlocked) {
       const size = Math.min(bytes.length - at, this.#sendable, MAX_PAYLOAD_BYTES);
-      this.#home.output.frame(DATA, 0, this.id, bytes, at, at + size);
+      this.#home.output.frame(DATA_FRAME, 0, this.id, bytes, at, at + size);
       this.#sendable -= size;
       at += size;
     }
@@ -187,7 +187,7 @@ export class MuxStream extends Duplex {
     const growth = isLong ? Math.min(this.#window, this.#home.spareBytes) : 0;
     this.#home.spareBytes -= growth;
     this.#window += growth;
-    this.#home.output.number(CREDIT, this.id, this.#uncredited + growth);
+    this.#home.output.number(CREDIT_FRAME, this.id, this.#uncredited + growth);
     this.#uncredited = 0;
   }
 

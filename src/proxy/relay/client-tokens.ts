@@ -7,7 +7,7 @@ import type { BearerTokens } from "../../shared/tls/bearer-tokens.ts";
 const ANY_PEER = { certificateName: undefined };
 
 /** Checks the tokens of a proxy's clients. Removing a token closes the connections and tunnels that presented it. */
-export class ClientTokens {
+export class ClientTokenVerifier {
   readonly #authenticator: Authenticator;
   /** The accepted tokens of each connection. A downstream proxy may send several clients' tokens on one connection. */
   readonly #grants = new WeakMap<Socket, Map<string | undefined, RevocableActivity>>();

@@ -1,12 +1,12 @@
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
 import { TlsDialer } from "../../identity/tls/endpoint-tls.ts";
-import { pinnedKey } from "../../routing/core/same-place.ts";
+import { pinnedPoolKey } from "../../routing/core/same-place.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
-import type { PoolTls } from "../connections/endpoint-socket.ts";
+import type { PoolTlsSupport } from "../connections/endpoint-socket.ts";
 import { PoolsByProcess } from "../connections/pools-by-process.ts";
-import { Http1Pool, type RequestPool } from "../http1/connection-pool.ts";
+import { type Http1ConnectionSource, Http1Pool } from "../http1/connection-pool.ts";
 import { Http2Pool } from "../http2/connection-pool.ts";
-import { OpenConnections } from "../tcp/open-connections.ts";
+import { TcpConnectionLimiter } from "../tcp/open-connections.ts";
 import { StreamRequestPool } from "../translation/stream-request-pool.ts";
 import type { ConnectionPermits } from "./connection-permits.ts";
 
@@ -15,12 +15,12 @@ export function speaksHttp2({ protocol }: AttemptTarget): boolean {
 }
 
 export class EndpointPools {
-  readonly tls: PoolTls;
+  readonly tls: PoolTlsSupport;
   readonly http1: PoolsByProcess<Http1Pool>;
   readonly http2: PoolsByProcess<Http2Pool>;
 
   /** Connections that belong to one client each. They are not shared, and stay open when their endpoint drains. */
-  readonly tcp: OpenConnections;
+  readonly tcp: TcpConnectionLimiter;
 
   /**
    * @param identity for mutual TLS
@@ -29,7 +29,7 @@ export class EndpointPools {
   constructor(identity?: MeshIdentity, permits?: ConnectionPermits) {
     this.http1 = new PoolsByProcess((target) => new Http1Pool(target, this.tls, permits));
     this.http2 = new PoolsByProcess((target) => new Http2Pool(target, this.tls, permits));
-    this.tcp = new OpenConnections(permits);
+    this.tcp = new TcpConnectionLimiter(permits);
     this.tls = { dialer: new TlsDialer(identity), retire: (key) => this.retire(key) };
   }
 
@@ -37,7 +37,7 @@ export class EndpointPools {
    * Returns the pool for an HTTP/1.1 request. The request is translated if the endpoint expects HTTP/2.
    * @param upgrade the protocol that the request asks for. Only WebSocket upgrades can be translated to HTTP/2.
    */
-  forRequest(target: AttemptTarget, upgrade = ""): RequestPool {
+  forRequest(target: AttemptTarget, upgrade = ""): Http1ConnectionSource {
     const isTranslatable = upgrade === "" || upgrade.toLowerCase() === "websocket";
     if (!speaksHttp2(target) || !isTranslatable) return this.http1.poolFor(target);
     const fallback = upgrade === "" ? undefined : () => this.http1.poolFor(target);
@@ -46,7 +46,7 @@ export class EndpointPools {
 
   /** Closes the connections of an endpoint that drains or has left, after their last request. */
   retire(key: string): void {
-    for (const one of [key, pinnedKey(key)]) {
+    for (const one of [key, pinnedPoolKey(key)]) {
       this.http1.retire(one);
       this.http2.retire(one);
     }
@@ -54,7 +54,7 @@ export class EndpointPools {
 
   /** Aborts an endpoint's TCP connections and WebSockets at once, and its in-flight requests after `graceMs`. */
   cut(key: string, why: string, graceMs: number, sparesPinned = false): void {
-    for (const one of sparesPinned ? [key] : [key, pinnedKey(key)]) {
+    for (const one of sparesPinned ? [key] : [key, pinnedPoolKey(key)]) {
       this.tcp.cut(one, why);
       this.http1.cut(one, why, graceMs);
       this.http2.cut(one, why, graceMs);

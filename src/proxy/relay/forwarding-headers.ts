@@ -1,4 +1,4 @@
-import { PUBLIC_HEADER } from "../core/public-request.ts";
+import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
 
 /** Matches forwarding headers, in every spelling that servers accept, and the header that requests a load report. */
 const NAMES = "x[-_]forwarded[-_][\\w-]*|forwarded|x[-_]real[-_]ip|endpoint-load-metrics-format";
@@ -26,5 +26,5 @@ export function isRemovedAtEdge(name: string, isTrusted: boolean): boolean {
 export function sanitiseEdgeHead(text: string, scheme: string, isTrusted: boolean): string {
   const kept = text.replace((isTrusted ? FROM_PROXY : FROM_VISITOR).lines, "");
   const proto = isTrusted && PROTO_LINE.test(kept) ? "" : `x-forwarded-proto: ${scheme}\r\n`;
-  return `${kept.slice(0, -2)}${PUBLIC_HEADER}: 1\r\n${proto}\r\n`;
+  return `${kept.slice(0, -2)}${PUBLIC_REQUEST_HEADER}: 1\r\n${proto}\r\n`;
 }

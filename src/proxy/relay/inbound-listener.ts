@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
-import { MeshPort } from "../../identity/tls/mesh-port.ts";
+import { MutualTlsAcceptor } from "../../identity/tls/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../../identity/tls/renewal-protocol.ts";
 import { MESH_TCP_PROTOCOL } from "../../shared/core/mesh-tls.ts";
-import type { ProgramAdmission } from "../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../shared/listener/admission.ts";
 import { type ListenOptions, listen } from "../../shared/listener/listen.ts";
 import type { BindOptions, OpenListener } from "../../shared/listener/listener.ts";
 import { MESH_SERVER_TLS } from "../../shared/listener/tls-options.ts";
@@ -12,10 +12,10 @@ import { resetSocket } from "../connections/reset-socket.ts";
 import type { InboundListenerSpec } from "../inbound-listener-spec.ts";
 import { TcpExchange } from "../tcp/tcp-exchange.ts";
 import {
-  CONNECTED_LINE,
   hasTunnelStatus,
-  refusalLine,
+  TUNNEL_CONNECTED_LINE,
   TUNNEL_STATUS_PROTOCOL,
+  tunnelRefusalLine,
 } from "../tcp/tunnel-status.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 import { ProxyListener } from "./proxy-listener.ts";
@@ -33,7 +33,7 @@ const NOTHING = Buffer.alloc(0);
 
 export interface InboundListenerOptions extends BindOptions {
   readonly pools: EndpointPools;
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   /** Adds mutual TLS to the port. */
   readonly identity?: MeshIdentity | undefined;
 }
@@ -44,7 +44,7 @@ export async function openInboundListener(
   { pools, admission, identity, ...bind }: InboundListenerOptions,
 ): Promise<OpenListener> {
   const { service, handler, mayMove = false } = spec;
-  const mesh = identity && new MeshPort(identity, service);
+  const mesh = identity && new MutualTlsAcceptor(identity, service);
   const port = { takeOver: false, mayMove, name: service, flag: "--inbound", ...bind };
   if (!spec.isTcp) {
     const listener = new ProxyListener({ handler, pools, admission, mesh });
@@ -71,8 +71,8 @@ export async function openInboundListener(
 }
 
 function meshTlsListenOptions(
-  mesh: MeshPort | undefined,
-  admission: ProgramAdmission,
+  mesh: MutualTlsAcceptor | undefined,
+  admission: AdmissionQueues,
   alsoPlaintext: TlsDetectionOptions,
 ): Partial<ListenOptions> {
   return mesh
@@ -80,7 +80,7 @@ function meshTlsListenOptions(
     : {};
 }
 
-function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
+function tunnelClient(socket: Socket, mesh: MutualTlsAcceptor | undefined) {
   const hasStatus = hasTunnelStatus(socket);
   return {
     socket,
@@ -89,11 +89,11 @@ function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
     caller: mesh?.identifyCaller(socket, () => undefined),
     preamble: NOTHING,
     status: 0,
-    connected: () => void (hasStatus && socket.write(CONNECTED_LINE)),
+    connected: () => void (hasStatus && socket.write(TUNNEL_CONNECTED_LINE)),
     refuse({ message }: { readonly message: string }): void {
       if (!hasStatus) resetSocket(socket);
       else {
-        socket.resume().end(refusalLine(message));
+        socket.resume().end(tunnelRefusalLine(message));
         setTimeout(() => socket.destroy(), MAX_LINGER_MS).unref();
       }
     },

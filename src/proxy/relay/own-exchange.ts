@@ -1,5 +1,5 @@
 import { type HeaderList, headerLines } from "../../routing/core/message-changes.ts";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import type { Exchange } from "../exchange.ts";
 import type { FilterCallResult, FilterHttpRequest } from "../filters/filter-dependencies.ts";
@@ -73,7 +73,7 @@ class OwnClient implements Http1ExchangeClient, TranslatedResponseSink {
     this.exchange.timeoutMs = timeoutMs;
     this.#maxBodyBytes = maxBodyBytes;
     this.#done = done;
-    this.#cancelDeadline = peerTimeout(systemClock, timeoutMs, () =>
+    this.#cancelDeadline = startPeerTimeout(systemClock, timeoutMs, () =>
       this.#leave(`no response within ${timeoutMs} ms`),
     );
   }

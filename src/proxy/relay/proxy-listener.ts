@@ -1,14 +1,14 @@
 import type { Socket } from "node:net";
-import type { Caller } from "../../identity/mesh-identity.ts";
-import type { MeshPort } from "../../identity/tls/mesh-port.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
+import type { MutualTlsAcceptor } from "../../identity/tls/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../../identity/tls/renewal-protocol.ts";
-import type { ProgramAdmission } from "../../shared/listener/admission.ts";
-import { blockDialing, unblockDialing } from "../../shared/listener/dial.ts";
+import type { AdmissionQueues } from "../../shared/listener/admission.ts";
+import { blockSelfDial, unblockSelfDial } from "../../shared/listener/dial.ts";
 import {
   type Listener,
   type ListenOptions,
   listen,
-  sweepEvery,
+  startTimeoutSweep,
 } from "../../shared/listener/listen.ts";
 import type { BindOptions } from "../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../shared/listener/listener-security.ts";
@@ -18,11 +18,11 @@ import { CLIENT_IDLE_TIMEOUT_MS, Http1ClientConnection } from "../http1/client-c
 import { Http2ClientConnection } from "../http2/client-connection.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxServer } from "../mux/mux-server.ts";
-import { refusalLog } from "../tcp/tcp-listener.ts";
-import { type Tunnel, TunnelConnection } from "../tcp/tunnel-connection.ts";
-import { ClientTokens } from "./client-tokens.ts";
+import { createRefusalLogger } from "../tcp/tcp-listener.ts";
+import { TunnelConnection, type TunnelOptions } from "../tcp/tunnel-connection.ts";
+import { ClientTokenVerifier } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
-import type { ClientRelay, RelayContext } from "./relay-context.ts";
+import type { ClientConnectionRelay, RelayContext } from "./relay-context.ts";
 
 /** A local port whose connections all go to one declared upstream. */
 export interface UpstreamPort {
@@ -34,13 +34,13 @@ export interface UpstreamPort {
 export interface ProxyListenerOptions {
   readonly handler: ExchangeHandler;
   readonly pools: EndpointPools;
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   /** How long a client may take to send a request's head. Default: 15 s. */
   readonly headTimeoutMs?: number;
   /** TLS and tokens. Default: plaintext, and no token is required. */
   readonly security?: ListenerSecurity;
   /** Identifies callers by their certificates, at an inbound port with mutual TLS. */
-  readonly mesh?: MeshPort | undefined;
+  readonly mesh?: MutualTlsAcceptor | undefined;
   /** Set for a public port, which serves clients outside the mesh. */
   readonly edge?: Pick<RelayContext, "trusts" | "scheme"> & { readonly idleTimeoutMs: number };
 }
@@ -61,10 +61,10 @@ const SOCKET_COUNT = 8;
 export class ProxyListener {
   readonly #context: RelayContext;
   readonly #certificates: ListenerSecurity["certificates"];
-  readonly #mesh: MeshPort | undefined;
+  readonly #mesh: MutualTlsAcceptor | undefined;
   readonly #headTimeoutMs: number;
   /** A socket is added after its TLS handshake. */
-  readonly #relays = new Map<Socket, ClientRelay>();
+  readonly #relays = new Map<Socket, ClientConnectionRelay>();
   readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
   #listener: Listener | undefined;
   #allowDialling: (() => void) | undefined;
@@ -86,7 +86,7 @@ export class ProxyListener {
       pools,
       admission,
       scheme,
-      tokens: security.tokens && new ClientTokens(security.tokens),
+      tokens: security.tokens && new ClientTokenVerifier(security.tokens),
       isStopping: false,
       trusts: edge?.trusts,
       maxIdleMs: edge?.idleTimeoutMs ?? CLIENT_IDLE_TIMEOUT_MS,
@@ -134,13 +134,13 @@ export class ProxyListener {
     log: Log,
   ): Promise<string> {
     const port = { name: `the upstream ${host}`, flag: "--upstream", ...bind };
-    const refused = refusalLog(log, address, host);
+    const refused = createRefusalLogger(log, address, host);
     const listener = await listen(address, port, (socket) => {
       socket.once("close", () => this.#relays.delete(socket));
       this.#openTunnel(socket, host, undefined, refused);
     });
-    blockDialing(listener.bound);
-    this.#allowDialling = () => unblockDialing(listener.bound);
+    blockSelfDial(listener.bound);
+    this.#allowDialling = () => unblockSelfDial(listener.bound);
     return this.#opened(listener);
   }
 
@@ -175,7 +175,7 @@ export class ProxyListener {
 
   #opened(listener: Listener): string {
     this.#listener = listener;
-    this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
+    this.#stopSweep = startTimeoutSweep(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
     return listener.bound;
   }
 
@@ -193,12 +193,17 @@ export class ProxyListener {
     this.#relays.set(socket, new MuxServer(this.#context, socket, { isVerified, accept, drain }));
   }
 
-  #serve(socket: Socket, caller: Caller | undefined): void {
+  #serve(socket: Socket, caller: InboundCaller | undefined): void {
     socket.once("close", () => this.#relays.delete(socket));
     this.#relays.set(socket, new Http1ClientConnection(this.#context, socket, caller));
   }
 
-  #openTunnel(socket: Socket, host: string, bytes?: Buffer, refused?: Tunnel["refused"]): void {
+  #openTunnel(
+    socket: Socket,
+    host: string,
+    bytes?: Buffer,
+    refused?: TunnelOptions["refused"],
+  ): void {
     const speakHttp = () => {
       const context = this.#contextVia(host);
       this.#tunnels.set(socket, { host, context });

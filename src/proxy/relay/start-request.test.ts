@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { ProgramAdmission } from "../../shared/listener/admission.ts";
+import { AdmissionQueues } from "../../shared/listener/admission.ts";
 import type { Exchange } from "../exchange.ts";
 import { isShedOnArrival, startRequest } from "./start-request.ts";
 
@@ -12,7 +12,7 @@ test.each([
 ])(
   "a queued request is marked as delayed or shed by its wait (request: %o, wait: %d ms, marks: %o)",
   (request, waitedMs, marks) => {
-    const { requests } = new ProgramAdmission();
+    const { requests } = new AdmissionQueues();
     vi.spyOn(requests, "tryStart").mockReturnValue(false);
     const enqueue = vi.spyOn(requests, "enqueue").mockReturnValue();
     const handle = vi.fn();
@@ -32,7 +32,7 @@ test.each([
 ])(
   "a new stream with a timeout of %d ms meets a queue delay of %d ms (rejected at once: %s)",
   (timeoutMs, backlogMs, isShed) => {
-    const { streams } = new ProgramAdmission();
+    const { streams } = new AdmissionQueues();
     streams.enqueue({ start: () => true, reject() {} });
     vi.spyOn(streams, "backlogMs", "get").mockReturnValue(backlogMs);
     expect(isShedOnArrival(streams, { timeoutMs })).toBe(isShed);

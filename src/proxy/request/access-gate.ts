@@ -9,11 +9,11 @@ import {
   type AccessSpec,
   matchAccessRules,
   readAccessSpec,
-  rulesFor,
+  rulesForCaller,
 } from "../../identity/core/access-rules.ts";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import {
@@ -119,7 +119,7 @@ export class AccessGate {
       this.#waiting.delete(once);
       resume();
     };
-    const cancel = peerTimeout(this.#deps.clock, SERVICE_WAIT_MS, once);
+    const cancel = startPeerTimeout(this.#deps.clock, SERVICE_WAIT_MS, once);
     this.#waiting.add(once);
   }
 
@@ -195,7 +195,7 @@ export class AccessGate {
     if (row.id === "" && this.isStrict)
       return { refusal: whyStrictRefuses(this.#described(exchange), mode !== undefined) };
     if (allow === undefined) return exchange.path;
-    row.rules ??= rulesFor(allow, row.id, this.service);
+    row.rules ??= rulesForCaller(allow, row.id, this.service);
     const target = matchAccessRules(row.rules, exchange.method, exchange.path);
     if (target !== undefined) return target;
     return { refusal: whyRulesRefuse(this.#described(exchange), allow, row.rules), isAudit };

@@ -1,4 +1,4 @@
-import type { HashOn } from "../../balancing/core/balancing.ts";
+import type { HashKeySource } from "../../balancing/core/balancing.ts";
 import { headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
 import { hash32 } from "../../shared/core/hash.ts";
@@ -23,13 +23,13 @@ export class AffinityKeys {
   }
 
   /** @returns `""` for a request without the header, cookie or path */
-  keyOf(exchange: Exchange, hashOn: HashOn = "ip"): string {
+  keyOf(exchange: Exchange, hashOn: HashKeySource = "ip"): string {
     if (hashOn !== "ip") return affinityKeyInRequest(exchange, hashOn);
     const client = clientAddressOf(exchange, this.#sources.trustedProxies);
     return client === "" || isThisMachine(client) ? this.machineAddress : client;
   }
 
-  hashOf(exchange: Exchange, hashOn: HashOn | undefined): number {
+  hashOf(exchange: Exchange, hashOn: HashKeySource | undefined): number {
     return hashOfKey(this.keyOf(exchange, hashOn), this.#sources.random);
   }
 }

@@ -1,9 +1,13 @@
 import { expect, test } from "vitest";
-import type { Decision } from "../../routing/core/decide.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
 import { failureAdvice } from "./failures.ts";
 
-function decision(service: string, timeoutMs?: number, earlier?: Decision): Decision {
-  return { rules: { service }, rule: { name: "t", handling: { timeoutMs } }, earlier } as Decision;
+function decision(service: string, timeoutMs?: number, earlier?: RoutingDecision): RoutingDecision {
+  return {
+    rules: { service },
+    rule: { name: "t", handling: { timeoutMs } },
+    earlier,
+  } as RoutingDecision;
 }
 
 test("the advice in a timeout error names the rule that set the timeout", () => {

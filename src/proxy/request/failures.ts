@@ -1,7 +1,7 @@
-import type { Decision } from "../../routing/core/decide.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 import type { ReasonFlag } from "../exchange.ts";
-import { upstreamAdvice } from "./refusals.ts";
+import { outsideHostAdvice } from "./refusals.ts";
 
 /**
  * The limit on failed connect attempts per request. It is high, because backups and fallbacks are tried only after all
@@ -15,7 +15,7 @@ export const MAX_DESCRIBED_ATTEMPTS = 11;
  * An endpoint that answers none of its pending requests for this long may be down. Open connections give no other sign
  * of failure until a request times out.
  */
-export const MAX_SILENCE_MS = 2_000;
+export const SUSPECT_SILENCE_MS = 2_000;
 
 /** Methods that are safe to repeat. Source: RFC 9110, 9.2.2. */
 export const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
@@ -28,7 +28,7 @@ export const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
 ]);
 
 /** Attempt results that guarantee that the endpoint has not started to process the request. */
-export const NOT_PROCESSED_ENDS: ReadonlySet<AttemptEnd> = new Set([
+export const NOT_PROCESSED_RESULTS: ReadonlySet<AttemptEndReason> = new Set([
   "connect-failed",
   "pool-full",
   "no-socket",
@@ -36,14 +36,14 @@ export const NOT_PROCESSED_ENDS: ReadonlySet<AttemptEnd> = new Set([
 ]);
 
 /** Attempt results that may mean the endpoint's machine is down, or merely slower than the client's timeout. */
-export const MAYBE_DEAD_ENDS: ReadonlySet<AttemptEnd> = new Set([
+export const MAYBE_DOWN_RESULTS: ReadonlySet<AttemptEndReason> = new Set([
   "connect-failed",
   "pool-full",
   "timed-out",
   "client-gone",
 ]);
 
-export type FailedAttemptEnd = Exclude<AttemptEnd, "responded">;
+export type FailedAttemptEnd = Exclude<AttemptEndReason, "responded">;
 
 interface Failure {
   /** Status of the error response; 0 when the client has left or already got a response. */
@@ -135,19 +135,22 @@ interface AttemptHistory {
 export function describeFailedRequest(
   end: FailedAttemptEnd,
   { attempts, history, outside }: AttemptHistory,
-  decision: Decision | undefined,
+  decision: RoutingDecision | undefined,
 ): string {
   const { status, what } = FAILURE_RESPONSES[end];
   const tried = attempts === 1 ? "" : ` after ${attempts} attempts`;
   const advice =
     outside !== undefined && end === "connect-failed"
-      ? `The host is outside the mesh. ${upstreamAdvice(outside)}`
+      ? `The host is outside the mesh. ${outsideHostAdvice(outside)}`
       : failureAdvice(end, decision);
   return `${status}: ${what}${tried}: ${history}. ${advice}`;
 }
 
 /** For a timeout, names the rule that overrode the service's timeout, if any. */
-export function failureAdvice(end: FailedAttemptEnd, decision: Decision | undefined): string {
+export function failureAdvice(
+  end: FailedAttemptEnd,
+  decision: RoutingDecision | undefined,
+): string {
   if (end !== "timed-out" || decision === undefined) return FAILURE_RESPONSES[end].advice;
   const { name, handling } = decision.rule;
   if ((handling.timeoutMs ?? handling.attemptTimeoutMs) === undefined)

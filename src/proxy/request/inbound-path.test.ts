@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { anInstance } from "../../../test/support/registry/builders.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 import type { AttemptListener, Exchange } from "../exchange.ts";
 import { AccessLog } from "../telemetry/access-log.ts";
 import { InboundRequestHandler } from "./inbound-path.ts";
@@ -43,13 +43,14 @@ function anInboundPath() {
       reject: (status, reason, _message, seenAs) => void rejections.push([status, reason, seenAs]),
     };
     path.handle(exchange);
-    const end = (how: AttemptEnd, status = 0) => asked.listener?.attemptEnded(how, status, "why");
+    const end = (how: AttemptEndReason, status = 0) =>
+      asked.listener?.attemptEnded(how, status, "why");
     return { asked, rejections, end };
   };
   return { clock, lines, path, send };
 }
 
-test.each<{ end: AttemptEnd; rejection: unknown[] | undefined }>([
+test.each<{ end: AttemptEndReason; rejection: unknown[] | undefined }>([
   { end: "connect-failed", rejection: [502, "UF", "not-sent"] },
   { end: "refused", rejection: [503, "UR", "not-sent"] },
   { end: "reset", rejection: [502, "UR", "broken"] },

@@ -12,14 +12,14 @@ import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
 import { InboundCounter } from "../../telemetry/core/served-counter.ts";
-import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../core/outcome.ts";
+import { type AttemptEndReason, outcomeOfAttempt, outcomeOfHttpStatus } from "../core/outcome.ts";
 import type {
   AttemptLimits,
   AttemptListener,
+  DirectResponse,
   Exchange,
   ExchangeHandler,
   ForwardedFailureKind,
-  OwnResponse,
   ReasonFlag,
   RejectedRequest,
 } from "../exchange.ts";
@@ -28,7 +28,7 @@ import { InboundLimiter } from "../limits/inbound-limiter.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import { accessRecordFields } from "../telemetry/access-record.ts";
-import { InvalidResponses } from "../telemetry/invalid-responses.ts";
+import { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import { classifyRequestResult } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
@@ -62,7 +62,7 @@ const BUSY_PER_SECOND = 1_000;
 const SAME_REPORT_MS = 2;
 
 /** Failures after which a caller may retry on another instance. */
-const SEEN_AS: { readonly [End in AttemptEnd]?: ForwardedFailureKind } = {
+const SEEN_AS: { readonly [End in AttemptEndReason]?: ForwardedFailureKind } = {
   "connect-failed": "not-sent",
   "pool-full": "not-sent",
   "no-socket": "not-sent",
@@ -71,7 +71,7 @@ const SEEN_AS: { readonly [End in AttemptEnd]?: ForwardedFailureKind } = {
 };
 
 /** The response to a shed request. It is not marked "not sent", because callers would eject the instance. */
-const SHED: OwnResponse = {
+const SHED: DirectResponse = {
   status: 503,
   reason: "UO",
   // The message names no internals, because it may reach a gateway's public clients.
@@ -80,7 +80,7 @@ const SHED: OwnResponse = {
   by: "overload",
 };
 
-interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
+interface InboundEnd extends Pick<DirectResponse, "status" | "by"> {
   readonly reason: ReasonFlag | undefined;
   readonly durationMs?: number;
   /** The time until the response began. */
@@ -100,7 +100,7 @@ export class InboundRequestHandler implements ExchangeHandler {
   /** Traffic counters that are reported to the control plane. */
   readonly counter = new InboundCounter();
   readonly tracing: Tracer | undefined;
-  readonly invalidResponses: InvalidResponses;
+  readonly invalidResponses: InvalidResponseLog;
   readonly #gate: AccessGate | undefined;
   readonly #limiter: InboundLimiter;
   #targets: ProgramTargets;
@@ -124,7 +124,7 @@ export class InboundRequestHandler implements ExchangeHandler {
       clock,
       options.trustedProxies,
     );
-    this.invalidResponses = new InvalidResponses(options.log);
+    this.invalidResponses = new InvalidResponseLog(options.log);
     this.accessLog = accessLog;
     this.tracing = tracing;
     this.served = new ServerLoadMeter(clock.nowMs());
@@ -176,7 +176,7 @@ export class InboundRequestHandler implements ExchangeHandler {
     if ("target" in admission) this.#limiter.admit(exchange, admission);
     else {
       const message = `403: ${admission.refusal}.`;
-      const response: OwnResponse = {
+      const response: DirectResponse = {
         status: 403,
         reason: "AD",
         message,
@@ -187,7 +187,11 @@ export class InboundRequestHandler implements ExchangeHandler {
     }
   }
 
-  refuse(exchange: Exchange, response: OwnResponse, admitted: AdmittedRequest | undefined): void {
+  refuse(
+    exchange: Exchange,
+    response: DirectResponse,
+    admitted: AdmittedRequest | undefined,
+  ): void {
     const { headers, by = "" } = response;
     const message = inboundErrorMessage(exchange, response);
     if (admitted !== undefined) this.#gate?.ended(admitted);
@@ -198,7 +202,7 @@ export class InboundRequestHandler implements ExchangeHandler {
     });
   }
 
-  #respond(exchange: Exchange, response: OwnResponse): void {
+  #respond(exchange: Exchange, response: DirectResponse): void {
     exchange.respond(response);
     this.record(exchange, response);
   }
@@ -263,7 +267,7 @@ export class InboundRequestHandler implements ExchangeHandler {
     const isBusy = last !== undefined && last.requestsPerSecond >= BUSY_PER_SECOND;
     if (isBusy && status < 400 && nowMs - this.#reportedAtMs < SAME_REPORT_MS) return last;
     this.#reportedAtMs = nowMs;
-    this.#lastReport = this.served.report(nowMs, outcomeOfStatus(status));
+    this.#lastReport = this.served.report(nowMs, outcomeOfHttpStatus(status));
     return this.#lastReport;
   };
 }
@@ -339,7 +343,7 @@ class InboundRequest implements AttemptListener {
     this.#path.counter.connections.opened(connection);
   }
 
-  attemptEnded(end: AttemptEnd, status: number, detail: string): void {
+  attemptEnded(end: AttemptEndReason, status: number, detail: string): void {
     const { served, counter, clock } = this.#path;
     const nowMs = clock.nowMs();
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;

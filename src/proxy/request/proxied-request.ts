@@ -1,10 +1,10 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { LoadReport } from "../../balancing/core/load-report.ts";
-import { drawFault, FAULT_TIMED_OUT, type Fault } from "../../routing/core/fault.ts";
-import type { RouteMatch } from "../../routing/core/match.ts";
+import { drawFault, FAULT_TIMED_OUT, type InjectedFault } from "../../routing/core/fault.ts";
+import type { ServiceMatch } from "../../routing/core/match.ts";
 import { portNameFor } from "../../routing/core/port-choice.ts";
-import { pinnedKey } from "../../routing/core/same-place.ts";
-import type { Handling } from "../../routing/core/service-rules.ts";
+import { pinnedPoolKey } from "../../routing/core/same-place.ts";
+import type { RequestHandling } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
@@ -12,14 +12,14 @@ import type { Random } from "../../shared/core/random.ts";
 import {
   parseRefusalCause,
   type RequestResult,
-  SUCCESS,
+  SUCCESS_RESULT,
 } from "../../shared/core/request-outcome.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
-import { type AttemptEnd, outcomeOfAttempt, outcomeOfStatus } from "../core/outcome.ts";
-import { publicMessage } from "../core/public-request.ts";
-import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../exchange.ts";
-import type { InvalidResponses } from "../telemetry/invalid-responses.ts";
+import { type AttemptEndReason, outcomeOfAttempt, outcomeOfHttpStatus } from "../core/outcome.ts";
+import { publicErrorMessage } from "../core/public-request.ts";
+import type { AttemptListener, DirectResponse, Exchange, ReasonFlag } from "../exchange.ts";
+import type { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import {
   type AttemptVerdict,
@@ -30,34 +30,34 @@ import {
   verdictOnFailure,
 } from "../upstream/attempt-verdict.ts";
 import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
-import type { Ejections, SuspectEndpoint } from "../upstream/ejections.ts";
-import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
+import type { SuspectEndpoint, UnreachableEjector } from "../upstream/ejections.ts";
+import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import { whyNoEndpoint } from "../upstream/why-empty.ts";
+import { explainUnroutable } from "../upstream/why-empty.ts";
 import type { AffinityKeys } from "./affinity-key.ts";
 import {
   describeFailedRequest,
   FAILURE_RESPONSES,
   type FailedAttemptEnd,
   MAX_DESCRIBED_ATTEMPTS,
-  MAX_SILENCE_MS,
-  MAYBE_DEAD_ENDS,
+  MAYBE_DOWN_RESULTS,
+  SUSPECT_SILENCE_MS,
 } from "./failures.ts";
 import { recordSentRequest, type SentRequestContext } from "./record-sent.ts";
 import type { RequestRouting } from "./request-routing.ts";
 import { type RetrySituation, staysInQueue, tryAcquireRetry } from "./retry-decision.ts";
-import type { Sessions } from "./sessions.ts";
+import type { SessionAffinity } from "./sessions.ts";
 
 /** The dependencies that all requests of an agent share. */
 export interface ProxiedRequestContext extends SentRequestContext {
   readonly clock: Clock;
   readonly random: Random;
-  readonly ejections: Ejections;
+  readonly ejections: UnreachableEjector;
   readonly keys: AffinityKeys;
-  readonly invalidResponses: InvalidResponses;
+  readonly invalidResponses: InvalidResponseLog;
   /** Session affinity, used if the service's policy enables it. */
-  readonly sessions: Sessions | undefined;
+  readonly sessions: SessionAffinity | undefined;
   /** `undefined` if tracing is off. */
   readonly tracing: Tracer | undefined;
   /** Called exactly once per request, at its end. */
@@ -75,12 +75,12 @@ export class ProxiedRequest implements AttemptListener {
   readonly #context: ProxiedRequestContext;
   readonly #exchange: Exchange;
   readonly #startedAtMs: number;
-  readonly #route: RouteMatch | undefined;
+  readonly #route: ServiceMatch | undefined;
   readonly #trace: RequestTrace | undefined;
   #service: UpstreamService | undefined;
   #routing: RequestRouting<Exchange> | undefined;
   /** The candidate endpoints for the current attempt; `undefined` means all endpoints. */
-  #choice: EndpointChoice | undefined;
+  #choice: EndpointBalancer | undefined;
   /** The status of the response that was dropped for a retry, or 0. */
   #droppedStatus = 0;
   #deadlineAtMs = 0;
@@ -105,7 +105,7 @@ export class ProxiedRequest implements AttemptListener {
   constructor(
     context: ProxiedRequestContext,
     exchange: Exchange,
-    route: RouteMatch | undefined,
+    route: ServiceMatch | undefined,
     nowMs: number,
   ) {
     this.#context = context;
@@ -210,7 +210,7 @@ export class ProxiedRequest implements AttemptListener {
     return true;
   }
 
-  attemptEnded(given: AttemptEnd, givenStatus: number, detail: string): void {
+  attemptEnded(given: AttemptEndReason, givenStatus: number, detail: string): void {
     const dropped = this.#droppedStatus;
     this.#droppedStatus = 0;
     const end = dropped === 0 ? given : "responded";
@@ -248,18 +248,22 @@ export class ProxiedRequest implements AttemptListener {
   /** Ends the request with an error response from the agent. */
   fail(status: number, reason: ReasonFlag, message: string, known?: RequestResult): void {
     this.#chooseErrorPage(status, reason);
-    this.#exchange.reject(status, reason, this.isPublic ? publicMessage(status, reason) : message);
+    this.#exchange.reject(
+      status,
+      reason,
+      this.isPublic ? publicErrorMessage(status, reason) : message,
+    );
     this.#finish(status, reason, this.#context.clock.nowMs(), known);
   }
 
-  respond(response: OwnResponse): void {
+  respond(response: DirectResponse): void {
     const { status, reason, by } = response;
     // Public clients get a generic message, because the original names a rule or a limit of the mesh.
-    const message = this.isPublic && by ? publicMessage(status, reason) : response.message;
+    const message = this.isPublic && by ? publicErrorMessage(status, reason) : response.message;
     this.#chooseErrorPage(status, reason);
     this.#exchange.respond({ ...response, message });
     const nowMs = this.#context.clock.nowMs();
-    if (status < 400) this.#finish(status, undefined, nowMs, SUCCESS);
+    if (status < 400) this.#finish(status, undefined, nowMs, SUCCESS_RESULT);
     else this.#finish(status, reason, nowMs, by ? { outcome: "refused", cause: by } : undefined);
   }
 
@@ -318,7 +322,7 @@ export class ProxiedRequest implements AttemptListener {
     return this.#load?.wasCut(this.#attemptAtMs, this.#isPinned) === true;
   }
 
-  get #handling(): Handling | undefined {
+  get #handling(): RequestHandling | undefined {
     return this.#routing?.decision.handling;
   }
 
@@ -336,14 +340,14 @@ export class ProxiedRequest implements AttemptListener {
     else this.#inject(handling.fault, service, nowMs);
   }
 
-  #inject(fault: Fault, service: UpstreamService, beganAtMs: number): void {
+  #inject(fault: InjectedFault, service: UpstreamService, beganAtMs: number): void {
     const { clock, random } = this.#context;
     const { delayMs, status } = drawFault(fault, this.#attemptEndsAtMs - beganAtMs, random);
     const proceed = (): void => {
       const nowMs = clock.nowMs();
       if (status === 0) return void this.#send(service, nowMs);
       this.#routing?.count(
-        status === FAULT_TIMED_OUT ? "failure" : outcomeOfStatus(status),
+        status === FAULT_TIMED_OUT ? "failure" : outcomeOfHttpStatus(status),
         delayMs,
       );
       const isRetried =
@@ -372,7 +376,7 @@ export class ProxiedRequest implements AttemptListener {
       this.#routing?.count("failure", 0);
       const why =
         whyNoDestination(service, this.#route?.destination, load) ??
-        whyNoEndpoint(service, decision);
+        explainUnroutable(service, decision);
       this.fail(503, "UH", `503: ${why}.`);
       return;
     }
@@ -386,7 +390,7 @@ export class ProxiedRequest implements AttemptListener {
     this.#trace?.attemptBegan(load.endpoint.id, target, nowMs);
     const { traffic } = this.#exchange;
     // TCP needs no extra check, because each new connection already tests the endpoint.
-    if (nowMs - load.heardAtMs > MAX_SILENCE_MS && traffic !== "tcp") {
+    if (nowMs - load.heardAtMs > SUSPECT_SILENCE_MS && traffic !== "tcp") {
       this.#context.ejections.suspected({ service, load, traffic });
     }
     const timeoutMs = this.#attemptEndsAtMs - nowMs;
@@ -394,7 +398,7 @@ export class ProxiedRequest implements AttemptListener {
     this.#exchange.attempt(target, service.limitsFor(load), route, timeoutMs, this);
   }
 
-  #outcomeOf(end: AttemptEnd, status: number, nowMs: number): AttemptOutcome {
+  #outcomeOf(end: AttemptEndReason, status: number, nowMs: number): AttemptOutcome {
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
     if (mayBeDeadlineMiss(end, status) && this.#exchange.isDelayed) return "cancelled";
     const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
@@ -404,7 +408,7 @@ export class ProxiedRequest implements AttemptListener {
   #verdictOn(
     service: UpstreamService,
     load: EndpointLoad,
-    end: AttemptEnd,
+    end: AttemptEndReason,
     status: number,
     outcome: AttemptOutcome,
     nowMs: number,
@@ -432,7 +436,7 @@ export class ProxiedRequest implements AttemptListener {
       (destination && portNameFor(endpoint, traffic, destination, service.settings.port));
     const target = service.targetOf(endpoint, traffic, port);
     return target && destination?.instance !== undefined
-      ? { ...target, key: pinnedKey(target.key) }
+      ? { ...target, key: pinnedPoolKey(target.key) }
       : target;
   }
 
@@ -457,7 +461,7 @@ export class ProxiedRequest implements AttemptListener {
     return load;
   }
 
-  #retries(end: AttemptEnd, service: UpstreamService, nowMs: number): boolean {
+  #retries(end: AttemptEndReason, service: UpstreamService, nowMs: number): boolean {
     return tryAcquireRetry(this.#situationAt(service), end, nowMs);
   }
 
@@ -490,7 +494,7 @@ export class ProxiedRequest implements AttemptListener {
     const { ejections } = this.#context;
     const hadTime = nowMs + TIMER_JITTER_MS < this.#attemptEndsAtMs;
     if (end === "connect-failed" && hadTime) ejections.connectFailed(suspect, detail);
-    else if (outcome === "failure" && MAYBE_DEAD_ENDS.has(end)) ejections.suspected(suspect);
+    else if (outcome === "failure" && MAYBE_DOWN_RESULTS.has(end)) ejections.suspected(suspect);
   }
 
   #note(load: EndpointLoad, service: UpstreamService, detail: string): void {
@@ -508,7 +512,7 @@ export class ProxiedRequest implements AttemptListener {
     // A connection that this agent closed on purpose counts as a success.
     const wasCut = this.#connection !== undefined && this.#wasCut;
     if (failure.status === 0)
-      return void this.#finish(status, failure.reason, nowMs, wasCut ? SUCCESS : undefined);
+      return void this.#finish(status, failure.reason, nowMs, wasCut ? SUCCESS_RESULT : undefined);
     const outside = this.#route === undefined ? this.#exchange.host : undefined;
     const story = { attempts: this.#attempts, history: this.#history, outside };
     this.fail(

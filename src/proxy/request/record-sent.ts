@@ -1,5 +1,5 @@
-import type { Decision } from "../../routing/core/decide.ts";
-import type { RouteMatch } from "../../routing/core/match.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
+import type { ServiceMatch } from "../../routing/core/match.ts";
 import { operationOf, operationOfRule } from "../../routing/core/operation.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { RequestResult } from "../../shared/core/request-outcome.ts";
@@ -23,11 +23,11 @@ interface SentRequest {
   readonly reason: ReasonFlag | undefined;
   /** The result, if it cannot be derived from the status. */
   readonly known: RequestResult | undefined;
-  readonly route: RouteMatch | undefined;
+  readonly route: ServiceMatch | undefined;
   /** The service that the client addressed. If `undefined`, the request is logged but not counted. */
   readonly called: UpstreamService | undefined;
   readonly chosen: UpstreamService | undefined;
-  readonly decision: Decision | undefined;
+  readonly decision: RoutingDecision | undefined;
   readonly endpointId: string | undefined;
   readonly attempts: number;
   readonly isPublic: boolean;

@@ -3,15 +3,17 @@ import { hostName } from "../../routing/core/request-match.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import { portOf, withoutPort } from "../../shared/core/host-port.ts";
 import { isName, serviceKey } from "../../shared/core/names.ts";
-import { PUBLIC_HEADER, publicMessage } from "../core/public-request.ts";
-import type { Exchange, OwnResponse, ReasonFlag } from "../exchange.ts";
+import { PUBLIC_REQUEST_HEADER, publicErrorMessage } from "../core/public-request.ts";
+import type { DirectResponse, Exchange, ReasonFlag } from "../exchange.ts";
 
 /** Requests that came through a gateway get a generic message. */
 export function inboundErrorMessage(
   exchange: Exchange,
-  { status, reason, message }: Pick<OwnResponse, "status" | "reason" | "message">,
+  { status, reason, message }: Pick<DirectResponse, "status" | "reason" | "message">,
 ): string {
-  return exchange.header(PUBLIC_HEADER) === "" ? message : publicMessage(status, reason);
+  return exchange.header(PUBLIC_REQUEST_HEADER) === ""
+    ? message
+    : publicErrorMessage(status, reason);
 }
 
 export function unroutedResponse(
@@ -27,7 +29,7 @@ export function unroutedResponse(
 }
 
 /** Returns advice for an unreachable host outside the mesh, in case the caller meant a service. */
-export function upstreamAdvice(host: string): string {
+export function outsideHostAdvice(host: string): string {
   const name = hostName(host);
   const address = `${name}:${portOf(host) ?? 80}`;
   if (!isName(name))
@@ -68,7 +70,7 @@ function outsideMesh(host: string): string {
   return (
     `"${name}" is not a service of the mesh (SERVICE.weir or SERVICE.NAMESPACE.weir), and this agent connects to nothing else. ` +
     `Name it in no_proxy, so that programs ask it without this agent: no_proxy=${name}. ` +
-    upstreamAdvice(host)
+    outsideHostAdvice(host)
   );
 }
 
@@ -85,5 +87,5 @@ export function unknownServiceMessage(
   );
 }
 
-export const OVERLOADED =
+export const OVERLOADED_MESSAGE =
   "503: this proxy is overloaded. Retry later, or give the proxy more CPU with --workers.";

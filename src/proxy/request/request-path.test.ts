@@ -2,25 +2,25 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
-import { endpointAt } from "../../../test/support/proxy/proxy.ts";
+import { endpointAtPort } from "../../../test/support/proxy/proxy.ts";
 import { routeTable } from "../../routing/core/match.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 import type {
   AttemptLimits,
   AttemptListener,
+  DirectResponse,
   Exchange,
-  OwnResponse,
   RoutedPath,
 } from "../exchange.ts";
 import { AccessLog } from "../telemetry/access-log.ts";
-import { Ejections } from "../upstream/ejections.ts";
+import { UnreachableEjector } from "../upstream/ejections.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 import { TrustedProxies } from "./client-address.ts";
 import { createGatewayEdge } from "./edge-path.ts";
 import { OutsideHosts } from "./outside-hosts.ts";
-import { RequestPath, type RequestPathOptions } from "./request-path.ts";
+import { type OutboundHandlerOptions, OutboundRequestHandler } from "./request-path.ts";
 
 const SETTINGS: ServiceSettings = {
   policy: "round_robin",
@@ -50,9 +50,9 @@ class ScriptedExchange implements Exchange {
   readonly timeouts: number[] = [];
   rejected: { status: number; reason: string; message: string } | undefined;
   onAttempt = (): void => {};
-  readonly #ends: readonly AttemptEnd[];
+  readonly #ends: readonly AttemptEndReason[];
 
-  constructor(ends: readonly AttemptEnd[], method = "GET") {
+  constructor(ends: readonly AttemptEndReason[], method = "GET") {
     this.#ends = ends;
     this.method = method;
   }
@@ -60,7 +60,7 @@ class ScriptedExchange implements Exchange {
   addHeader(): void {}
   copy(): void {}
   limitBody = () => true;
-  respond = ({ status, reason, message }: OwnResponse) => this.reject(status, reason, message);
+  respond = ({ status, reason, message }: DirectResponse) => this.reject(status, reason, message);
 
   attempt(
     target: AttemptTarget,
@@ -90,16 +90,16 @@ function pathTo(endpointCount: number, settings: Partial<ServiceSettings> = {}) 
     ...SETTINGS,
     ...settings,
   });
-  service.update(Array.from({ length: endpointCount }, (_, i) => endpointAt(`o-${i}`, 80 + i)));
+  service.update(Array.from({ length: endpointCount }, (_, i) => endpointAtPort(`o-${i}`, 80 + i)));
   const clock = new FakeClock();
-  const build = (options: Partial<RequestPathOptions> = {}) =>
-    new RequestPath({
+  const build = (options: Partial<OutboundHandlerOptions> = {}) =>
+    new OutboundRequestHandler({
       clock,
       random: seededRandom(1),
       table: { lookup: () => service, waitFor: async () => service },
       routes: routeTable("default", []),
       accessLog: new AccessLog({ debug() {}, info() {}, warn() {}, error() {} }),
-      ejections: new Ejections({
+      ejections: new UnreachableEjector({
         clock,
         random: seededRandom(1),
         prober: DEAD,
@@ -110,7 +110,12 @@ function pathTo(endpointCount: number, settings: Partial<ServiceSettings> = {}) 
   return { service, clock, build, path: build() };
 }
 
-test.each<{ ends: AttemptEnd[]; method: string; attempts: number; status: number | undefined }>([
+test.each<{
+  ends: AttemptEndReason[];
+  method: string;
+  attempts: number;
+  status: number | undefined;
+}>([
   { ends: ["responded"], method: "GET", attempts: 1, status: undefined },
   { ends: ["connect-failed", "responded"], method: "POST", attempts: 2, status: undefined },
   { ends: ["connect-failed"], method: "POST", attempts: 4, status: 502 },
@@ -254,7 +259,7 @@ class HangingExchange extends ScriptedExchange {
 test("a hanging service uses at most half of the agent's in-flight limit", () => {
   const hanging = new UpstreamService(serviceKey("default", "hangs"), SETTINGS);
   const healthy = new UpstreamService(serviceKey("default", "orders"), SETTINGS);
-  for (const service of [hanging, healthy]) service.update([endpointAt("o-1", 80)]);
+  for (const service of [hanging, healthy]) service.update([endpointAtPort("o-1", 80)]);
   const { build } = pathTo(1);
   const lookup = (_namespace: string, name: string) => (name === "hangs" ? hanging : healthy);
   const path = build({ maxInFlight: 100, table: { lookup, waitFor: async () => undefined } });

@@ -1,11 +1,11 @@
-import type { HashOn } from "../../balancing/core/balancing.ts";
+import type { HashKeySource } from "../../balancing/core/balancing.ts";
 import {
   matchHost,
-  matchName,
   matchRoute,
+  matchUndeclaredHost,
   matchViaConnection,
-  type RouteMatch,
   type RouteTable,
+  type ServiceMatch,
 } from "../../routing/core/match.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import type { Protocol } from "../../shared/core/instance.ts";
@@ -13,30 +13,30 @@ import { splitServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import type { Exchange, ExchangeHandler, OwnResponse, RejectedRequest } from "../exchange.ts";
+import type { DirectResponse, Exchange, ExchangeHandler, RejectedRequest } from "../exchange.ts";
 import type { FilterRuntime } from "../filters/filter.ts";
 import { FilterChain } from "../filters/filter-chain.ts";
 import type { RequestOriginResolver } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
-import { InvalidResponses } from "../telemetry/invalid-responses.ts";
+import { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import type { Tracer } from "../telemetry/request-trace.ts";
 import { portForNewConnection } from "../upstream/destination.ts";
-import type { Ejections } from "../upstream/ejections.ts";
+import type { UnreachableEjector } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { AffinityKeys } from "./affinity-key.ts";
 import { clientAddressOf, TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
 import {
-  OVERLOADED,
+  OVERLOADED_MESSAGE,
   tooManyInFlightMessage,
   unknownServiceMessage,
   unroutedResponse,
 } from "./refusals.ts";
-import { type RoutedServices, Router } from "./router.ts";
+import { RequestRouter, type RoutedServices } from "./router.ts";
 import { RuleApplier, type RuleApplierContext } from "./ruled-requests.ts";
-import type { Sessions } from "./sessions.ts";
-import type { UndeclaredNames } from "./undeclared-names.ts";
+import type { SessionAffinity } from "./sessions.ts";
+import type { MeshHostDetector } from "./undeclared-names.ts";
 
 export interface ServiceLookup extends RoutedServices {
   /** Waits for a service's endpoints, subscribing if needed. Resolves with `undefined` on timeout. */
@@ -55,13 +55,13 @@ export const SERVICE_WAIT_MS = 2_000;
 
 type FilterOptions = Pick<FilterRuntime, "deps" | "log" | "newId">;
 
-export interface RequestPathOptions {
+export interface OutboundHandlerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly table: ServiceLookup;
   readonly routes: RouteTable;
   readonly accessLog: AccessLog;
-  readonly ejections: Ejections;
+  readonly ejections: UnreachableEjector;
   /** Returns the service name under which this process makes calls, for rules that match by caller. Default: none. */
   readonly caller?: () => string;
   /** Limit for the whole agent, including requests that wait. Default: 10,000. */
@@ -69,7 +69,7 @@ export interface RequestPathOptions {
   /** The proxies whose X-Forwarded-For header is trusted. Default: none. */
   readonly trustedProxies?: TrustedProxies;
   /** Default: policies balance without sessions. */
-  readonly sessions?: Sessions | undefined;
+  readonly sessions?: SessionAffinity | undefined;
   /** Logs the causes of invalid responses. Default: no logging. */
   readonly log?: Log | undefined;
   /** Default: no tracing. */
@@ -77,7 +77,7 @@ export interface RequestPathOptions {
   /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
   readonly outside?: OutsideHosts | undefined;
   /** Detects host names that are mesh services although no setting declares them. Default: no detection. */
-  readonly undeclared?: UndeclaredNames | undefined;
+  readonly undeclared?: MeshHostDetector | undefined;
   /** Default: no filters are applied, and rules that require one fail. */
   readonly filters?: FilterOptions | undefined;
 }
@@ -89,15 +89,17 @@ const THIS_MACHINE = new TrustedProxies(["127.0.0.0/8", "::1/128"]);
  * The entry point for outbound requests: finds the route and service, and enforces the in-flight limit.
  * `ProxiedRequest` then picks an endpoint, sends, records the outcome and retries.
  */
-export class RequestPath implements ExchangeHandler, ProxiedRequestContext, RuleApplierContext {
+export class OutboundRequestHandler
+  implements ExchangeHandler, ProxiedRequestContext, RuleApplierContext
+{
   readonly clock: Clock;
   readonly random: Random;
   readonly accessLog: AccessLog;
-  readonly ejections: Ejections;
+  readonly ejections: UnreachableEjector;
   trustedProxies: TrustedProxies;
-  readonly sessions: Sessions | undefined;
+  readonly sessions: SessionAffinity | undefined;
   readonly tracing: Tracer | undefined;
-  readonly invalidResponses: InvalidResponses;
+  readonly invalidResponses: InvalidResponseLog;
   readonly caller: () => string;
   readonly origins: RequestOriginResolver;
   readonly keys = new AffinityKeys(this);
@@ -106,15 +108,15 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   #routes: RouteTable;
   readonly #maxInFlight: number;
   readonly #outside: OutsideHosts | undefined;
-  readonly #undeclared: UndeclaredNames | undefined;
+  readonly #undeclared: MeshHostDetector | undefined;
   #inFlight = 0;
   /** Requests in flight whose service is not known yet. */
   #waiting = 0;
 
-  constructor(options: RequestPathOptions) {
+  constructor(options: OutboundHandlerOptions) {
     this.clock = options.clock;
     this.random = options.random;
-    this.invalidResponses = new InvalidResponses(options.log);
+    this.invalidResponses = new InvalidResponseLog(options.log);
     this.accessLog = options.accessLog;
     this.ejections = options.ejections;
     this.trustedProxies = options.trustedProxies ?? new TrustedProxies([]);
@@ -124,12 +126,19 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const { table, random, caller = () => "" } = options;
     this.caller = caller;
     const stickyKey = (exchange: Exchange, field: string): string =>
-      this.keys.keyOf(exchange, field as HashOn);
+      this.keys.keyOf(exchange, field as HashKeySource);
     const filters = options.filters && this.#filterChain(options.filters);
     // Requests made by filters bypass filters, so that a filter cannot wait for itself.
     const appliesFilters = filters && (({ isOwn }: Exchange) => isOwn !== true);
     const takesCookies = ({ traffic, isOwn }: Exchange): boolean => traffic === "http" && !isOwn;
-    const router = new Router({ table, random, caller, stickyKey, appliesFilters, takesCookies });
+    const router = new RequestRouter({
+      table,
+      random,
+      caller,
+      stickyKey,
+      appliesFilters,
+      takesCookies,
+    });
     this.#ruled = new RuleApplier(this, router, filters);
     const addressOf = (exchange: Exchange): string =>
       clientAddressOf(exchange, this.trustedProxies);
@@ -166,7 +175,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     this.accessLog.rejected(request, false);
   }
 
-  #route(exchange: Exchange, route: RouteMatch | undefined, isAtLocalPort = false): void {
+  #route(exchange: Exchange, route: ServiceMatch | undefined, isAtLocalPort = false): void {
     const nowMs = this.clock.nowMs();
     const request = new ProxiedRequest(this, exchange, route, nowMs);
     if (route !== undefined) this.#enter(request, exchange, route, nowMs);
@@ -178,12 +187,12 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const { host, path } = exchange;
     const outside = isService ? undefined : this.#outside?.get(host);
     if (outside === undefined) {
-      this.#route(exchange, matchName(this.#routes, host, path));
+      this.#route(exchange, matchUndeclaredHost(this.#routes, host, path));
       return;
     }
     const nowMs = this.clock.nowMs();
     const request = new ProxiedRequest(this, exchange, undefined, nowMs);
-    if (exchange.isShed) request.fail(503, "UO", OVERLOADED);
+    if (exchange.isShed) request.fail(503, "UO", OVERLOADED_MESSAGE);
     else if (this.#hasRoom(outside.stats.inFlight)) request.start(outside, nowMs);
     else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
   }
@@ -194,7 +203,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   }
 
   /** Handles a request on a gateway's public port. @param route the matched route, or a response to send instead */
-  handleAtEdge(exchange: Exchange, route: RouteMatch | OwnResponse): void {
+  handleAtEdge(exchange: Exchange, route: ServiceMatch | DirectResponse): void {
     const nowMs = this.clock.nowMs();
     this.#inFlight += 1;
     const request = new ProxiedRequest(
@@ -208,7 +217,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     else this.#enter(request, exchange, route, nowMs);
   }
 
-  #enter(request: ProxiedRequest, exchange: Exchange, route: RouteMatch, nowMs: number): void {
+  #enter(request: ProxiedRequest, exchange: Exchange, route: ServiceMatch, nowMs: number): void {
     // The first request to an unknown service subscribes to it, so later requests do not wait.
     const service = this.#table.lookup(route.namespace, route.service);
 
@@ -221,7 +230,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
         503,
         "UO",
         exchange.isShed
-          ? OVERLOADED
+          ? OVERLOADED_MESSAGE
           : tooManyInFlightMessage(route, ownInFlight, this.#maxInFlight),
       );
       return;
@@ -238,7 +247,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   #admit(
     request: ProxiedRequest,
     exchange: Exchange,
-    route: RouteMatch,
+    route: ServiceMatch,
     called: UpstreamService,
     nowMs: number,
   ): void {
@@ -263,7 +272,9 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   async protocolOf(host: string, fallback: Protocol = "http1"): Promise<Protocol | undefined> {
     const route =
       matchHost(this.#routes, host) ??
-      ((await this.#undeclared?.isService(host)) ? matchName(this.#routes, host) : undefined);
+      ((await this.#undeclared?.isService(host))
+        ? matchUndeclaredHost(this.#routes, host)
+        : undefined);
     if (route === undefined) return undefined;
     const { namespace, service } = route;
     const found =

@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { Decision } from "../../routing/core/decide.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
 import { isInSubset } from "../../routing/core/label-subset.ts";
 import { combineMessageChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
@@ -8,12 +8,12 @@ import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import { isSelectedByRoute } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import type { Router } from "./router.ts";
+import type { RequestRouter } from "./router.ts";
 
 /** The routing state of one request to a service that has rules. */
 export class RequestRouting<Request extends RouteRequest> {
-  decision: Decision;
-  readonly #router: Router<Request>;
+  decision: RoutingDecision;
+  readonly #router: RequestRouter<Request>;
   readonly #called: UpstreamService;
   readonly #rules: ServiceRules;
   readonly #request: Request;
@@ -22,7 +22,7 @@ export class RequestRouting<Request extends RouteRequest> {
 
   /** @param target `undefined` for a TCP connection, which has no path */
   constructor(
-    router: Router<Request>,
+    router: RequestRouter<Request>,
     called: UpstreamService,
     rules: ServiceRules,
     request: Request,
@@ -47,7 +47,7 @@ export class RequestRouting<Request extends RouteRequest> {
     this.#take(this.decision);
   }
 
-  #take(decision: Decision): void {
+  #take(decision: RoutingDecision): void {
     const changes = combineMessageChanges(decision.handling.changes, this.#ofFilters);
     this.decision = changes === decision.changes ? decision : { ...decision, changes };
   }
@@ -87,7 +87,7 @@ export class RequestRouting<Request extends RouteRequest> {
     tried: readonly EndpointLoad[],
     nowMs: number,
     avoided?: UpstreamService,
-  ): { readonly decision: Decision; readonly service: UpstreamService } | undefined {
+  ): { readonly decision: RoutingDecision; readonly service: UpstreamService } | undefined {
     const [router, called] = [this.#router, this.#called];
     const next = router.decide(
       called,
@@ -137,7 +137,10 @@ export class RequestRouting<Request extends RouteRequest> {
 }
 
 /** Filters do not run again on a retry, so the retry's rule must have the same filters as the first attempt's. */
-function hasSameFilters({ handling: first }: Decision, { handling: second }: Decision): boolean {
+function hasSameFilters(
+  { handling: first }: RoutingDecision,
+  { handling: second }: RoutingDecision,
+): boolean {
   const [passed = [], needed = []] = [first.filters, second.filters];
   return passed.length === needed.length && passed.every((use, i) => use === needed[i]);
 }

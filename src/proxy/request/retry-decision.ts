@@ -1,8 +1,8 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 import type { Exchange } from "../exchange.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import { IDEMPOTENT_METHODS, MAX_CONNECT_ATTEMPTS, NOT_PROCESSED_ENDS } from "./failures.ts";
+import { IDEMPOTENT_METHODS, MAX_CONNECT_ATTEMPTS, NOT_PROCESSED_RESULTS } from "./failures.ts";
 import type { RequestRouting } from "./request-routing.ts";
 
 /** The state of a request whose latest attempt failed or found no free connection. */
@@ -25,7 +25,7 @@ export interface RetrySituation {
  */
 export function tryAcquireRetry(
   situation: RetrySituation,
-  end: AttemptEnd,
+  end: AttemptEndReason,
   nowMs: number,
 ): boolean {
   const { exchange, service, deadlineAtMs } = situation;
@@ -33,7 +33,7 @@ export function tryAcquireRetry(
   if (!hasAttempts(situation, end, nowMs)) return false;
   // Retries of unprocessed requests add no load, so they cost no budget. Otherwise one dead instance out of three would
   // exhaust the budget.
-  if (!NOT_PROCESSED_ENDS.has(end) && !service.retryBudget.tryWithdraw(nowMs)) {
+  if (!NOT_PROCESSED_RESULTS.has(end) && !service.retryBudget.tryWithdraw(nowMs)) {
     service.stats.retriesRefused += 1;
     return false;
   }
@@ -50,9 +50,9 @@ export function staysInQueue(situation: RetrySituation, load: EndpointLoad): boo
   return candidates.every((other) => other === load || tried.includes(other));
 }
 
-function isSafeAfter(situation: RetrySituation, end: AttemptEnd): boolean {
+function isSafeAfter(situation: RetrySituation, end: AttemptEndReason): boolean {
   const { exchange, routing, attemptEndsAtMs, deadlineAtMs } = situation;
-  if (end === "responded" || NOT_PROCESSED_ENDS.has(end)) return true;
+  if (end === "responded" || NOT_PROCESSED_RESULTS.has(end)) return true;
   const isIdempotent = IDEMPOTENT_METHODS.has(exchange.method);
   if (end !== "timed-out" || attemptEndsAtMs === deadlineAtMs)
     return end === "reset" && isIdempotent;
@@ -60,7 +60,7 @@ function isSafeAfter(situation: RetrySituation, end: AttemptEnd): boolean {
 }
 
 /** Connect failures do not use up attempts while untried endpoints remain, including backups and other backends. */
-function hasAttempts(situation: RetrySituation, end: AttemptEnd, nowMs: number): boolean {
+function hasAttempts(situation: RetrySituation, end: AttemptEndReason, nowMs: number): boolean {
   const { service, routing, attempts, tried, isPinned } = situation;
   const retryAttempts = retryAttemptsOf(situation);
   if (attempts <= retryAttempts) return true;

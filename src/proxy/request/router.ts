@@ -1,9 +1,9 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import {
-  type Decision,
   decideRoute,
   mirrorBackend,
-  type RoutingFacts,
+  type RoutingContext,
+  type RoutingDecision,
 } from "../../routing/core/decide.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
 import { headerOrCookieValue } from "../../routing/core/request-match.ts";
@@ -14,7 +14,7 @@ import type { Backend } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
-import { REDIRECT_BACKEND } from "../telemetry/route-stats.ts";
+import { REDIRECT_BACKEND_NAME } from "../telemetry/route-stats.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 export interface RoutedServices {
@@ -28,9 +28,9 @@ export interface RouterOptions<Request> {
   readonly random: Random;
   /** Returns the service name under which this process makes calls, or `""` if unknown. */
   readonly caller: () => string;
-  readonly stickyKey: RoutingFacts<Request>["stickyKey"];
-  readonly appliesFilters?: RoutingFacts<Request>["appliesFilters"];
-  readonly takesCookies?: RoutingFacts<Request>["takesCookies"];
+  readonly stickyKey: RoutingContext<Request>["stickyKey"];
+  readonly appliesFilters?: RoutingContext<Request>["appliesFilters"];
+  readonly takesCookies?: RoutingContext<Request>["takesCookies"];
 }
 
 /** A request that a program sends directly, without a proxy. */
@@ -44,22 +44,22 @@ export interface InProcessRequest extends RouteRequest {
 export function createInProcessRouter(
   options: Omit<RouterOptions<InProcessRequest>, "stickyKey" | "appliesFilters">,
   identity: string,
-): Router<InProcessRequest> {
+): RequestRouter<InProcessRequest> {
   const stickyKey = (request: InProcessRequest, field: string): string => {
     if (field === "path") return request.key ?? withoutQuery(request.path);
     return request.key ?? (field === "ip" ? identity : headerOrCookieValue(request, field));
   };
-  return new Router({ ...options, stickyKey });
+  return new RequestRouter({ ...options, stickyKey });
 }
 
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
-export class Router<Request extends RouteRequest> implements RoutingFacts<Request> {
+export class RequestRouter<Request extends RouteRequest> implements RoutingContext<Request> {
   readonly random: Random;
   readonly caller: () => string;
-  readonly stickyKey: RoutingFacts<Request>["stickyKey"];
-  readonly appliesFilters: RoutingFacts<Request>["appliesFilters"];
-  readonly takesCookies: RoutingFacts<Request>["takesCookies"];
+  readonly stickyKey: RoutingContext<Request>["stickyKey"];
+  readonly appliesFilters: RoutingContext<Request>["appliesFilters"];
+  readonly takesCookies: RoutingContext<Request>["takesCookies"];
   readonly #table: RoutedServices;
   /** The service that the request being routed has addressed. */
   #called: UpstreamService | undefined;
@@ -92,7 +92,7 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
     nowMs: number,
     tried = NOTHING_TRIED,
     avoided?: UpstreamService,
-  ): Decision {
+  ): RoutingDecision {
     this.#avoided = avoided;
     this.#called = called;
     this.#tried = tried;
@@ -129,13 +129,17 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
 
   /** Counts an attempt for each rule that took part in its decision. */
   count(
-    decision: Decision,
+    decision: RoutingDecision,
     called: UpstreamService,
     outcome: AttemptOutcome,
     latencyMs: number,
   ): void {
-    for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
-      const backend = step.redirect === undefined ? step.backend.name : REDIRECT_BACKEND;
+    for (
+      let step: RoutingDecision | undefined = decision;
+      step !== undefined;
+      step = step.earlier
+    ) {
+      const backend = step.redirect === undefined ? step.backend.name : REDIRECT_BACKEND_NAME;
       const stats = this.serviceOf(step.rules.service, called)?.stats.routes;
       stats?.of(step.rule.name, backend).add(outcome, latencyMs);
     }

@@ -1,6 +1,6 @@
-import type { Decision } from "../../routing/core/decide.ts";
-import { grpcCodeOfPlainHttpResponse } from "../core/grpc-status.ts";
-import type { OwnResponse } from "../exchange.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
+import { grpcCodeOfNonGrpcReply } from "../core/grpc-status.ts";
+import type { DirectResponse } from "../exchange.ts";
 
 /** `undefined` if the rule forwards the request. */
 export function directResponseOfRule({
@@ -8,7 +8,7 @@ export function directResponseOfRule({
   backend,
   changes,
   rule,
-}: Decision): OwnResponse | undefined {
+}: RoutingDecision): DirectResponse | undefined {
   if (redirect !== undefined) {
     const { status, location } = redirect;
     const headers = [["location", location] as const, ...(changes?.response?.added ?? [])];
@@ -18,11 +18,11 @@ export function directResponseOfRule({
   if (status === undefined) return undefined;
   const why = backend.why ?? `It is the response of the rule ${rule.name}`;
   const message = `Error ${status} (NR). ${why}.`;
-  const grpcCode = grpcCodeOfPlainHttpResponse(status);
+  const grpcCode = grpcCodeOfNonGrpcReply(status);
   return { status, reason: "NR", message, headers: [], grpcCode, by: `rule:${rule.name}` };
 }
 
-export function isUnmatched({ earlier, rule, rules, backend }: Decision): boolean {
-  if (earlier !== undefined) return isUnmatched(earlier);
+export function matchesNoRule({ earlier, rule, rules, backend }: RoutingDecision): boolean {
+  if (earlier !== undefined) return matchesNoRule(earlier);
   return rule === rules.fallback && backend.status === undefined;
 }

@@ -1,10 +1,10 @@
-import type { RouteMatch } from "../../routing/core/match.ts";
+import type { ServiceMatch } from "../../routing/core/match.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { outcomeOfStatus } from "../core/outcome.ts";
-import type { Claims } from "../core/token-claims.ts";
-import type { Exchange, OwnResponse } from "../exchange.ts";
+import { outcomeOfHttpStatus } from "../core/outcome.ts";
+import type { JwtClaims } from "../core/token-claims.ts";
+import type { DirectResponse, Exchange } from "../exchange.ts";
 import { FilterContext } from "../filters/filter.ts";
 import type { FilterChain } from "../filters/filter-chain.ts";
 import type { RequestOriginResolver } from "../limits/service-limits.ts";
@@ -12,18 +12,18 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { TrustedProxies } from "./client-address.ts";
 import type { ProxiedRequest } from "./proxied-request.ts";
 import { RequestRouting } from "./request-routing.ts";
-import type { Router } from "./router.ts";
-import { directResponseOfRule, isUnmatched } from "./rule-responses.ts";
-import { ShadowCopies } from "./shadow-copies.ts";
+import type { RequestRouter } from "./router.ts";
+import { directResponseOfRule, matchesNoRule } from "./rule-responses.ts";
+import { RequestMirror } from "./shadow-copies.ts";
 
 /** A request whose service is known. */
 export interface ServiceRequest {
   readonly request: ProxiedRequest;
   readonly exchange: Exchange;
-  readonly route: RouteMatch;
+  readonly route: ServiceMatch;
   readonly called: UpstreamService;
   /** The response to send if a limit of the called service rejected the request. */
-  readonly refusal: OwnResponse | undefined;
+  readonly refusal: DirectResponse | undefined;
 }
 
 /** Shared by all requests of a process. */
@@ -40,19 +40,19 @@ export interface RuleApplierContext {
 /** Applies a service's rules to a request: selects a backend, runs the filters and checks the backend's limits. */
 export class RuleApplier {
   readonly #context: RuleApplierContext;
-  readonly #router: Router<Exchange>;
+  readonly #router: RequestRouter<Exchange>;
   readonly #filters: FilterChain | undefined;
-  readonly #copies: ShadowCopies;
+  readonly #copies: RequestMirror;
 
   constructor(
     context: RuleApplierContext,
-    router: Router<Exchange>,
+    router: RequestRouter<Exchange>,
     filters: FilterChain | undefined,
   ) {
     this.#context = context;
     this.#router = router;
     this.#filters = filters;
-    this.#copies = new ShadowCopies(router, context.clock);
+    this.#copies = new RequestMirror(router, context.clock);
   }
 
   start(asked: ServiceRequest, nowMs: number): void {
@@ -67,7 +67,7 @@ export class RuleApplier {
     const target = exchange.traffic === "tcp" ? undefined : route;
     const routing = new RequestRouting(this.#router, called, rules, exchange, target, nowMs);
     const { decision } = routing;
-    const isRefused = refusal !== undefined || (request.isPublic && isUnmatched(decision));
+    const isRefused = refusal !== undefined || (request.isPublic && matchesNoRule(decision));
     if (!isRefused) request.routed(routing);
     if (!isRefused && routing.service === undefined) {
       // The backend's service may have its own rules, so route again once that service is known.
@@ -92,7 +92,7 @@ export class RuleApplier {
         claims && called.limits?.refusal(exchange, route.path, origins, nowMs, claims);
       const response = limited ?? verdict;
       if (response !== undefined) {
-        if (!isRefused) routing.count(outcomeOfStatus(response.status), 0);
+        if (!isRefused) routing.count(outcomeOfHttpStatus(response.status), 0);
         request.respond(response);
       } else if (isRefused) refuse(asked);
       else {
@@ -105,14 +105,14 @@ export class RuleApplier {
   #send(
     asked: ServiceRequest,
     routing: RequestRouting<Exchange>,
-    claims: Claims | undefined,
+    claims: JwtClaims | undefined,
     nowMs: number,
   ): void {
     const { request, exchange, called } = asked;
     const { decision, service } = routing;
     const response = directResponseOfRule(decision);
     if (response !== undefined) {
-      routing.count(outcomeOfStatus(response.status), 0);
+      routing.count(outcomeOfHttpStatus(response.status), 0);
       request.respond(response);
     } else if (service === undefined) {
       request.fail(
@@ -131,7 +131,7 @@ export class RuleApplier {
     { request, exchange }: ServiceRequest,
     service: UpstreamService,
     path: string,
-    claims: Claims | undefined,
+    claims: JwtClaims | undefined,
     nowMs: number,
   ): boolean {
     const whyFull = this.#context.whyFull(service);

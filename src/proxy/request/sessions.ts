@@ -1,11 +1,11 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { headerOrCookieValue } from "../../routing/core/request-match.ts";
-import { serviceCookie } from "../../routing/core/session-cookie.ts";
+import { sessionCookieName } from "../../routing/core/session-cookie.ts";
 import type { Exchange } from "../exchange.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 /** Computes a keyed hash that is safe in cookies and headers. Agents with the same key get the same result. */
-export type Signer = (text: string) => string;
+export type SessionTokenSigner = (text: string) => string;
 
 /** The format of a session token. Only values in this format are copied from a request into a response. */
 const TOKEN = /^[\w-]{16}$/;
@@ -27,11 +27,11 @@ interface Tokens {
  * With `cookie:home` the token is stored in two cookies: `home`, the only one that older agents use, and a per-service
  * cookie, which other services behind the same host do not overwrite.
  */
-export class Sessions {
-  readonly #sign: Signer;
+export class SessionAffinity {
+  readonly #sign: SessionTokenSigner;
   readonly #services = new WeakMap<UpstreamService, Tokens>();
 
-  constructor(sign: Signer) {
+  constructor(sign: SessionTokenSigner) {
     this.#sign = sign;
   }
 
@@ -45,7 +45,7 @@ export class Sessions {
     // The shared cookie takes precedence, because an older agent that moves a session updates only that cookie.
     const load = this.#homeOf(service, shared);
     if (!field.startsWith("cookie:")) return load;
-    const own = headerOrCookieValue(exchange, serviceCookie(field, service.key));
+    const own = headerOrCookieValue(exchange, sessionCookieName(field, service.key));
     const home =
       load ??
       this.#homeOf(service, own) ??
@@ -64,7 +64,7 @@ export class Sessions {
       exchange.addHeader(name.toLowerCase(), [token]);
       return;
     }
-    const cookies = [`${name}=${token}`, `${serviceCookie(name, service.key)}=${token}`];
+    const cookies = [`${name}=${token}`, `${sessionCookieName(name, service.key)}=${token}`];
     const former = headerOrCookieValue(exchange, field);
     if (this.#mayBeOnlyCopy(exchange, service, former))
       cookies.push(`${displaced(name)}=${former}`);

@@ -1,18 +1,18 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { Decision } from "../../routing/core/decide.ts";
-import { combineMessageChanges, headerChanges } from "../../routing/core/message-changes.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
+import { combineMessageChanges, compileHeaderChanges } from "../../routing/core/message-changes.ts";
 import type { Backend } from "../../routing/core/split.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { outcomeOfAttempt } from "../core/outcome.ts";
 import type { Exchange, RequestCopy } from "../exchange.ts";
-import type { Router } from "./router.ts";
+import type { RequestRouter } from "./router.ts";
 
 /** The most mirrored requests in flight. A slow mirror thus holds at most 64 MB of bodies, and no client slots. */
 const MAX_COPIES = 1_000;
 
 const MARKED = {
   host: undefined,
-  request: headerChanges({ set: { "x-weir-shadow": "true" } }),
+  request: compileHeaderChanges({ set: { "x-weir-shadow": "true" } }),
   response: undefined,
 };
 
@@ -21,24 +21,24 @@ const NOTHING_TRIED: readonly EndpointLoad[] = [];
 const ignore = (): void => undefined;
 
 /** Mirrors requests to healthy instances of a rule's mirror backend, without retries, and discards the responses. */
-export class ShadowCopies {
-  readonly #router: Router<Exchange>;
+export class RequestMirror {
+  readonly #router: RequestRouter<Exchange>;
   readonly #clock: Clock;
   #inFlight = 0;
 
-  constructor(router: Router<Exchange>, clock: Clock) {
+  constructor(router: RequestRouter<Exchange>, clock: Clock) {
     this.#router = router;
     this.#clock = clock;
   }
 
   /** Mirrors the request if the rule samples it. Call before the request's first attempt. */
-  offer(exchange: Exchange, decision: Decision): void {
+  offer(exchange: Exchange, decision: RoutingDecision): void {
     const { mirror } = decision.handling;
     if (mirror === undefined || this.#router.random() >= mirror.share) return;
     exchange.copy((copy) => this.#send(copy, exchange, decision, mirror.backend));
   }
 
-  #send(copy: RequestCopy, exchange: Exchange, decision: Decision, backend: Backend): void {
+  #send(copy: RequestCopy, exchange: Exchange, decision: RoutingDecision, backend: Backend): void {
     const service = this.#router.serviceOf(backend.service);
     const choice = service?.choiceOf(this.#router.mirrorOf(backend, exchange).subset);
     if (!service || !choice?.canServe(NOTHING_TRIED) || this.#inFlight >= MAX_COPIES) return;

@@ -2,16 +2,16 @@ import { expect, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
-import { UndeclaredNames, type UndeclaredNamesOptions } from "./undeclared-names.ts";
+import { MeshHostDetector, type MeshHostDetectorOptions } from "./undeclared-names.ts";
 
 function namesOf(
   isInPod: boolean,
   resolving: string[],
   services: Map<string, boolean | undefined>,
-  known: UndeclaredNamesOptions["known"] = () => undefined,
+  known: MeshHostDetectorOptions["known"] = () => undefined,
 ) {
   const [clock, warnings] = [new FakeClock(), [] as string[]];
-  const names = new UndeclaredNames({
+  const names = new MeshHostDetector({
     clock,
     isInPod,
     known,

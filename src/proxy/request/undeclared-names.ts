@@ -1,7 +1,7 @@
 import { hostName } from "../../routing/core/request-match.ts";
 import { type NamedService, serviceOfName } from "../../routing/core/upstream.ts";
 import { portOf } from "../../shared/core/host-port.ts";
-import { CONDITION_KEY, UNSELECTED_CONDITION } from "../../shared/core/kubernetes-metadata.ts";
+import { POD_CONDITION_KEY, UNSELECTED_CONDITION } from "../../shared/core/kubernetes-metadata.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { NameResolver } from "../../shared/network/name-resolver.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
@@ -14,7 +14,7 @@ const MAX_NAMES = 1_000;
 /** The age at which a cached decision is refreshed. The stale decision is used during the refresh. */
 const REVIEW_AFTER_MS = 2_000;
 
-export interface UndeclaredNamesOptions {
+export interface MeshHostDetectorOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly resolver: NameResolver;
@@ -26,10 +26,10 @@ export interface UndeclaredNamesOptions {
   readonly known: (named: NamedService) => Pick<UpstreamService, "rules" | "loads"> | undefined;
 }
 
-export function serviceLookupsFor(
+export function createServiceLookups(
   table: ServiceTable,
   waitMs: number,
-): Pick<UndeclaredNamesOptions, "exists" | "known"> {
+): Pick<MeshHostDetectorOptions, "exists" | "known"> {
   return {
     known: ({ namespace, service }) => table.lookup(namespace, service),
     async exists({ namespace, service }) {
@@ -51,11 +51,11 @@ interface Decision {
  * - In a pod, a Service's DNS names do, unless the Service selects only pods outside the mesh.
  * - On a machine, a short name does, unless DNS resolves it: the real host may have other ports.
  */
-export class UndeclaredNames {
-  readonly #options: UndeclaredNamesOptions;
+export class MeshHostDetector {
+  readonly #options: MeshHostDetectorOptions;
   readonly #decisions = new Map<string, Decision>();
 
-  constructor(options: UndeclaredNamesOptions) {
+  constructor(options: MeshHostDetectorOptions) {
     this.#options = options;
   }
 
@@ -84,7 +84,7 @@ export class UndeclaredNames {
     const service = this.#options.isInPod ? this.#options.known(named) : undefined;
     if (service === undefined || service.rules !== undefined) return false;
     for (const { endpoint } of service.loads)
-      if (endpoint.metadata.get(CONDITION_KEY) !== UNSELECTED_CONDITION) return false;
+      if (endpoint.metadata.get(POD_CONDITION_KEY) !== UNSELECTED_CONDITION) return false;
     return true;
   }
 

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { type ProxyHeader, readProxyHeader } from "./proxy-protocol.ts";
 
@@ -31,7 +31,7 @@ export function awaitProxyHeader(
     if (header !== undefined) settle(header);
   };
   const ended = (): void => settle("it ended before its PROXY header did");
-  const cancelTimeout = peerTimeout(systemClock, HEADER_TIMEOUT_MS, () => {
+  const cancelTimeout = startPeerTimeout(systemClock, HEADER_TIMEOUT_MS, () => {
     settle(`its PROXY header did not come within ${HEADER_TIMEOUT_MS} ms`);
   });
   socket.on("data", received);

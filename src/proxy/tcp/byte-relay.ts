@@ -4,9 +4,9 @@ import { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
 import { isDisconnected, resetSocket } from "../connections/reset-socket.ts";
-import { readTunnel } from "../connections/socket-reader.ts";
+import { readTunnelBytes } from "../connections/socket-reader.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "../connections/socket-writer.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 
 /** How long an endpoint has to read the remaining data after the client has closed gracefully. */
 const MAX_FINAL_READ_MS = 30_000;
@@ -17,7 +17,7 @@ const MAX_UNREAD_MS = 300_000;
 /** How often a half-closed connection is checked for an endpoint that has closed it completely. */
 const HALF_CLOSED_CHECK_MS = 2_000;
 
-export type RelayEnd = Extract<AttemptEnd, "responded" | "truncated" | "client-gone">;
+export type RelayEnd = Extract<AttemptEndReason, "responded" | "truncated" | "client-gone">;
 
 /** Copies bytes in both directions, each until its sender closes it. A failure of one side is passed to the other. */
 export class ByteRelay implements ConnectionUser {
@@ -40,7 +40,7 @@ export class ByteRelay implements ConnectionUser {
     connection.user = this;
     // Database connections may be silent for hours, so there is no idle timeout.
     client.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
-    readTunnel(client, (bytes) => {
+    readTunnelBytes(client, (bytes) => {
       this.meter.sent(bytes);
       return connection.write("", bytes);
     });

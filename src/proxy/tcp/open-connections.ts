@@ -3,7 +3,7 @@ import { PoolPermits } from "../connections/pool-permits.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
 
-export interface ConnectionClient {
+export interface QueuedTcpClient {
   /** Called once the connection limit allows the connection. */
   open(): EndpointConnection;
   /** Called on a waiting client when the endpoint's connections are aborted. */
@@ -12,8 +12,8 @@ export interface ConnectionClient {
 
 /** The open connections to one endpoint process, and a FIFO queue of clients that wait for the connection limit. */
 class EndpointQueue implements PermitHolder {
-  readonly open = new Map<ConnectionClient, EndpointConnection>();
-  readonly waiting = new Map<ConnectionClient, AttemptLimits>();
+  readonly open = new Map<QueuedTcpClient, EndpointConnection>();
+  readonly waiting = new Map<QueuedTcpClient, AttemptLimits>();
   readonly #permits: PoolPermits;
 
   constructor(key: string, shared: ConnectionPermits | undefined) {
@@ -36,7 +36,7 @@ class EndpointQueue implements PermitHolder {
   reclaim(): void {}
 }
 
-export class OpenConnections {
+export class TcpConnectionLimiter {
   readonly #byKey = new Map<string, EndpointQueue>();
   readonly #permits: ConnectionPermits | undefined;
 
@@ -55,14 +55,14 @@ export class OpenConnections {
   }
 
   /** Calls `client.open()` as soon as the connection limit allows it. */
-  add(key: string, limits: AttemptLimits, client: ConnectionClient): void {
+  add(key: string, limits: AttemptLimits, client: QueuedTcpClient): void {
     const queue = this.#byKey.get(key) ?? new EndpointQueue(key, this.#permits);
     this.#byKey.set(key, queue);
     queue.waiting.set(client, limits);
     queue.permitted();
   }
 
-  delete(key: string, client: ConnectionClient): void {
+  delete(key: string, client: QueuedTcpClient): void {
     const queue = this.#byKey.get(key);
     if (queue === undefined) return;
     queue.waiting.delete(client);

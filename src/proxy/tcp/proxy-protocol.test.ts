@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type ProxyHeader, proxyHeader, readProxyHeader } from "./proxy-protocol.ts";
+import { encodeProxyHeader, type ProxyHeader, readProxyHeader } from "./proxy-protocol.ts";
 
 const SIGNATURE = "0d0a0d0a000d0a515549540a";
 
@@ -74,14 +74,16 @@ test.each([
     source: { address: from, port: 1 },
     destination: { address: to, port: 65_535 },
   };
-  expect((readProxyHeader(proxyHeader(addresses)) as ProxyHeader).addresses).toEqual(addresses);
+  expect((readProxyHeader(encodeProxyHeader(addresses)) as ProxyHeader).addresses).toEqual(
+    addresses,
+  );
 });
 
-test("proxyHeader produces the same bytes as HAProxy", () => {
+test("encodeProxyHeader produces the same bytes as HAProxy", () => {
   const source = { address: "::ffff:192.0.2.7", port: 54_321 };
   const destination = { address: "10.0.0.1", port: 5_432 };
-  expect(proxyHeader({ source, destination })).toEqual(bytesOf(IPV4));
-  expect(proxyHeader(undefined)).toEqual(bytesOf(`${SIGNATURE}20 00 0000`));
+  expect(encodeProxyHeader({ source, destination })).toEqual(bytesOf(IPV4));
+  expect(encodeProxyHeader(undefined)).toEqual(bytesOf(`${SIGNATURE}20 00 0000`));
 });
 
 function bytesOf(hex: string): Buffer {

@@ -114,7 +114,7 @@ function addressesOf(bytes: Buffer, family: number): ProxiedAddresses | undefine
 }
 
 /** Encodes a version 2 header. Without `addresses`, the endpoint uses the connection's own addresses. */
-export function proxyHeader(addresses: ProxiedAddresses | undefined): Buffer {
+export function encodeProxyHeader(addresses: ProxiedAddresses | undefined): Buffer {
   if (addresses === undefined) return headerOf(LOCAL, 0, []);
   const source = addressBytes(addresses.source.address);
   const destination = addressBytes(addresses.destination.address);

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { invariant } from "../../shared/core/invariant.ts";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { type ConnectionOwner, EndpointConnection } from "../connections/endpoint-connection.ts";
@@ -10,15 +10,15 @@ import { resetSocket } from "../connections/reset-socket.ts";
 import type {
   AttemptLimits,
   AttemptListener,
+  DirectResponse,
   Exchange,
-  OwnResponse,
   ReasonFlag,
   RoutedPath,
 } from "../exchange.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import type { EndpointPools } from "../relay/endpoint-pools.ts";
 import { ByteRelay } from "./byte-relay.ts";
-import type { ConnectionClient, OpenConnections } from "./open-connections.ts";
+import type { QueuedTcpClient, TcpConnectionLimiter } from "./open-connections.ts";
 import { TunnelDenied } from "./tunnel-status.ts";
 
 export interface TcpClient {
@@ -26,7 +26,7 @@ export interface TcpClient {
   readonly socket: Socket;
   /** The client's IP address, possibly reported by another proxy; `""` if unknown. */
   readonly address: string;
-  readonly caller?: Caller | undefined;
+  readonly caller?: InboundCaller | undefined;
   /** Sent to the endpoint before the client's bytes. */
   readonly preamble: Buffer;
   /** Whether the client itself sent the preamble. Default: `false`. */
@@ -39,7 +39,7 @@ export interface TcpClient {
 }
 
 /** A client's connection to a service, with all attempts to connect an endpoint. */
-export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient {
+export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
   readonly traffic = "tcp";
   readonly method = "CONNECT";
   readonly path = "";
@@ -50,7 +50,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
   readonly hasLength = false;
   readonly host: string;
   readonly #client: TcpClient;
-  readonly #open: OpenConnections;
+  readonly #open: TcpConnectionLimiter;
   readonly #tls: EndpointPools["tls"];
   #target: AttemptTarget | undefined;
   #listener: AttemptListener | undefined;
@@ -72,7 +72,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
     return this.#client.address;
   }
 
-  get caller(): Caller | undefined {
+  get caller(): InboundCaller | undefined {
     return this.#client.caller;
   }
 
@@ -124,7 +124,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
   /** Waits for a free connection slot. Checks after each connect timeout whether to try another endpoint instead. */
   #awaitRoom(limits: AttemptLimits, timeoutMs: number): void {
     const waitMs = Math.min(limits.connectTimeoutMs, timeoutMs);
-    this.#stopWaiting = peerTimeout(systemClock, waitMs, () => {
+    this.#stopWaiting = startPeerTimeout(systemClock, waitMs, () => {
       if (waitMs < timeoutMs && this.#listener?.keepsWaiting?.() !== false)
         this.#awaitRoom(limits, timeoutMs - waitMs);
       else this.#foundNoRoom(limits);
@@ -139,7 +139,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
     if (!this.#client.socket.destroyed) this.#client.refuse({ status, reason, message });
   }
 
-  respond({ status, reason, message }: OwnResponse): void {
+  respond({ status, reason, message }: DirectResponse): void {
     this.reject(status, reason, message);
   }
 

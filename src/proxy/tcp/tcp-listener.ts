@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { blockDialing, unblockDialing } from "../../shared/listener/dial.ts";
+import { blockSelfDial, unblockSelfDial } from "../../shared/listener/dial.ts";
 import { type Listener, listen } from "../../shared/listener/listen.ts";
 import type { BindOptions } from "../../shared/listener/listener.ts";
 import type { Log } from "../../shared/log/log.ts";
@@ -7,7 +7,7 @@ import { resetSocket } from "../connections/reset-socket.ts";
 import type { ExchangeHandler } from "../exchange.ts";
 import type { EndpointPools } from "../relay/endpoint-pools.ts";
 import { awaitProxyHeader } from "./await-proxy-header.ts";
-import { type ProxiedAddresses, proxyHeader } from "./proxy-protocol.ts";
+import { encodeProxyHeader, type ProxiedAddresses } from "./proxy-protocol.ts";
 import { TcpExchange } from "./tcp-exchange.ts";
 
 export interface TcpListenerSpec {
@@ -41,7 +41,7 @@ export class TcpListener {
   constructor(spec: TcpListenerSpec, options: TcpListenerOptions) {
     this.#options = options;
     this.#spec = spec;
-    this.#refused = refusalLog(options.log, spec.listen, spec.host);
+    this.#refused = createRefusalLogger(options.log, spec.listen, spec.host);
   }
 
   /** @returns the address with the port that was bound. @throws MeshError when it cannot be bound. */
@@ -55,7 +55,7 @@ export class TcpListener {
     } as const;
     this.#listener = await listen(address, port, (socket) => this.#accept(socket));
     const { bound } = this.#listener;
-    blockDialing(bound);
+    blockSelfDial(bound);
     this.#options.log.info({ listen: bound, service: host }, "forwarding TCP connections");
     return bound;
   }
@@ -63,7 +63,7 @@ export class TcpListener {
   /** Stops accepting connections. Resolves when all are closed. @param graceMs closes the rest after this time. */
   async stop(graceMs: number): Promise<void> {
     const closed = this.#listener?.stop(graceMs);
-    unblockDialing(this.#listener?.bound ?? "");
+    unblockSelfDial(this.#listener?.bound ?? "");
     await closed;
   }
 
@@ -90,7 +90,7 @@ export class TcpListener {
     const client = {
       socket,
       address: addresses?.source.address ?? socket.remoteAddress ?? "",
-      preamble: sendProxyProtocol ? proxyHeader(addresses) : NOTHING,
+      preamble: sendProxyProtocol ? encodeProxyHeader(addresses) : NOTHING,
       status: 0,
       connected: () => {},
       refuse: ({ message }: { readonly message: string }) => this.#refuse(socket, message),
@@ -104,7 +104,7 @@ export class TcpListener {
   }
 }
 
-export function refusalLog(log: Log, listen: string, host: string): (why: string) => void {
+export function createRefusalLogger(log: Log, listen: string, host: string): (why: string) => void {
   let warnedAtMs = Number.NEGATIVE_INFINITY;
   return (why) => {
     const nowMs = performance.now();

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { resetSocket } from "../connections/reset-socket.ts";
 import { addDateIfPublic, encodeHttp1Refusal, type Refusal } from "../http1-parser/refusal.ts";
-import type { ClientRelay, RelayContext } from "../relay/relay-context.ts";
+import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { detectClientProtocol } from "./detect-protocol.ts";
 import { TcpExchange } from "./tcp-exchange.ts";
 
@@ -21,7 +21,7 @@ const MAX_LINGER_MS = 5_000;
 
 const NOTHING = Buffer.alloc(0);
 
-export interface Tunnel {
+export interface TunnelOptions {
   readonly host: string;
   /** Hands the connection over to the HTTP relay, as if it had just been accepted. */
   readonly speakHttp: () => void;
@@ -33,17 +33,22 @@ export interface Tunnel {
  * Holds a client connection, after a CONNECT or at an upstream port, until its protocol is detected. HTTP is then
  * balanced per request, and other protocols per connection.
  */
-export class TunnelConnection implements ClientRelay {
+export class TunnelConnection implements ClientConnectionRelay {
   readonly #context: RelayContext;
   readonly #socket: Socket;
-  readonly #tunnel: Tunnel;
+  readonly #tunnel: TunnelOptions;
   /** `listening` while waiting for the client's first bytes; `passive` while another object uses the connection. */
   #phase: "passive" | "listening" | "refused" = "passive";
   #heard: Buffer = NOTHING;
   #waitedMs = 0;
 
   /** @param bytes received after the head of the CONNECT. */
-  constructor(context: RelayContext, socket: Socket, tunnel: Tunnel, bytes: Buffer = NOTHING) {
+  constructor(
+    context: RelayContext,
+    socket: Socket,
+    tunnel: TunnelOptions,
+    bytes: Buffer = NOTHING,
+  ) {
     this.#context = context;
     this.#socket = socket;
     this.#tunnel = tunnel;

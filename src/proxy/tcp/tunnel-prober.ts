@@ -1,13 +1,13 @@
-import type { TunnelProber } from "../../shared/probe/prober.ts";
-import { settleProbe } from "../../shared/probe/settle-probe.ts";
+import type { ViaAgentProber } from "../../shared/probe/prober.ts";
+import { runProbeWithTimeout } from "../../shared/probe/settle-probe.ts";
 import { type ConnectionOwner, EndpointConnection } from "../connections/endpoint-connection.ts";
-import type { PoolTls } from "../connections/endpoint-socket.ts";
+import type { PoolTlsSupport } from "../connections/endpoint-socket.ts";
 import { TunnelDenied } from "./tunnel-status.ts";
 
 /** Creates a prober that passes when the endpoint's agent reports that the application has accepted a connection. */
-export function tunnelProber(tls: PoolTls): TunnelProber {
+export function createTunnelProber(tls: PoolTlsSupport): ViaAgentProber {
   return (target, timeoutMs, signal) =>
-    settleProbe(timeoutMs, signal, ({ settle, fail }) => {
+    runProbeWithTimeout(timeoutMs, signal, ({ settle, fail }) => {
       const owner: ConnectionOwner = {
         connected: () => settle(true, "connection accepted"),
         closed(_connection, error) {

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
  */
 export const TUNNEL_STATUS_PROTOCOL = "weir-tcp-status";
 
-export const CONNECTED_LINE = "\n";
+export const TUNNEL_CONNECTED_LINE = "\n";
 
 const MAX_LINE_LENGTH = 1_000;
 
@@ -16,7 +16,7 @@ export function hasTunnelStatus(socket: Socket): boolean {
   return "alpnProtocol" in socket && socket.alpnProtocol === TUNNEL_STATUS_PROTOCOL;
 }
 
-export function refusalLine(message: string): string {
+export function tunnelRefusalLine(message: string): string {
   return `${message.slice(0, MAX_LINE_LENGTH).replaceAll("\n", " ")}\n`;
 }
 
@@ -25,7 +25,7 @@ export function refusalLine(message: string): string {
  * @returns the application's bytes after the line, or the rejection as an error
  */
 export function readTunnelStatus(bytes: Buffer): Buffer | Error {
-  if (bytes[0] === CONNECTED_LINE.charCodeAt(0)) return bytes.subarray(1);
+  if (bytes[0] === TUNNEL_CONNECTED_LINE.charCodeAt(0)) return bytes.subarray(1);
   const line = bytes.toString("utf8", 0, 4 * MAX_LINE_LENGTH).split("\n")[0] ?? "";
   const message = `its agent says: ${line.replace(/\.$/, "")}`;
   return line.startsWith("403:") ? new TunnelDenied(message) : new Error(message);

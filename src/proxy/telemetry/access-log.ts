@@ -2,7 +2,7 @@ import { withoutQuery } from "../../routing/core/request-target.ts";
 import type { Log, RequestFields } from "../../shared/log/log.ts";
 import { readTraceparent } from "../../telemetry/core/traceparent.ts";
 import type { ReasonFlag, RejectedRequest } from "../exchange.ts";
-import { type AccessRecord, accessLogFlags, hasFailed } from "./access-record.ts";
+import { type AccessRecord, accessLogFlags, isFailedRequest } from "./access-record.ts";
 import type { RequestTap } from "./request-tap.ts";
 
 /** Which requests are logged. `errors` are those with a flag or a 5xx status. */
@@ -65,7 +65,7 @@ export class AccessLog {
 
   #logs(status: number, reason: ReasonFlag | undefined): boolean {
     if (this.mode === "off") return false;
-    return this.mode === "all" || hasFailed(status, reason);
+    return this.mode === "all" || isFailedRequest(status, reason);
   }
 
   #write(entry: AccessRecord): void {

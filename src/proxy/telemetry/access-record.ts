@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { RequestOutcome, RequestResult } from "../../shared/core/request-outcome.ts";
 import { grpcStatusName } from "../core/grpc-status.ts";
-import { outcomeOfStatus } from "../core/outcome.ts";
+import { outcomeOfHttpStatus } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
 
 export interface AccessRecord {
@@ -69,6 +69,6 @@ export function accessLogFlags({ reason, attempts }: AccessRecord): string {
   return flags.join(",");
 }
 
-export function hasFailed(status: number, reason: ReasonFlag | undefined): boolean {
-  return reason !== undefined || outcomeOfStatus(status) === "failure";
+export function isFailedRequest(status: number, reason: ReasonFlag | undefined): boolean {
+  return reason !== undefined || outcomeOfHttpStatus(status) === "failure";
 }

@@ -1,4 +1,4 @@
-import type { Decision } from "../../routing/core/decide.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
 import type { RequestResult } from "../../shared/core/request-outcome.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
@@ -7,7 +7,7 @@ export interface EndedRequest {
   readonly called: UpstreamService;
   /** The service that the routing rules chose, if any. */
   readonly chosen: UpstreamService | undefined;
-  readonly decision: Decision | undefined;
+  readonly decision: RoutingDecision | undefined;
   readonly operation: string;
   /** The endpoint of the last attempt; `""` if there was no attempt. */
   readonly endpointId: string;
@@ -23,6 +23,6 @@ export function countRequest(request: EndedRequest): void {
     called.stats.requests.add(firstRuleOf(decision), "", result, latencyMs);
 }
 
-function firstRuleOf({ earlier, rule }: Decision): string {
+function firstRuleOf({ earlier, rule }: RoutingDecision): string {
   return earlier === undefined ? `rule ${rule.name}` : firstRuleOf(earlier);
 }

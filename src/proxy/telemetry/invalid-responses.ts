@@ -1,10 +1,10 @@
-import { RepeatedMessages } from "../../shared/core/repeated-messages.ts";
+import { RepeatedLogFilter } from "../../shared/core/repeated-messages.ts";
 import type { Log } from "../../shared/log/log.ts";
 
 /** Logs why responses could not be forwarded, because a gateway's clients see only the reason flag. */
-export class InvalidResponses {
+export class InvalidResponseLog {
   readonly #log: Log | undefined;
-  readonly #reported = new RepeatedMessages();
+  readonly #reported = new RepeatedLogFilter();
 
   constructor(log: Log | undefined) {
     this.#log = log;

@@ -1,12 +1,12 @@
 import {
-  ABANDONED,
-  NO_INSTANCE,
+  ABANDONED_RESULT,
+  NO_INSTANCE_RESULT,
   type RequestResult,
-  SUCCESS,
-  TIMED_OUT,
+  SUCCESS_RESULT,
+  TIMEOUT_RESULT,
 } from "../../shared/core/request-outcome.ts";
 import { CLIENT_CLOSED_REQUEST } from "../core/grpc-status.ts";
-import { resultOfCall, resultOfStatus } from "../core/outcome.ts";
+import { resultOfGrpcCode, resultOfHttpStatus } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
 
 /** A half-close within this time of the request only means that the client has finished sending. */
@@ -17,10 +17,10 @@ const DEADLINE_SHARE = 0.8;
 
 const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
   NR: "unknown service",
-  UH: NO_INSTANCE.cause,
+  UH: NO_INSTANCE_RESULT.cause,
   UF: "no connection",
   UR: "reset",
-  UT: TIMED_OUT.cause,
+  UT: TIMEOUT_RESULT.cause,
   UP: "invalid response",
   UA: "no authentication",
 };
@@ -36,19 +36,20 @@ export function classifyRequestResult(
   durationMs: number,
 ): RequestResult {
   // A late half-close means that the client left. Many servers continue, but no caller receives the result.
-  if (durationMs - (exchange.halfClosedForMs ?? durationMs) > MAX_HALF_CLOSE_MS) return ABANDONED;
+  if (durationMs - (exchange.halfClosedForMs ?? durationMs) > MAX_HALF_CLOSE_MS)
+    return ABANDONED_RESULT;
   if (reason === undefined) return resultOfResponse(exchange, status);
   if (reason === "DC") return resultOfLeaving(exchange, status, durationMs);
   if (reason === "UO") return { outcome: "refused", cause: "overload" };
-  if (status >= 400 && status < 500) return resultOfStatus(status);
+  if (status >= 400 && status < 500) return resultOfHttpStatus(status);
   return { outcome: "no_response", cause: NO_RESPONSE[reason] ?? "" };
 }
 
 function resultOfResponse(exchange: Exchange, status: number): RequestResult {
   const ofWeb = status === 200 ? exchange.webStatus : undefined;
   const code = exchange.traffic === "grpc" ? exchange.grpcStatus : ofWeb;
-  const result = code === undefined ? resultOfStatus(status) : resultOfCall(code);
-  if (result !== ABANDONED) return result;
+  const result = code === undefined ? resultOfHttpStatus(status) : resultOfGrpcCode(code);
+  if (result !== ABANDONED_RESULT) return result;
   // The service itself returned "cancelled" to a caller that was still connected.
   return { outcome: "client_error", cause: code === undefined ? String(status) : "CANCELLED" };
 }
@@ -56,8 +57,10 @@ function resultOfResponse(exchange: Exchange, status: number): RequestResult {
 function resultOfLeaving(exchange: Exchange, status: number, durationMs: number): RequestResult {
   const { timeoutMs = Number.POSITIVE_INFINITY, bytesRelayed, hasLength, traffic } = exchange;
   // A cancellation near the deadline is a timeout, because gRPC clients cancel a call at its deadline.
-  if (durationMs >= DEADLINE_SHARE * timeoutMs) return TIMED_OUT;
-  if (bytesRelayed === 0 || hasLength === true) return ABANDONED;
+  if (durationMs >= DEADLINE_SHARE * timeoutMs) return TIMEOUT_RESULT;
+  if (bytesRelayed === 0 || hasLength === true) return ABANDONED_RESULT;
   // Disconnecting is the normal way for a caller to end an event stream.
-  return traffic === "grpc" || status === CLIENT_CLOSED_REQUEST ? SUCCESS : resultOfStatus(status);
+  return traffic === "grpc" || status === CLIENT_CLOSED_REQUEST
+    ? SUCCESS_RESULT
+    : resultOfHttpStatus(status);
 }

@@ -1,15 +1,15 @@
 import { withoutQuery } from "../../routing/core/request-target.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { isAnswered } from "../../shared/core/request-outcome.ts";
+import { wasHandledByService } from "../../shared/core/request-outcome.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { TAP_IDLE_TIMEOUT_MS } from "../../telemetry/core/tap/tap.ts";
 import {
-  detailsOf,
+  type AgentTapPage,
   type TappedRequest,
-  type TappedRequests,
+  tappedDetailsOf,
 } from "../../telemetry/core/tap/tapped-requests.ts";
-import { type AccessRecord, accessLogFlags, hasFailed } from "./access-record.ts";
+import { type AccessRecord, accessLogFlags, isFailedRequest } from "./access-record.ts";
 
 /** The number of failed, and of other, requests that a tap buffers: more than a person can read between two polls. */
 const MAX_KEPT = 100;
@@ -44,7 +44,8 @@ export class RequestTap {
     // Check the outcome too, because another agent's refusal arrives as a plain 403 or 429.
     const isFailed =
       entry.outcome !== "success" &&
-      (hasFailed(entry.status, entry.reason) || !isAnswered(entry.outcome ?? "success"));
+      (isFailedRequest(entry.status, entry.reason) ||
+        !wasHandledByService(entry.outcome ?? "success"));
     for (const watched of this.#watched.values()) {
       if (watched.service !== entry.service || (watched.onlyFailed && !isFailed)) continue;
       watched.add(tappedRequest(entry, isFailed, this.#clock.wallMs()));
@@ -55,7 +56,7 @@ export class RequestTap {
    * @param after the `sequence` of the previous poll; if omitted, starts at the current position
    * @throws MeshError LIMIT_REACHED
    */
-  poll({ service, onlyFailed }: TapFilter, after: number | undefined): TappedRequests {
+  poll({ service, onlyFailed }: TapFilter, after: number | undefined): AgentTapPage {
     this.#forgetSilent();
     const key = `${service} ${onlyFailed}`;
     const watched = this.#watched.get(key) ?? new WatchedRequests(service, onlyFailed);
@@ -97,7 +98,7 @@ class WatchedRequests implements TapFilter {
     if (kept.length > MAX_KEPT) kept.shift();
   }
 
-  since(after = this.#count): TappedRequests {
+  since(after = this.#count): AgentTapPage {
     // After an agent restart, sequence numbers start from 0 again.
     const seen = after > this.#count ? 0 : after;
     const found = [...this.#failed, ...this.#others]
@@ -129,6 +130,6 @@ function tappedRequest(entry: AccessRecord, isFailed: boolean, atMs: number): Ta
     attempts,
     flags: accessLogFlags(entry),
     isFailed,
-    ...detailsOf(entry),
+    ...tappedDetailsOf(entry),
   };
 }

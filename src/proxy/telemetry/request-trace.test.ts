@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { FinishedSpan } from "../../telemetry/traces/span-writer.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 import type { Exchange } from "../exchange.ts";
-import { Tracing } from "./request-trace.ts";
+import { TraceSampler } from "./request-trace.ts";
 
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CALLER = "b7ad6b7169203331";
@@ -51,7 +51,7 @@ function aTracing(rate = 0, random = 0.5) {
     stop: async () => undefined,
   };
   const clock = new FakeClock();
-  return { spans, tracing: new Tracing({ writer, clock, random: () => random, rate }) };
+  return { spans, tracing: new TraceSampler({ writer, clock, random: () => random, rate }) };
 }
 
 /** The span of a request with one attempt. */
@@ -69,7 +69,7 @@ function spanOf(
 }
 
 interface Ended {
-  readonly end: AttemptEnd;
+  readonly end: AttemptEndReason;
   readonly status: number;
   readonly kind: "client" | "server";
 }

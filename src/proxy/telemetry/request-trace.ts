@@ -7,11 +7,11 @@ import {
   traceparentOf,
 } from "../../telemetry/core/traceparent.ts";
 import type { FinishedSpan, SpanWriter } from "../../telemetry/traces/span-writer.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
 import { type SpanFacts, spanAttributes, spanName } from "./span-attributes.ts";
 
-export interface TracingOptions {
+export interface TraceSamplerOptions {
   readonly writer: SpanWriter;
   readonly clock: Clock;
   readonly random: Random;
@@ -20,13 +20,13 @@ export interface TracingOptions {
 }
 
 /** Decides which requests are traced: those that the caller samples, and a share of those without a trace. */
-export class Tracing {
+export class TraceSampler {
   readonly writer: SpanWriter;
   readonly clock: Clock;
   readonly #random: Random;
   readonly #rate: number;
 
-  constructor({ writer, clock, random, rate }: TracingOptions) {
+  constructor({ writer, clock, random, rate }: TraceSamplerOptions) {
     this.writer = writer;
     this.clock = clock;
     this.#random = random;
@@ -47,7 +47,7 @@ export class Tracing {
   }
 }
 
-export type Tracer = Pick<Tracing, "begin">;
+export type Tracer = Pick<TraceSampler, "begin">;
 
 interface Parent {
   readonly traceId: string;
@@ -61,7 +61,7 @@ interface TracedAttempt {
   readonly target: AttemptTarget;
   readonly startedAtMs: number;
   endedAtMs: number;
-  end: AttemptEnd | undefined;
+  end: AttemptEndReason | undefined;
   status: number;
   grpcStatus: number | undefined;
 }
@@ -82,7 +82,7 @@ export class RequestTrace {
   traceparent = "";
   /** The service key, such as `default/orders`, if known. */
   service: string | undefined;
-  readonly #tracing: Tracing;
+  readonly #tracing: TraceSampler;
   readonly #exchange: Exchange;
   readonly #kind: FinishedSpan["kind"];
   readonly #parent: Parent;
@@ -96,7 +96,7 @@ export class RequestTrace {
   #resendCount = 0;
 
   constructor(
-    tracing: Tracing,
+    tracing: TraceSampler,
     exchange: Exchange,
     kind: FinishedSpan["kind"],
     parent: Parent,
@@ -131,7 +131,7 @@ export class RequestTrace {
     };
   }
 
-  attemptEnded(end: AttemptEnd, status: number, nowMs: number): void {
+  attemptEnded(end: AttemptEndReason, status: number, nowMs: number): void {
     const attempt = this.#attempt;
     if (attempt === undefined) return;
     attempt.end = end;

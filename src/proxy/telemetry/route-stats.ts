@@ -1,8 +1,8 @@
-import type { Rule, ServiceRules } from "../../routing/core/service-rules.ts";
+import type { CompiledRule, ServiceRules } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { RouteTraffic } from "../../telemetry/core/traffic-report.ts";
 
-export const REDIRECT_BACKEND = "redirect";
+export const REDIRECT_BACKEND_NAME = "redirect";
 
 /** Counts the finished attempts of one rule and backend. Has no histogram, because a service may have thousands. */
 export class RouteCounts implements RouteTraffic {
@@ -68,8 +68,8 @@ export class RouteStats {
   }
 }
 
-function has(rule: Rule | undefined, backend: string): boolean {
-  if (rule?.spec.redirect !== undefined) return backend === REDIRECT_BACKEND;
+function has(rule: CompiledRule | undefined, backend: string): boolean {
+  if (rule?.spec.redirect !== undefined) return backend === REDIRECT_BACKEND_NAME;
   if (backend === `mirror ${rule?.handling.mirror?.backend.name}`) return true;
   return rule?.split.backends.some(({ name }) => name === backend) === true;
 }

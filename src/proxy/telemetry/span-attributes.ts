@@ -3,7 +3,7 @@ import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { portOf, withoutPort } from "../../shared/core/host-port.ts";
 import type { FinishedSpan } from "../../telemetry/traces/span-writer.ts";
 import { grpcStatusName } from "../core/grpc-status.ts";
-import { type AttemptEnd, outcomeOfCall } from "../core/outcome.ts";
+import { type AttemptEndReason, outcomeOfGrpcCode } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
 
 export interface SpanFacts {
@@ -14,7 +14,7 @@ export interface SpanFacts {
   /** The HTTP status; 0 if there was no response. */
   readonly status: number;
   /** `undefined` if no attempt was made. */
-  readonly end: AttemptEnd | undefined;
+  readonly end: AttemptEndReason | undefined;
   readonly target: AttemptTarget | undefined;
   /** The service key, such as `default/orders`. */
   readonly service: string | undefined;
@@ -96,7 +96,7 @@ function errorTypeOf({ kind, exchange, grpcStatus, status, end }: SpanFacts): st
   if (end !== undefined && end !== "responded") return end;
   if (exchange.traffic === "grpc") {
     const code = grpcStatus ?? 0;
-    const isError = kind === "client" ? code !== 0 : outcomeOfCall(code) === "failure";
+    const isError = kind === "client" ? code !== 0 : outcomeOfGrpcCode(code) === "failure";
     return isError ? grpcStatusName(code) : "";
   }
   return status >= (kind === "client" ? 400 : 500) ? String(status) : "";

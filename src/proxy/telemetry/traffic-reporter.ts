@@ -91,7 +91,7 @@ export class TrafficReporter {
 }
 
 /** Returns the traffic that a local instance served since the last call, as zero or one report. */
-export function servedTraffic(
+export function takeServedTraffic(
   { instance }: LocalInstance,
   counter: InboundCounter,
 ): ServiceTraffic[] {

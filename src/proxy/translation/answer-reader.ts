@@ -1,5 +1,5 @@
 import { invariant } from "../../shared/core/invariant.ts";
-import { ResponseHead, type ResponseRequestInfo } from "../http1/response-head.ts";
+import { type RequestTraits, ResponseHead } from "../http1/response-head.ts";
 import type { BodyFraming } from "../http1-parser/body-framing.ts";
 import { HeadFieldReader } from "../http1-parser/head-fields.ts";
 import { HEAD_TERMINATOR } from "../http1-parser/request-head.ts";
@@ -16,11 +16,11 @@ const NOTHING = Buffer.alloc(0);
 
 export class Http1ResponseTranslator {
   isDone = false;
-  readonly #request: ResponseRequestInfo;
+  readonly #request: RequestTraits;
   readonly #user: TranslatedResponseSink;
   #body: BodyFraming | undefined;
 
-  constructor(request: ResponseRequestInfo, user: TranslatedResponseSink) {
+  constructor(request: RequestTraits, user: TranslatedResponseSink) {
     this.#request = request;
     this.#user = user;
   }

@@ -17,7 +17,7 @@ export function encodeBodyChunk(part: Buffer): Buffer {
 }
 
 /** @param trailers a self-contained HPACK block. */
-export function lastChunk(trailers?: Buffer): Buffer {
+export function encodeLastChunk(trailers?: Buffer): Buffer {
   return Buffer.from(
     `0\r\n${trailers === undefined ? "" : headerBlockToLines(trailers)}\r\n`,
     "latin1",

@@ -14,7 +14,7 @@ import { encodeResponseBlock, type ResponseHeaderBlock } from "../http2/response
 import { agentBudget } from "../http2/window-budget.ts";
 import { parseEndToEndHeaders } from "./answer-reader.ts";
 import { StreamBodyBuffer } from "./backlog.ts";
-import { encodeBodyChunk, lastChunk } from "./http1-text.ts";
+import { encodeBodyChunk, encodeLastChunk } from "./http1-text.ts";
 import { type TranslatedRequest, translateRequest } from "./request-writer.ts";
 import { translateHead, webSocketUpgradeHead } from "./response-writer.ts";
 
@@ -186,7 +186,7 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
 
   #finish(trailers: Buffer | undefined): void {
     if (this.#lastPiece !== undefined) this.#pass(this.#lastPiece);
-    if (this.#isChunked) this.#pass(lastChunk(trailers));
+    if (this.#isChunked) this.#pass(encodeLastChunk(trailers));
     // Only a WebSocket ends with its response. Other connections stay open for the rest of the request body.
     if (!this.#isWebSocket) return;
     this.user?.endpointEnded();

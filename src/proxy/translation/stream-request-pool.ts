@@ -1,21 +1,21 @@
 import type { RequestCarrier } from "../connections/endpoint-connection.ts";
 import type { AttemptLimits } from "../exchange.ts";
-import type { ConnectionWaiter, RequestPool } from "../http1/connection-pool.ts";
+import type { ConnectionWaiter, Http1ConnectionSource } from "../http1/connection-pool.ts";
 import { ResponseHeadCache } from "../http1/response-head.ts";
 import type { Http2Pool, StreamWaiter } from "../http2/connection-pool.ts";
 import type { Http2EndpointConnection } from "../http2/endpoint-connection.ts";
 import { StreamCarrier } from "./stream-carrier.ts";
 
-export class StreamRequestPool implements RequestPool, StreamWaiter {
+export class StreamRequestPool implements Http1ConnectionSource, StreamWaiter {
   readonly heads = new ResponseHeadCache();
   readonly #pool: Http2Pool;
-  readonly #fallback: (() => RequestPool) | undefined;
+  readonly #fallback: (() => Http1ConnectionSource) | undefined;
   /** Set once the request uses the fallback. */
-  #http1: RequestPool | undefined;
+  #http1: Http1ConnectionSource | undefined;
   #waiting: { readonly waiter: ConnectionWaiter; readonly limits: AttemptLimits } | undefined;
 
   /** @param fallback returns an HTTP/1.1 pool for the same port, used if the endpoint lacks WebSockets over HTTP/2. */
-  constructor(pool: Http2Pool, fallback?: () => RequestPool) {
+  constructor(pool: Http2Pool, fallback?: () => Http1ConnectionSource) {
     this.#pool = pool;
     this.#fallback = fallback;
   }

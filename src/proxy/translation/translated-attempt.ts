@@ -1,5 +1,5 @@
 import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
-import type { Caller } from "../../identity/mesh-identity.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { AttemptLimits, AttemptListener, RequestCopy, RoutedPath } from "../exchange.ts";
 import type { Http1ExchangeClient } from "../http1/exchange-client.ts";
@@ -12,7 +12,7 @@ import type { EndpointPools } from "../relay/endpoint-pools.ts";
 import { LazyTimer } from "../relay/lazy-timer.ts";
 import { Http1ResponseTranslator } from "./answer-reader.ts";
 import { StreamBodyBuffer } from "./backlog.ts";
-import { encodeBodyChunk, lastChunk } from "./http1-text.ts";
+import { encodeBodyChunk, encodeLastChunk } from "./http1-text.ts";
 
 const NOTHING = Buffer.alloc(0);
 
@@ -47,7 +47,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
     });
   }
 
-  get caller(): Caller | undefined {
+  get caller(): InboundCaller | undefined {
     return this.#exchange.client.caller;
   }
 
@@ -167,7 +167,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
   }
 
   #endUpload(trailers: Buffer | undefined): void {
-    if (this.#isChunked) this.#backlog.end(() => this.#send(lastChunk(trailers)));
+    if (this.#isChunked) this.#backlog.end(() => this.#send(encodeLastChunk(trailers)));
   }
 
   /** Passes request bytes to the HTTP/1.1 relay. @returns `false` if the sender should pause */
@@ -186,7 +186,7 @@ export function copyOfStream(
   const head = RequestHead.read(headText(exchange));
   if (!(head instanceof RequestHead)) return undefined;
   const chunks = body.length === 0 ? [] : [encodeBodyChunk(body)];
-  const framed = head.isChunked ? Buffer.concat([...chunks, lastChunk(undefined)]) : body;
+  const framed = head.isChunked ? Buffer.concat([...chunks, encodeLastChunk(undefined)]) : body;
   const open = (client: Http1ExchangeClient) => new Http1Exchange(pools, client, head, exchange);
   return new MirroredRequest({ address: "", scheme: "http" }, open, framed);
 }

@@ -29,7 +29,7 @@ const targets: Readonly<Record<TrafficKind, WeakMap<Endpoint, CachedTarget>>> = 
  * @param portName from the service's settings. If omitted, the traffic type selects the port.
  * @returns `undefined` when the endpoint has no such port.
  */
-export function targetOf(
+export function attemptTargetOf(
   service: ServiceKey,
   endpoint: Endpoint,
   portName: string | undefined,

@@ -1,9 +1,9 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import { OUTLIER_FAILURES } from "../../balancing/core/outlier-evidence.ts";
+import { OUTLIER_FAILURE_STREAK } from "../../balancing/core/outlier-evidence.ts";
 import { isBehindAgent } from "../../shared/core/agent-labels.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
-import type { AttemptEnd } from "../core/outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 
 /**
  * What an attempt shows about its endpoint's health, where that differs from the outcome in the statistics:
@@ -28,7 +28,7 @@ const MAX_PAUSE_MS = 2_000;
 export const TIMER_JITTER_MS = 5;
 
 interface FailedAttempt {
-  readonly end: AttemptEnd;
+  readonly end: AttemptEndReason;
   readonly status: number;
   /** The cause, if the endpoint's agent refused the request. */
   readonly refusedBy: string | undefined;
@@ -41,11 +41,11 @@ interface ConnectTimeouts {
   readonly settings: { readonly connectTimeoutMs: number };
 }
 
-export function mayBeDeadlineMiss(end: AttemptEnd, status: number): boolean {
+export function mayBeDeadlineMiss(end: AttemptEndReason, status: number): boolean {
   return status === 504 || end === "timed-out" || end === "client-gone";
 }
 
-export function scoredOutcome(
+export function outcomeForBalancing(
   outcome: AttemptOutcome,
   verdict: AttemptVerdict | undefined,
 ): AttemptOutcome {
@@ -64,7 +64,8 @@ export function verdictOnAbandoned(
   const isSilent =
     nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
   // Requests abandoned together count as one failure, so that they cannot eject an endpoint by themselves.
-  const isSameEvent = failuresInARow >= OUTLIER_FAILURES - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
+  const isSameEvent =
+    failuresInARow >= OUTLIER_FAILURE_STREAK - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
   return isSilent && !isSameEvent ? "silent" : undefined;
 }
 

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { ChannelMesh } from "../../../test/support/mesh/channel-mesh.ts";
-import { LONGEST_RESPONSE_MS } from "../../balancing/core/endpoint-load.ts";
+import { FakeChannelMesh } from "../../../test/support/mesh/channel-mesh.ts";
+import { MAX_MEASURED_MS } from "../../balancing/core/endpoint-load.ts";
 import type { PolicyName } from "../../balancing/core/policy.ts";
 import { FIRST_UPDATE_WAIT_MS } from "./channel-balancer.ts";
 import type { ChannelEndpoint, ChannelService } from "./channel-balancing.ts";
 
 function opened(policy: PolicyName = "round_robin") {
   const clock = new FakeClock();
-  const mesh = new ChannelMesh(policy, clock);
+  const mesh = new FakeChannelMesh(policy, clock);
   const service = mesh.services.open(undefined, "orders");
   if (service === undefined) throw new Error("no room");
   let changes = 0;
@@ -137,14 +137,14 @@ test.each([
   {
     what: "a stream without events",
     respondsMs: undefined,
-    endsMs: LONGEST_RESPONSE_MS + 1,
+    endsMs: MAX_MEASURED_MS + 1,
     outcome: "success",
     observedMs: 0,
   },
   {
     what: "a call without answer",
     respondsMs: undefined,
-    endsMs: LONGEST_RESPONSE_MS + 1,
+    endsMs: MAX_MEASURED_MS + 1,
     outcome: "failure",
     observedMs: 0,
   },

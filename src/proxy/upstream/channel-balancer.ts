@@ -3,12 +3,16 @@ import { operationOf, operationOfRule } from "../../routing/core/operation.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
 import { isSameConnectionTarget } from "../../routing/core/same-place.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { affinityKeyInRequest, hashOfKey } from "../request/affinity-key.ts";
 import { RequestRouting } from "../request/request-routing.ts";
-import { createInProcessRouter, type InProcessRequest, type Router } from "../request/router.ts";
+import {
+  createInProcessRouter,
+  type InProcessRequest,
+  type RequestRouter,
+} from "../request/router.ts";
 import { countRequest } from "../telemetry/count-request.ts";
 import type {
   CallRequest,
@@ -21,7 +25,7 @@ import type {
 } from "./channel-balancing.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
 import { RoutedCall, type RoutedCallContext } from "./routed-call.ts";
-import { RoutedEntries } from "./routed-entries.ts";
+import { RoutedServiceWatcher } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
@@ -65,9 +69,9 @@ class BalancedService implements ChannelService, RoutedCallContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly #clientKey: number;
-  readonly #router: Router<InProcessRequest>;
+  readonly #router: RequestRouter<InProcessRequest>;
   readonly #listeners = new Set<() => void>();
-  readonly #entries: RoutedEntries;
+  readonly #entries: RoutedServiceWatcher;
   readonly #cancelTimer: () => void;
   #isOverdue = false;
   #byLoad = new Map<EndpointLoad, BalancedEndpoint>();
@@ -80,8 +84,8 @@ class BalancedService implements ChannelService, RoutedCallContext {
     this.random = random;
     this.#clientKey = clientKey;
     this.#router = createInProcessRouter({ table, random, caller }, String(clientKey));
-    this.#entries = new RoutedEntries(table, entry, () => this.#changed());
-    this.#cancelTimer = peerTimeout(clock, FIRST_UPDATE_WAIT_MS, () => this.#overdue());
+    this.#entries = new RoutedServiceWatcher(table, entry, () => this.#changed());
+    this.#cancelTimer = startPeerTimeout(clock, FIRST_UPDATE_WAIT_MS, () => this.#overdue());
     if (this.state === "known") this.#cancelTimer();
     this.#refresh();
   }

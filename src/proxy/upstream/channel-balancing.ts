@@ -1,5 +1,5 @@
 import type { LoadReport } from "../../balancing/core/load-report.ts";
-import type { Decision } from "../../routing/core/decide.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { Address } from "../../shared/core/instance.ts";
@@ -63,7 +63,7 @@ export interface CallRequest extends Pick<RouteRequest, "header"> {
 
 /** The routing decision and state for one call, shared by all of its attempts. */
 export interface CallRoute {
-  readonly decision: Decision;
+  readonly decision: RoutingDecision;
   /** Whether the call is routed to another service whose endpoints are not yet known. */
   readonly isWaiting: boolean;
 

@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import { choosePort, type Destination, portNameFor } from "../../routing/core/port-choice.ts";
+import { type CallDestination, choosePort, portNameFor } from "../../routing/core/port-choice.ts";
 import type { Port } from "../../shared/core/instance.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
@@ -14,7 +14,10 @@ export function usableInstance(service: UpstreamService, id: string): EndpointLo
 }
 
 /** Whether an instance with the selected port can accept a new connection. */
-export function canReach(service: UpstreamService, { instance, targetPort }: Destination): boolean {
+export function hasUsableDestination(
+  service: UpstreamService,
+  { instance, targetPort }: CallDestination,
+): boolean {
   const loads = instance === undefined ? service.candidates : [usableInstance(service, instance)];
   return loads.some((load) =>
     load?.endpoint.ports.some(({ name }) => name === (targetPort ?? name)),
@@ -24,7 +27,7 @@ export function canReach(service: UpstreamService, { instance, targetPort }: Des
 /** Returns the port for a connection of unknown protocol; `undefined` if the service has no instances at all. */
 export function portForNewConnection(
   service: UpstreamService,
-  destination: Destination = {},
+  destination: CallDestination = {},
 ): Port | undefined {
   const [any] = service.loads;
   const { endpoint } =
@@ -42,7 +45,7 @@ export function portForNewConnection(
 /** Why the selected instance or port cannot be used; `undefined` if the selection is not the cause. */
 export function whyNoDestination(
   service: UpstreamService,
-  { instance, targetPort }: Destination = {},
+  { instance, targetPort }: CallDestination = {},
   picked?: EndpointLoad,
 ): string | undefined {
   const { key } = service;

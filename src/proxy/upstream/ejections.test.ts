@@ -4,10 +4,10 @@ import { seededRandom } from "../../../test/support/determinism/seeded-random.ts
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
-import { SOURCE_LABEL } from "../../shared/core/agent-labels.ts";
+import { SOURCE_ADDRESS_LABEL } from "../../shared/core/agent-labels.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { ProbeResult } from "../../shared/probe/prober.ts";
-import { Ejections, TRIAL_WAIT_MS } from "./ejections.ts";
+import { TRIAL_WAIT_MS, UnreachableEjector } from "./ejections.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
 /** Creates a service with one endpoint per letter of `ids`. The test controls which endpoints accept connections. */
@@ -26,7 +26,7 @@ function serviceOf(ids: string, policy: PolicyName = "random") {
   const alive = new Map<number, number>();
   const probed: number[] = [];
   const retired: string[] = [];
-  const ejections = new Ejections({
+  const ejections = new UnreachableEjector({
     clock,
     retirePool: (key) => retired.push(key),
     random: () => 0,
@@ -174,18 +174,21 @@ test("an unanswered probe does not eject an endpoint that responds to requests m
 test.each([
   [undefined, 1],
   ["slow", 0],
-] as const)("six consecutive failures that are classified as %s cause %d ejections", (excuse, ejections) => {
-  const { service, load } = serviceOf("ab").suspect("a");
-  for (let i = 0; i < 6; i++) {
-    service.begin(load, 0);
-    service.end(load, "failure", 0, 1, 1, 1, undefined, excuse);
-  }
-  expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
-});
+] as const)(
+  "six consecutive failures that are classified as %s cause %d ejections",
+  (excuse, ejections) => {
+    const { service, load } = serviceOf("ab").suspect("a");
+    for (let i = 0; i < 6; i++) {
+      service.begin(load, 0);
+      service.end(load, "failure", 0, 1, 1, 1, undefined, excuse);
+    }
+    expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
+  },
+);
 
 test("an ejected endpoint that gets no trial request is restored by passing health checks, but only once per outage", async () => {
   const { service, ejections, suspect, alive, pass, clock } = serviceOf("ab");
-  const metadata = new Map([[SOURCE_LABEL, "loopback"]]);
+  const metadata = new Map([[SOURCE_ADDRESS_LABEL, "loopback"]]);
   service.update([{ ...endpointAtPort("a", 1), metadata }, endpointAtPort("b", 2)]);
   const load = loadOf(service, "a");
   alive.set(1, 0);

@@ -7,7 +7,7 @@ import type {
   ProbeResult,
   Prober,
   TcpProbeTarget,
-  TunnelProber,
+  ViaAgentProber,
 } from "../../shared/probe/prober.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { poolKey } from "./attempt-target.ts";
@@ -19,12 +19,12 @@ const SUSPICION_INTERVAL_MS = 5_000;
 /** How long to wait for a trial request. Long enough for three health checks, 15 s apart, to detect a dead application. */
 export const TRIAL_WAIT_MS = 60_000;
 
-export interface EjectionsDependencies {
+export interface EjectorDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober<TcpProbeTarget>;
   /** Asks a TCP endpoint's agent to connect to its application. Omitted by the Node library, which has no TCP ports. */
-  readonly tunnelProber?: TunnelProber | undefined;
+  readonly tunnelProber?: ViaAgentProber | undefined;
   /** Replaces the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
 }
@@ -52,8 +52,8 @@ interface History {
  * connect is enough, because the agent then probes in the background, without risking requests. Source of the idea:
  * Envoy, outlier detection; HAProxy, `observe layer4`.
  */
-export class Ejections {
-  readonly #deps: EjectionsDependencies;
+export class UnreachableEjector {
+  readonly #deps: EjectorDependencies;
   readonly #histories = new WeakMap<EndpointLoad, History>();
   /** For each endpoint, a function that cancels its probe or its probe timer. */
   readonly #pending = new Map<EndpointLoad, () => void>();
@@ -61,7 +61,7 @@ export class Ejections {
   readonly #awaitedTrials = new Map<EndpointLoad, () => void>();
   #isStopped = false;
 
-  constructor(deps: EjectionsDependencies) {
+  constructor(deps: EjectorDependencies) {
     this.#deps = deps;
   }
 

@@ -1,7 +1,7 @@
 import { isUsable, selectLevels } from "../../balancing/core/candidates.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { Picker, PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
-import { type Subset, withSubsets } from "../../balancing/core/subset.ts";
+import type { EndpointPicker, PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
+import { type SubsetOptions, withSubsets } from "../../balancing/core/subset.ts";
 import { pickUntried } from "../../balancing/core/untried.ts";
 import { mix32 } from "../../shared/core/hash.ts";
 import type { Random } from "../../shared/core/random.ts";
@@ -10,14 +10,14 @@ import type { Random } from "../../shared/core/random.ts";
 const MAX_REDRAWS = 4;
 
 /** Balances across a service's endpoints, or the subset that a route selects. Load state is shared per service. */
-export class EndpointChoice {
+export class EndpointBalancer {
   readonly policies: PolicyByLevel;
   candidates: readonly EndpointLoad[] = [];
   /** The version of the service's endpoint list at the last selection. */
   version = -1;
   #loads: readonly EndpointLoad[] = [];
   #usable: readonly EndpointLoad[] | undefined;
-  #picker: Picker;
+  #picker: EndpointPicker;
   #isHealthy = false;
 
   constructor(policies: PolicyByLevel) {
@@ -26,7 +26,7 @@ export class EndpointChoice {
   }
 
   /** @param limit restricts the number of endpoints that this agent uses */
-  select(loads: readonly EndpointLoad[], limit: Subset | undefined): void {
+  select(loads: readonly EndpointLoad[], limit: SubsetOptions | undefined): void {
     const all = selectLevels(loads);
     const levels = limit === undefined ? all : withSubsets(all, limit);
     this.#loads = loads;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import { explain } from "../../balancing/core/explain.ts";
+import { explainBalancing } from "../../balancing/core/explain.ts";
 import type { PolicyName } from "../../balancing/core/policy.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { UpstreamService } from "./upstream-service.ts";
@@ -76,7 +76,7 @@ test.each([
   const told: Map<string, number>[] = [];
   const picked = sendRequests(policy, ({ loads }, nowMs) => {
     const situation = { policy, loads, objection: () => undefined, nowMs };
-    const { endpoints } = explain(situation, undefined);
+    const { endpoints } = explainBalancing(situation, undefined);
     told.push(new Map(endpoints.map(({ load, probability }) => [load.endpoint.id, probability])));
   });
   // If the predictions are correct, the picked endpoint's mean probability equals the sum of squared probabilities.

@@ -3,11 +3,11 @@ import {
   anEndpoint,
   aSnapshot,
   EMPTY_SNAPSHOT,
-  EPOCH,
+  TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { FakeLog } from "../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import type { CloseOccasion } from "../../balancing/core/unwanted-connections.ts";
+import type { ConnectionCloseCause } from "../../balancing/core/unwanted-connections.ts";
 import type { Endpoint, RemovalReason } from "../../shared/core/endpoint.ts";
 import { LongConnectionCloser, REQUEST_GRACE_MS } from "./long-connections.ts";
 import { ServiceTable } from "./service-table.ts";
@@ -21,7 +21,7 @@ const changed = (from: Endpoint, to: object): Endpoint => ({
 });
 const SICK = changed(MASTER, { state: "unhealthy" });
 
-function database(closeConnectionsOn: readonly CloseOccasion[], endpoints: Endpoint[]) {
+function database(closeConnectionsOn: readonly ConnectionCloseCause[], endpoints: Endpoint[]) {
   const clock = new FakeClock();
   const log = new FakeLog();
   const cut: string[] = [];
@@ -49,7 +49,7 @@ function database(closeConnectionsOn: readonly CloseOccasion[], endpoints: Endpo
     const removals = removed
       ? [{ id: removed.id, registrationId: removed.registrationId, reason }]
       : [];
-    table.apply({ ...aSnapshot(now), removals, version: ++version }, EPOCH);
+    table.apply({ ...aSnapshot(now), removals, version: ++version }, TEST_EPOCH);
   };
   has(endpoints);
   const service = table.lookup(EMPTY_SNAPSHOT.namespace, EMPTY_SNAPSHOT.service);

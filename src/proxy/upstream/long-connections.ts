@@ -15,12 +15,17 @@ export const REQUEST_GRACE_MS = 5_000;
  * Closes the TCP connections and WebSockets to one process of an endpoint immediately, and aborts remaining requests
  * after `graceMs`. Later requests use new connections. @param key from `poolKey`
  */
-export type CutPool = (key: string, why: string, graceMs: number, sparesPinned?: boolean) => void;
+export type ClosePoolConnections = (
+  key: string,
+  why: string,
+  graceMs: number,
+  sparesPinned?: boolean,
+) => void;
 
 export interface LongConnectionsDependencies {
   readonly clock: Clock;
   readonly log: Log;
-  readonly cutPool: CutPool;
+  readonly cutPool: ClosePoolConnections;
 }
 
 /** Closes long-lived connections and streams to instances that should not serve their clients any more. */

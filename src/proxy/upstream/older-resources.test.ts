@@ -1,11 +1,15 @@
 import { expect, test } from "vitest";
-import { aSnapshot, ENDPOINT_A, EPOCH } from "../../../test/support/client/endpoint-updates.ts";
+import {
+  aSnapshot,
+  ENDPOINT_A,
+  TEST_EPOCH,
+} from "../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch } from "../../../test/support/client/watching.ts";
 import { decodeService, encodeService } from "../../client/endpoint-file/saved-service.ts";
 import type { ServiceUpdate } from "../../discovery/core/update.ts";
 import { ROLLBACK_DELAY_MS } from "./older-resources.ts";
 
-const OTHER = EPOCH + 1;
+const OTHER = TEST_EPOCH + 1;
 
 function record(revision: number, { store = 1, isDeleted = false } = {}): ServiceUpdate {
   return {
@@ -25,8 +29,8 @@ const { resourcesPosition: _, ...WITHOUT_POSITION } = record(6);
 /** Creates an agent's service table that holds resource revision 5. */
 function anAgent() {
   const { table, clock } = startOrdersWatch();
-  table.apply(record(5), EPOCH);
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
+  table.apply(record(5), TEST_EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   return { table, clock, revision: () => table.saved()[0]?.resources?.[0]?.revision };
 }
 
@@ -43,12 +47,15 @@ test.each([
   ["takes a later deletion", record(6, { isDeleted: true }), OTHER, undefined],
   ["takes that of an earlier release, which sends no position", WITHOUT_POSITION, OTHER, 6],
   ["takes that of a new store", record(1, { store: 2 }), OTHER, 1],
-  ["goes back with its own replica", record(4), EPOCH, 4],
-])("when a replica sends a resource revision, an agent that has revision 5 %s", (_, update, epoch, expected) => {
-  const { table, revision } = anAgent();
-  table.apply(update, epoch);
-  expect(revision()).toBe(expected);
-});
+  ["goes back with its own replica", record(4), TEST_EPOCH, 4],
+])(
+  "when a replica sends a resource revision, an agent that has revision 5 %s",
+  (_, update, epoch, expected) => {
+    const { table, revision } = anAgent();
+    table.apply(update, epoch);
+    expect(revision()).toBe(expected);
+  },
+);
 
 test("an agent accepts an older resource revision if the replica does not catch up within two minutes", () => {
   const { table, clock, revision } = anAgent();

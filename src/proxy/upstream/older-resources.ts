@@ -1,5 +1,5 @@
-import type { ResourcesPosition } from "../../shared/core/resource.ts";
-import type { RecordContent, ServiceRecord } from "./service-record.ts";
+import type { ResourcesRevision } from "../../shared/core/resource.ts";
+import type { ServiceRecord, ServiceRecordContent } from "./service-record.ts";
 
 /**
  * How long an agent defers resources that are older than its own. A replica catches up within seconds after a
@@ -8,7 +8,7 @@ import type { RecordContent, ServiceRecord } from "./service-record.ts";
 export const ROLLBACK_DELAY_MS = 120_000;
 
 export interface DeferredRecord {
-  readonly content: RecordContent;
+  readonly content: ServiceRecordContent;
   readonly epoch: number;
   readonly untilMs: number;
 }
@@ -20,7 +20,7 @@ export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   readonly #sources = new WeakMap<Entry, number>();
 
   /** @returns whether the record's resources should be applied. If so, stores their position in the entry. */
-  admit(entry: Entry, content: RecordContent, epoch: number, nowMs: number): boolean {
+  admit(entry: Entry, content: ServiceRecordContent, epoch: number, nowMs: number): boolean {
     const untilMs = this.#held.get(entry)?.untilMs ?? nowMs + ROLLBACK_DELAY_MS;
     const isBack = isOlder(content, entry.resourcesPosition);
     if (isBack && this.#sources.get(entry) !== epoch && nowMs < untilMs) {
@@ -39,7 +39,7 @@ export class ResourceRollbackGuard<Entry extends ServiceRecord> {
 }
 
 /** A record without a store position is older only if it has no resources. Otherwise it is from an earlier release. */
-function isOlder(content: RecordContent, own?: ResourcesPosition): boolean {
+function isOlder(content: ServiceRecordContent, own?: ResourcesRevision): boolean {
   const { resourcesPosition: offered, resources = [] } = content;
   if (own === undefined) return false;
   if (offered === undefined) return resources.length === 0;

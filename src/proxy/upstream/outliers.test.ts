@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
-import { OUTLIER_FAILURES } from "../../balancing/core/outlier-evidence.ts";
+import { OUTLIER_FAILURE_STREAK } from "../../balancing/core/outlier-evidence.ts";
 import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { mix32 } from "../../shared/core/hash.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import { ONE_CLIENT_FAILURES, REQUESTS_PER_TRIAL } from "./outliers.ts";
+import { ONE_CLIENT_EJECT_AFTER, REQUESTS_PER_TRIAL } from "./outliers.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
 const SETTINGS = {
@@ -63,7 +63,7 @@ const firstIds = (count: number): string[] => Array.from({ length: count }, (_, 
 
 test("an endpoint that fails every request is ejected, and then gets one trial request at a time", () => {
   const { service, send } = serviceWith(4, ["e0"]);
-  expect(send(200, 0)).toBe(OUTLIER_FAILURES);
+  expect(send(200, 0)).toBe(OUTLIER_FAILURE_STREAK);
   expect(service.stats.ejections).toBe(1);
   expect(send(200, 3_998)).toBe(0);
   expect(send(200, 4_001)).toBe(1);
@@ -80,7 +80,7 @@ test("a recovered outlier gets its full share of requests again", () => {
   send(100, 4_001);
   expect(service.candidates).toHaveLength(4);
   failing.push("e0");
-  expect(send(100, 4_002)).toBe(OUTLIER_FAILURES);
+  expect(send(100, 4_002)).toBe(OUTLIER_FAILURE_STREAK);
 });
 
 test.each([
@@ -92,19 +92,25 @@ test.each([
   { count: 20, failing: 4, out: 4 },
   { count: 20, failing: 19, out: 19 },
   { count: 20, failing: 20, out: 0 },
-])("outlier detection with $failing failing endpoints out of $count ejects $out", ({ count, failing, out }) => {
-  const { service, send } = serviceWith(count, firstIds(failing));
-  send(1_000, 0);
-  expect(service.candidates).toHaveLength(count - out);
-});
+])(
+  "outlier detection with $failing failing endpoints out of $count ejects $out",
+  ({ count, failing, out }) => {
+    const { service, send } = serviceWith(count, firstIds(failing));
+    send(1_000, 0);
+    expect(service.candidates).toHaveLength(count - out);
+  },
+);
 
 const LAYOUTS = POLICY_NAMES.flatMap((policy) => [1, 3, 12].map((count) => ({ policy, count })));
 
-test.each(LAYOUTS)("with the policy $policy, an idle backup endpoint takes over from $count failing primaries", (layout) => {
-  const { send, used } = serviceWith(layout.count + 1, firstIds(layout.count), layout.policy, 1);
-  send(500, 0, "failure", 500);
-  expect(used()).toEqual([`e${layout.count}`]);
-});
+test.each(LAYOUTS)(
+  "with the policy $policy, an idle backup endpoint takes over from $count failing primaries",
+  (layout) => {
+    const { send, used } = serviceWith(layout.count + 1, firstIds(layout.count), layout.policy, 1);
+    send(500, 0, "failure", 500);
+    expect(used()).toEqual([`e${layout.count}`]);
+  },
+);
 
 test("a hanging primary gets one trial request, and is restored when that request succeeds", () => {
   const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
@@ -118,7 +124,7 @@ test("a hanging primary gets one trial request, and is restored when that reques
 test("a backup endpoint takes over from a failing primary even before the backup's own trial request", () => {
   const { service, send, used } = serviceWith(2, ["e0"], "adaptive", 1);
   for (const backup of service.usable.slice(1)) service.offerTrial(backup);
-  expect(send(50, 0)).toBe(OUTLIER_FAILURES);
+  expect(send(50, 0)).toBe(OUTLIER_FAILURE_STREAK);
   expect(used()).toEqual(["e1"]);
 });
 
@@ -159,7 +165,7 @@ test("all endpoints of a service may be ejected while its fallback service works
   send(30, 0);
   expect(service.usable).toHaveLength(0);
   failing.push("e0");
-  fallback.send(OUTLIER_FAILURES, 1);
+  fallback.send(OUTLIER_FAILURE_STREAK, 1);
   service.reviewEjections(2);
   expect(service.usable).toHaveLength(3);
 });
@@ -214,9 +220,9 @@ test("sticky sessions leave an unreachable endpoint, but stay on an endpoint eje
 });
 
 test.each([
-  { before: 50, clients: 1, failures: ONE_CLIENT_FAILURES },
-  { before: 50, clients: 50, failures: OUTLIER_FAILURES },
-  { before: 1, clients: 1, failures: OUTLIER_FAILURES },
+  { before: 50, clients: 1, failures: ONE_CLIENT_EJECT_AFTER },
+  { before: 50, clients: 50, failures: OUTLIER_FAILURE_STREAK },
+  { before: 1, clients: 1, failures: OUTLIER_FAILURE_STREAK },
 ])(
   "source_hash ejects an endpoint after $failures failures when $clients of the endpoint's $before clients fail",
   ({ before, clients, failures }) => {

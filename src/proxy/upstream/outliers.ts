@@ -6,14 +6,14 @@ import {
 import type { Ejection, EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import {
   type AlternativeFailureRates,
-  failsUnusually,
   isEjectionHarmful,
+  isStreakSignificant,
   meanFailureRates,
-  OUTLIER_FAILURES,
+  OUTLIER_FAILURE_STREAK,
 } from "../../balancing/core/outlier-evidence.ts";
 
 /** The failures before ejection if a hashing policy shows that only one client is affected. Exceeds page reloads. */
-export const ONE_CLIENT_FAILURES = 25;
+export const ONE_CLIENT_EJECT_AFTER = 25;
 
 /** Ejecting a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */
 const USUAL_SHARE = 0.1;
@@ -61,7 +61,7 @@ interface History {
  * Ejects endpoints that accept requests but fail them, provided that an alternative works. After the ejection time, an
  * endpoint gets one trial request, and is restored only when its application responds.
  */
-export class Outliers {
+export class OutlierDetector {
   readonly #service: Service;
   /** Includes endpoints that await a trial request. */
   readonly #ejected = new Set<EndpointLoad>();
@@ -91,12 +91,13 @@ export class Outliers {
     const { isHashing, candidates, endpointCount } = this.#service;
     const { hasSeveralClients, failsSeveralClients } = this.#historyOf(load);
     const isOneClient = isHashing && hasSeveralClients && !failsSeveralClients;
-    if (load.failuresInARow < (isOneClient ? ONE_CLIENT_FAILURES : OUTLIER_FAILURES)) return;
+    if (load.failuresInARow < (isOneClient ? ONE_CLIENT_EJECT_AFTER : OUTLIER_FAILURE_STREAK))
+      return;
     const alternatives = this.#alternatives(nowMs, load);
     const isDrastic =
       candidates.length === 1 ||
       this.#ejected.size >= Math.max(1, Math.floor(endpointCount * USUAL_SHARE));
-    if (alternatives === undefined || !failsUnusually(load, alternatives, isDrastic)) return;
+    if (alternatives === undefined || !isStreakSignificant(load, alternatives, isDrastic)) return;
     this.#former ??= alternatives;
     this.#eject(load, nowMs);
   }

@@ -1,6 +1,6 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { LoadReport } from "../../balancing/core/load-report.ts";
-import type { Decision } from "../../routing/core/decide.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
 import { drawFault } from "../../routing/core/fault.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { Random } from "../../shared/core/random.ts";
@@ -10,7 +10,7 @@ import type { InProcessRequest } from "../request/router.ts";
 import type { CallRequest, CallRoute, ChannelEndpoint } from "./channel-balancing.ts";
 import type { BalancedEndpoint } from "./channel-endpoint.ts";
 import type { UpstreamService } from "./upstream-service.ts";
-import { whyNoEndpoint } from "./why-empty.ts";
+import { explainUnroutable } from "./why-empty.ts";
 
 export interface RoutedCallContext {
   readonly clock: Clock;
@@ -38,7 +38,7 @@ export class RoutedCall implements CallRoute {
     this.#called = called;
   }
 
-  get decision(): Decision {
+  get decision(): RoutingDecision {
     return this.#routing.decision;
   }
 
@@ -66,7 +66,7 @@ export class RoutedCall implements CallRoute {
 
   whyEmpty(): string {
     const { service, decision } = this.#routing;
-    if (service !== undefined) return whyNoEndpoint(service, decision);
+    if (service !== undefined) return explainUnroutable(service, decision);
     return `no control plane has said yet which endpoints ${decision.backend.service} has`;
   }
 

@@ -5,7 +5,7 @@ import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 const MAX_HOPS = 2;
 
 /** Watches a service and the services that its rules refer to. */
-export class RoutedEntries {
+export class RoutedServiceWatcher {
   readonly #table: ServiceTable;
   readonly #entry: ServiceEntry;
   readonly #listener: () => void;

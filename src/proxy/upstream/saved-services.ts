@@ -4,7 +4,7 @@ import { splitServiceKey } from "../../shared/core/names.ts";
 import type { ServiceRecord } from "./service-record.ts";
 
 /** `undefined` if there is nothing worth saving for the next run. */
-export function savedService(
+export function toSavedService(
   entry: ServiceRecord & { set: EndpointSet },
 ): SavedService | undefined {
   const { key, set, defaults, resources, resourcesPosition, upstream } = entry;

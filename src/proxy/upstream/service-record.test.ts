@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import {
-  A_DRAINING,
   aSnapshot,
   ENDPOINT_A,
+  ENDPOINT_A_DRAINING,
   ENDPOINT_B,
-  EPOCH,
+  TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../test/support/client/watching.ts";
 
@@ -15,10 +15,10 @@ test("an agent reports an unreadable Route, and keeps the previous Route in memo
     const names = { namespace: "default", service: "orders", version: revision };
     return table.apply(
       { type: "service", ...names, settled: true, defaults: undefined, resources },
-      EPOCH,
+      TEST_EPOCH,
     );
   };
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   expect(apply({ rules: [{ name: "good" }] }, 1)).toBeUndefined();
   expect(apply({ rules: [{ ofALaterRelease: 1 }] }, 2)?.rejected).toEqual([
     { id: "routes", reason: expect.stringContaining("ofALaterRelease") },
@@ -30,8 +30,8 @@ test("an agent reports an unreadable Route, and keeps the previous Route in memo
 test("a draining endpoint gets no requests even if no other endpoint matches the route's subset", () => {
   const { table } = startOrdersWatch();
   table.apply(
-    aSnapshot([{ ...A_DRAINING, metadata: new Map([["version", "v2"]]) }, ENDPOINT_B]),
-    EPOCH,
+    aSnapshot([{ ...ENDPOINT_A_DRAINING, metadata: new Map([["version", "v2"]]) }, ENDPOINT_B]),
+    TEST_EPOCH,
   );
   const subset = { labels: { version: "v2" }, without: [] };
   expect(upstreamOf(table).choiceOf(subset).candidates).toEqual([]);

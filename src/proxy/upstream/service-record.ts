@@ -1,11 +1,11 @@
 import { parseBalancing } from "../../balancing/core/balancing.ts";
-import type { ApplyResult } from "../../discovery/core/apply-result.ts";
+import type { EndpointUpdateResult } from "../../discovery/core/apply-result.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "../../discovery/core/update.ts";
 import { LIMITS_KIND } from "../../routing/core/limits/limit-spec.ts";
 import { readRules, routingResources } from "../../routing/schema/route-documents.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import type { DeliveredResource, ResourcesPosition } from "../../shared/core/resource.ts";
+import type { DeliveredResource, ResourcesRevision } from "../../shared/core/resource.ts";
 import type { Log } from "../../shared/log/log.ts";
 import { readLimits } from "../limits/service-limits.ts";
 import type { ServiceSettings, UpstreamService } from "./upstream-service.ts";
@@ -18,14 +18,14 @@ export interface ServiceRecord {
   defaults: ServiceDefaults | undefined;
   /** The operator-defined resources that are in effect for the service. */
   resources: readonly DeliveredResource[] | undefined;
-  resourcesPosition?: ResourcesPosition | undefined;
+  resourcesPosition?: ResourcesRevision | undefined;
   /** The service's balancing policy if this agent does not support it; otherwise `""`. */
   unknownPolicy: string;
   /** The epoch of the replica that sent the record; `undefined` if the record was loaded from disk. */
   recordEpoch?: number;
 }
 
-export type RecordContent = Partial<
+export type ServiceRecordContent = Partial<
   Pick<ServiceUpdate, "defaults" | "resources" | "resourcesPosition">
 >;
 
@@ -119,7 +119,10 @@ function followRoutes(
   return rules;
 }
 
-export function rejectedRecordResult(id: "policy" | "routes", reason: string): ApplyResult {
+export function rejectedRecordResult(
+  id: "policy" | "routes",
+  reason: string,
+): EndpointUpdateResult {
   return {
     outcome: "kept",
     changed: false,

@@ -1,11 +1,11 @@
-import type { Balancing } from "../../balancing/core/balancing.ts";
-import type { Subset } from "../../balancing/core/subset.ts";
-import type { CloseOccasion } from "../../balancing/core/unwanted-connections.ts";
-import type { RouteMatch } from "../../routing/core/match.ts";
+import type { BalancingConfig } from "../../balancing/core/balancing.ts";
+import type { SubsetOptions } from "../../balancing/core/subset.ts";
+import type { ConnectionCloseCause } from "../../balancing/core/unwanted-connections.ts";
+import type { ServiceMatch } from "../../routing/core/match.ts";
 import type { Locality } from "../../shared/core/instance.ts";
 import type { RetryBudgetOptions } from "../core/retry-budget.ts";
 
-export interface ServiceSettings extends Balancing {
+export interface ServiceSettings extends BalancingConfig {
   readonly connectTimeoutMs: number;
   /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
   readonly limitsPoolWait?: boolean;
@@ -23,11 +23,11 @@ export interface ServiceSettings extends Balancing {
   /** This agent's region and zone. Default: unknown. */
   readonly locality?: Locality;
   /** Limits the endpoints that this agent uses. Default: all endpoints. */
-  readonly subset?: Subset;
+  readonly subset?: SubsetOptions;
   /** Name of the port to use. Default: the one that fits the protocol of the request best. */
   readonly port?: string;
   /** The events that close open connections. Default: only the instance's eviction does. */
-  readonly closeConnectionsOn?: readonly CloseOccasion[];
+  readonly closeConnectionsOn?: readonly ConnectionCloseCause[];
 }
 
 /**
@@ -36,14 +36,17 @@ export interface ServiceSettings extends Balancing {
  */
 const QUICK_CONNECT_SHARE = 0.25;
 
-export function withQuickConnect(settings: ServiceSettings) {
+export function withHandshakeTimeout(settings: ServiceSettings) {
   return {
     ...settings,
     handshakeTimeoutMs: Math.ceil(settings.connectTimeoutMs * QUICK_CONNECT_SHARE),
   };
 }
 
-export function requestTimeoutOf(settings: ServiceSettings, route: RouteMatch | undefined): number {
+export function requestTimeoutOf(
+  settings: ServiceSettings,
+  route: ServiceMatch | undefined,
+): number {
   const isSpared = settings.sparesUndeclared === true && route?.isUndeclared === true;
   return isSpared ? Number.POSITIVE_INFINITY : settings.requestTimeoutMs;
 }

@@ -5,8 +5,8 @@ import {
   EMPTY_SNAPSHOT,
   ENDPOINT_A,
   ENDPOINT_B,
-  EPOCH,
   endpointsDigestOf,
+  TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { FakeLog } from "../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
@@ -69,7 +69,7 @@ test("concurrent lookups of an unknown service share one subscription and one re
   ];
   expect(asked).toEqual(["default/orders"]);
   expect(table.lookup("default", "orders")).toBeUndefined();
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
   const [first, second] = await Promise.all(waits);
   expect(first?.endpointCount).toBe(2);
   expect(second).toBe(first);
@@ -81,23 +81,23 @@ test("an agent drops a service's cached defaults and resources if a settled repl
   const { defaults } = record("round_robin");
   const resources = [{ kind: "Access", revision: 1, spec: '{"allow":[]}' }];
   table.subscribe("default", "orders");
-  table.apply({ ...record("round_robin"), resources }, EPOCH);
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
-  table.apply({ ...aSnapshot([ENDPOINT_A]), settled: false }, EPOCH + 1);
+  table.apply({ ...record("round_robin"), resources }, TEST_EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
+  table.apply({ ...aSnapshot([ENDPOINT_A]), settled: false }, TEST_EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults, resources });
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH + 1);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, TEST_EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults, resources });
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH + 1);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
 });
 
 test("a wait for a service ends when the server says that the service is absent, but not while it is still unknown", async () => {
   const { table, clock } = tableWith();
   const waiting = table.waitFor("default", "orders", 1_000);
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, TEST_EPOCH);
   clock.advance(1_000);
   expect(await waiting).toBeUndefined();
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, TEST_EPOCH);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(0);
   expect(table.entry(KEY)?.exists).toBe(false);
 });
@@ -119,7 +119,7 @@ test("a full service table accepts a new service only by evicting a service that
   expect(await table.waitFor("default", "late", 1_000)).toBeUndefined();
   expect(await table.waitFor("default", "later", 1_000)).toBeUndefined();
   expect(log.linesWith("error:")).toHaveLength(1);
-  table.apply({ ...EMPTY_SNAPSHOT, service: "s7", kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, service: "s7", kind: "absent", exists: false }, TEST_EPOCH);
   expect(table.subscribe("default", "late")?.key).toBe("default/late");
   expect(table.entry(serviceKey("default", "s7"))).toBeUndefined();
   expect(forgotten).toEqual(["s7"]);
@@ -130,10 +130,10 @@ test("the table evicts the least recently requested nonexistent service first", 
   const { table, forgotten } = tableWith();
   for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
   for (const service of ["s1", "s2", "s3", "s4"]) {
-    table.apply({ ...EMPTY_SNAPSHOT, service, kind: "absent", exists: false }, EPOCH);
+    table.apply({ ...EMPTY_SNAPSHOT, service, kind: "absent", exists: false }, TEST_EPOCH);
   }
   table.lookup("default", "s1");
-  table.apply(aSnapshot([ENDPOINT_A], { service: "s2" }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A], { service: "s2" }), TEST_EPOCH);
   for (const service of ["x", "y", "z"]) table.subscribe("default", service);
   expect(forgotten).toEqual(["s3", "s4", "s1"]);
 });
@@ -143,11 +143,11 @@ test("an agent that watches all services evicts unknown names from a full table 
   const answers = Array.from({ length: MAX_SERVICES }, (_, i) =>
     table.waitFor("default", `guess-${i}`, 1_000),
   );
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   expect(table.lookup("default", "orders")).toBeUndefined();
   clock.advance(1_000);
   await Promise.all(answers);
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
 });
 
@@ -162,8 +162,8 @@ test.each([
   ({ asks, isPolicyFixed, used, warnings }) => {
     const { table, log } = tableWith({ isPolicyFixed });
     table.subscribe("default", "orders");
-    table.apply(record(asks), EPOCH);
-    const refused = table.apply(record(asks), EPOCH)?.rejected ?? [];
+    table.apply(record(asks), TEST_EPOCH);
+    const refused = table.apply(record(asks), TEST_EPOCH)?.rejected ?? [];
     expect(refused.map(({ id }) => id)).toEqual(warnings === 0 ? [] : ["policy"]);
     expect(table.entry(KEY)?.upstream.settings.policy).toBe(used);
     expect(log.linesWith("warn:")).toHaveLength(warnings);
@@ -174,18 +174,18 @@ test.each([
 test("policy parameters are applied, and cleared when the policy changes", () => {
   const { table } = tableWith();
   table.subscribe("default", "orders");
-  table.apply(record("random?session=cookie:cart"), EPOCH);
+  table.apply(record("random?session=cookie:cart"), TEST_EPOCH);
   const upstream = table.entry(KEY)?.upstream;
   expect(upstream?.settings).toMatchObject({ policy: "random", session: "cookie:cart" });
-  table.apply(record("random"), EPOCH);
+  table.apply(record("random"), TEST_EPOCH);
   expect(upstream?.settings.session).toBeUndefined();
 });
 
 test("endpoints saved on disk are used at startup until the first update replaces them", () => {
   const first = tableWith();
   first.table.subscribe("default", "orders");
-  first.table.apply(record("peak_ewma"), EPOCH);
-  first.table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 4 }), EPOCH);
+  first.table.apply(record("peak_ewma"), TEST_EPOCH);
+  first.table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 4 }), TEST_EPOCH);
   const services = first.table.saved();
   expect(first.changeCount()).toBe(2);
 
@@ -194,11 +194,11 @@ test("endpoints saved on disk are used at startup until the first update replace
   expect(table.lookup("default", "orders")?.endpointCount).toBe(2);
   expect(table.entry(KEY)).toMatchObject({ origin: "saved", defaults: { policy: "peak_ewma" } });
   expect(table.entry(KEY)?.set.resumeToken()).toEqual({
-    epoch: EPOCH,
+    epoch: TEST_EPOCH,
     version: 4,
     digest: endpointsDigestOf([ENDPOINT_A, ENDPOINT_B]),
   });
-  table.apply(aSnapshot([ENDPOINT_A], { version: 9 }), EPOCH + 1);
+  table.apply(aSnapshot([ENDPOINT_A], { version: 9 }), TEST_EPOCH + 1);
   expect(table.lookup("default", "orders")?.endpointCount).toBe(1);
   expect(table.entry(KEY)?.origin).toBe("live");
 });
@@ -208,9 +208,9 @@ test("an unsettled server removes no saved endpoints", () => {
   const resume = { epoch: 1, version: 4, digest: endpointsDigestOf([ENDPOINT_A]) };
   const saved = { namespace: "default", service: "orders", endpoints: [ENDPOINT_A], resume };
   table.restore([saved]);
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, settled: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, settled: false }, TEST_EPOCH);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, version: 2 }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false, version: 2 }, TEST_EPOCH);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(0);
 });
 
@@ -218,16 +218,16 @@ test("services that have no update yet or no endpoints are not saved", () => {
   const { table } = tableWith();
   table.subscribe("default", "waiting");
   table.subscribe("default", "orders");
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent" }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent" }, TEST_EPOCH);
   expect(table.saved()).toEqual([]);
 });
 
 test("an endpoint update without changes does not rebuild the balancing state", () => {
   const { table } = tableWith();
   table.subscribe("default", "orders");
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
   const before = table.lookup("default", "orders")?.candidates;
-  table.apply(aSnapshot([anEndpoint("a"), anEndpoint("b")], { version: 2 }), EPOCH);
+  table.apply(aSnapshot([anEndpoint("a"), anEndpoint("b")], { version: 2 }), TEST_EPOCH);
   expect(table.lookup("default", "orders")?.candidates).toBe(before);
 });
 
@@ -242,15 +242,15 @@ test("a service listener is called on the first update and on each change, until
   const { upstream } = subscribed(table, "orders");
   const heard: number[] = [];
   const stop = table.follow(subscribed(table, "orders"), () => heard.push(upstream.endpointCount));
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "pending", version: 0, settled: false }, TEST_EPOCH);
   expect(heard).toEqual([]);
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 2 }), EPOCH);
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 3 }), EPOCH);
-  table.apply(aSnapshot([ENDPOINT_A], { version: 4 }), EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, TEST_EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 2 }), TEST_EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 3 }), TEST_EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A], { version: 4 }), TEST_EPOCH);
   expect(heard).toEqual([0, 2, 1]);
   stop();
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 5 }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B], { version: 5 }), TEST_EPOCH);
   expect(heard).toHaveLength(3);
 });
 
@@ -258,7 +258,7 @@ test("a service with listeners is not dropped to make room", () => {
   const { table } = tableWith();
   const stop = table.follow(subscribed(table, "s0"), () => undefined);
   for (let i = 1; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
-  table.apply({ ...EMPTY_SNAPSHOT, service: "s0", kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, service: "s0", kind: "absent", exists: false }, TEST_EPOCH);
   expect(table.subscribe("default", "late")).toBeUndefined();
   stop();
   expect(table.subscribe("default", "late")?.key).toBe("default/late");
@@ -279,8 +279,8 @@ test("an agent drops a service that the server has forgotten, unless the service
   for (const service of ["preview", "configured", "followed", "empty"]) {
     const entry = table.subscribe("default", service) as ServiceEntry;
     if (service === "followed") table.follow(entry, () => undefined);
-    table.apply(absent(service, true), EPOCH);
-    if (service !== "empty") table.apply(absent(service, false), EPOCH);
+    table.apply(absent(service, true), TEST_EPOCH);
+    if (service !== "empty") table.apply(absent(service, false), TEST_EPOCH);
   }
   table.forgetUnused();
   expect([forgotten, table.size]).toEqual([["preview"], 3]);
@@ -290,7 +290,7 @@ test("a service name that never existed is dropped ten minutes after its last re
   const { clock, table, forgotten } = tableWith();
   for (const service of ["once", "again"]) {
     table.subscribe("default", service);
-    table.apply(absent(service, false), EPOCH);
+    table.apply(absent(service, false), TEST_EPOCH);
   }
   clock.advance(300_000);
   table.lookup("default", "again");
@@ -301,8 +301,8 @@ test("a service name that never existed is dropped ten minutes after its last re
 
 test("in a full table, a service without instances makes room for a new one", () => {
   const { table, forgotten } = tableWith({ wantsAll: true });
-  for (let i = 0; i < MAX_SERVICES; i++) table.apply(absent(`preview-${i}`, true), EPOCH);
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
+  for (let i = 0; i < MAX_SERVICES; i++) table.apply(absent(`preview-${i}`, true), TEST_EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   expect(forgotten).toEqual(["preview-0"]);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
 });

@@ -1,32 +1,32 @@
 import type { InFlightRequestSource, WatchedServices } from "../../client/endpoint-watch.ts";
 import type { SavedService } from "../../client/last-known-good.ts";
-import type { ApplyResult } from "../../discovery/core/apply-result.ts";
+import type { EndpointUpdateResult } from "../../discovery/core/apply-result.ts";
 import { EndpointSet } from "../../discovery/core/endpoint-set.ts";
 import { MAX_SUBSCRIPTIONS } from "../../discovery/core/subscription.ts";
-import type { Update } from "../../discovery/core/update.ts";
+import type { WatchUpdate } from "../../discovery/core/update.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../shared/core/names.ts";
-import { peerTimeout } from "../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { SecurityMode } from "../../shared/core/trust.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnectionCloser } from "./long-connections.ts";
 import { ResourceRollbackGuard } from "./older-resources.ts";
-import { savedService } from "./saved-services.ts";
+import { toSavedService } from "./saved-services.ts";
 import {
   applyServiceDefaults,
   applyServiceResources,
   isServiceRecordDeleted,
-  type RecordContent,
   rejectedRecordResult,
   type ServiceRecord,
+  type ServiceRecordContent,
 } from "./service-record.ts";
 import type { SessionDrains } from "./session-drains.ts";
 import { UnusedServices } from "./unused-services.ts";
 import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
-import { whyForbidden } from "./why-empty.ts";
+import { explainForbidden } from "./why-empty.ts";
 
 /** The server's limit of subscriptions per stream. */
 export const MAX_SERVICES = MAX_SUBSCRIPTIONS;
@@ -133,7 +133,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
         cancel();
         resolve(upstream);
       };
-      const cancel = peerTimeout(this.#options.clock, timeoutMs, () => {
+      const cancel = startPeerTimeout(this.#options.clock, timeoutMs, () => {
         waiters.delete(answered);
         resolve(undefined);
       });
@@ -233,7 +233,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
 
   saved(): SavedService[] {
     const answered = [...this.#entries.values()].filter(({ origin }) => origin !== "waiting");
-    return answered.flatMap((entry) => savedService(entry) ?? []);
+    return answered.flatMap((entry) => toSavedService(entry) ?? []);
   }
 
   inFlightOf(key: ServiceKey, { id, registrationId }: Endpoint): number {
@@ -245,7 +245,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     return Array.from(retired, ({ endpoint }) => endpoint);
   }
 
-  apply(update: Update, epoch: number): ApplyResult | undefined {
+  apply(update: WatchUpdate, epoch: number): EndpointUpdateResult | undefined {
     const { namespace, service } = update;
     const known = this.#entries.get(serviceKey(namespace, service));
     const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
@@ -278,7 +278,11 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       this.#applyRecord(entry, content, epoch);
   }
 
-  #applyRecord(entry: ServiceEntry, update: RecordContent, epoch: number): ApplyResult | undefined {
+  #applyRecord(
+    entry: ServiceEntry,
+    update: ServiceRecordContent,
+    epoch: number,
+  ): EndpointUpdateResult | undefined {
     entry.recordEpoch = epoch;
     const isNewest = this.#older.admit(entry, update, epoch, this.#options.clock.nowMs());
     const refusal = isNewest ? this.#setResources(entry, update.resources) : "";
@@ -391,7 +395,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const { forbidden } = entry.upstream;
     if (forbidden === undefined || entry.isForbiddenReported) return;
     entry.isForbiddenReported = true;
-    this.#options.log.warn({ service: entry.key }, whyForbidden(forbidden, entry.upstream));
+    this.#options.log.warn({ service: entry.key }, explainForbidden(forbidden, entry.upstream));
   }
 
   #changed(key: ServiceKey): void {

@@ -1,4 +1,4 @@
-import { ReplacedSessions } from "../../routing/core/replaced-sessions.ts";
+import { RolloutSessionDrain } from "../../routing/core/replaced-sessions.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
@@ -41,7 +41,7 @@ export class SessionDrains {
     }
     const endpoints = Array.from(service.loads, ({ endpoint }) => endpoint);
     const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
-    service.replacedSessions ??= new ReplacedSessions();
+    service.replacedSessions ??= new RolloutSessionDrain();
     service.replacedSessions.follow(rollout, endpoints, sessionDrainMs, time);
   }
 

@@ -76,6 +76,6 @@ function backend(json: string): EndpointTls {
   }
 }
 
-export function whyNoPlaintext(service: ServiceKey, { id }: Endpoint): string {
+export function plaintextRefusalText(service: ServiceKey, { id }: Endpoint): string {
   return `endpoint ${id} takes no mutual TLS, and in strict mode no plaintext is sent; register it by an agent that has joined (weir agent --join TOKEN), or set mode: permissive in Access ${service}`;
 }

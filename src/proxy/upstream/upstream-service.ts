@@ -1,15 +1,15 @@
 import {
   type Ejection,
   EndpointLoad,
-  LONGEST_RESPONSE_MS,
+  MAX_MEASURED_MS,
 } from "../../balancing/core/endpoint-load.ts";
 import type { LoadReport } from "../../balancing/core/load-report.ts";
 import { PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
-import { Scorekeeper } from "../../balancing/core/scorekeeper.ts";
-import type { Subset } from "../../balancing/core/subset.ts";
+import { EndpointScorer } from "../../balancing/core/scorekeeper.ts";
+import type { SubsetOptions } from "../../balancing/core/subset.ts";
 import { isInSubset, type LabelSubset } from "../../routing/core/label-subset.ts";
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
-import type { ReplacedSessions } from "../../routing/core/replaced-sessions.ts";
+import type { RolloutSessionDrain } from "../../routing/core/replaced-sessions.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
@@ -23,13 +23,13 @@ import type { AttemptLimits } from "../exchange.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
-import { targetOf } from "./attempt-target.ts";
-import { type AttemptVerdict, scoredOutcome } from "./attempt-verdict.ts";
-import { EndpointChoice } from "./endpoint-choice.ts";
-import { Outliers } from "./outliers.ts";
-import { isBalancedAlike, type ServiceSettings, withQuickConnect } from "./service-settings.ts";
+import { attemptTargetOf } from "./attempt-target.ts";
+import { type AttemptVerdict, outcomeForBalancing } from "./attempt-verdict.ts";
+import { EndpointBalancer } from "./endpoint-choice.ts";
+import { OutlierDetector } from "./outliers.ts";
+import { isBalancedAlike, type ServiceSettings, withHandshakeTimeout } from "./service-settings.ts";
 import { Transport } from "./transport.ts";
-import { whyEmpty } from "./why-empty.ts";
+import { explainNoEndpoints } from "./why-empty.ts";
 
 export type { ServiceSettings };
 
@@ -46,22 +46,22 @@ export class UpstreamService {
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;
-  replacedSessions: ReplacedSessions | undefined;
+  replacedSessions: RolloutSessionDrain | undefined;
   limits: ServiceLimits | undefined;
   /** Returns the usable endpoints of the service to which a Route would send the latest failed request instead. */
   fallback: (() => readonly EndpointLoad[]) | undefined;
   /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
   hasReplies = false;
   #settings: ServiceSettings;
-  #quickLimits: ReturnType<typeof withQuickConnect>;
-  #whole: EndpointChoice;
-  #subsets = new WeakMap<LabelSubset, EndpointChoice>();
+  #quickLimits: ReturnType<typeof withHandshakeTimeout>;
+  #whole: EndpointBalancer;
+  #subsets = new WeakMap<LabelSubset, EndpointBalancer>();
   readonly #byId = new Map<string, EndpointLoad>();
   /** Removed endpoints with requests in flight, keyed by id and registrationId. */
   readonly #retired = new Map<string, EndpointLoad>();
   readonly #sockets: AllowedSockets;
-  readonly #outliers = new Outliers(this);
-  readonly #scores = new Scorekeeper();
+  readonly #outliers = new OutlierDetector(this);
+  readonly #scores = new EndpointScorer();
   #forbidden: Endpoint | undefined;
   readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
 
@@ -71,7 +71,7 @@ export class UpstreamService {
     this.transport = new Transport(key);
     this.#settings = settings;
     this.#sockets = sockets;
-    this.#quickLimits = withQuickConnect(settings);
+    this.#quickLimits = withHandshakeTimeout(settings);
     this.#whole = this.#newChoice();
     this.retryBudget = new RetryBudget(settings.retryBudget);
   }
@@ -86,7 +86,7 @@ export class UpstreamService {
   }
 
   /** The limit on the endpoints in use. Hashing policies have none, so all agents map a client to the same endpoint. */
-  get subset(): Subset | undefined {
+  get subset(): SubsetOptions | undefined {
     return this.isHashing ? undefined : this.#settings.subset;
   }
 
@@ -99,7 +99,7 @@ export class UpstreamService {
     return this.#whole.candidates;
   }
 
-  /** See `EndpointChoice.usable`. */
+  /** See `EndpointBalancer.usable`. */
   get usable(): readonly EndpointLoad[] {
     return this.#whole.usable;
   }
@@ -166,7 +166,7 @@ export class UpstreamService {
   }
 
   /** Returns the balancer for a route's subset, or for all endpoints if `subset` is `undefined`. */
-  choiceOf(subset: LabelSubset | undefined): EndpointChoice {
+  choiceOf(subset: LabelSubset | undefined): EndpointBalancer {
     if (subset === undefined) return this.#whole;
     const known = this.#subsets.get(subset);
     if (known?.version === this.#whole.version) return known;
@@ -232,7 +232,7 @@ export class UpstreamService {
   setSettings(settings: ServiceSettings): void {
     const former = this.#settings;
     this.#settings = settings;
-    this.#quickLimits = withQuickConnect(settings);
+    this.#quickLimits = withHandshakeTimeout(settings);
     if (settings.retryBudget !== undefined) this.retryBudget.setOptions(settings.retryBudget);
     if (isBalancedAlike(former, settings)) return;
     this.#whole = this.#newChoice();
@@ -270,7 +270,7 @@ export class UpstreamService {
     port = this.#settings.port,
   ): AttemptTarget | undefined {
     if (!this.allows(endpoint)) return undefined;
-    return targetOf(this.key, endpoint, port, traffic, this.transport);
+    return attemptTargetOf(this.key, endpoint, port, traffic, this.transport);
   }
 
   /** Counts an attempt as in flight. Call it before connecting; exactly one `end` must follow. */
@@ -313,7 +313,7 @@ export class UpstreamService {
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
-    const scored = scoredOutcome(outcome, verdict);
+    const scored = outcomeForBalancing(outcome, verdict);
     const isAnswer = scored === outcome && (outcome === "success" || outcome === "client_error");
     if (isAnswer) load.responded(nowMs);
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
@@ -324,7 +324,7 @@ export class UpstreamService {
     else if (scored === "failure" && verdict !== "slow") this.#outliers.failed(load, nowMs);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
     // A stream may stay silent for a long time by design, so its latency says nothing about the endpoint.
-    const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;
+    const isSilentStream = outcome !== "failure" && responseMs > MAX_MEASURED_MS;
     const latencyMs = isSilentStream ? load.ewmaMs : responseMs;
     this.stats.end(outcome, latencyMs);
     this.stats.of(load).end(outcome, latencyMs);
@@ -371,14 +371,14 @@ export class UpstreamService {
   }
 
   whyEmpty(): string {
-    return whyEmpty(this);
+    return explainNoEndpoints(this);
   }
 
-  #newChoice(): EndpointChoice {
+  #newChoice(): EndpointBalancer {
     const { policy, locality, maxLoad } = this.#settings;
     const bound =
       maxLoad === undefined ? undefined : { maxLoad, inFlight: () => this.stats.inFlight };
-    return new EndpointChoice(new PolicyByLevel(policy, { locality, bound }));
+    return new EndpointBalancer(new PolicyByLevel(policy, { locality, bound }));
   }
 
   #allowed(): EndpointLoad[] {

@@ -1,9 +1,9 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { Decision } from "../../routing/core/decide.ts";
+import type { RoutingDecision } from "../../routing/core/decide.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Endpoint, EndpointState } from "../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { type Transport, whyNoPlaintext } from "./transport.ts";
+import { plaintextRefusalText, type Transport } from "./transport.ts";
 
 interface Service {
   readonly key: ServiceKey;
@@ -15,7 +15,7 @@ interface Service {
   targetOf(endpoint: Endpoint, traffic: "http", port?: string): AttemptTarget | undefined;
 }
 
-export function whyEmpty(service: Service): string {
+export function explainNoEndpoints(service: Service): string {
   const { key, candidates, forbidden } = service;
   const portless = candidates.find(({ endpoint }) => !service.targetOf(endpoint, "http"));
   if (portless !== undefined) {
@@ -23,7 +23,7 @@ export function whyEmpty(service: Service): string {
     const names = ports.map(({ name }) => name).join(", ");
     return `endpoint ${id} of ${key} has no port "${service.settings.port}", only: ${names}; correct the service's port in the settings`;
   }
-  if (forbidden !== undefined) return `${key}: ${whyForbidden(forbidden, service)}`;
+  if (forbidden !== undefined) return `${key}: ${explainForbidden(forbidden, service)}`;
   const counts = new Map<EndpointState, number>();
   for (const { endpoint } of service.loads) {
     counts.set(endpoint.state, (counts.get(endpoint.state) ?? 0) + 1);
@@ -35,8 +35,8 @@ export function whyEmpty(service: Service): string {
   return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
 }
 
-/** Like `whyEmpty`, but also considers the port or subset that a rule selected. */
-export function whyNoEndpoint(service: Service, decision: Decision | undefined): string {
+/** Like `explainNoEndpoints`, but also considers the port or subset that a rule selected. */
+export function explainUnroutable(service: Service, decision: RoutingDecision | undefined): string {
   if (decision?.backend.why !== undefined) return decision.backend.why;
   const port = decision?.port;
   const lacks = ({ endpoint }: EndpointLoad) => !service.targetOf(endpoint, "http", port);
@@ -44,14 +44,14 @@ export function whyNoEndpoint(service: Service, decision: Decision | undefined):
   if (portless !== undefined)
     return `endpoint ${portless.id} of ${service.key} has no port "${port}", which a rule names; correct the route`;
   if (decision?.backend.subset === undefined || service.candidates.length === 0)
-    return whyEmpty(service);
+    return explainNoEndpoints(service);
   const { backend, rule, rules } = decision;
   return `the rule ${rule.name} of ${rules.service} sends the request to ${backend.name}, where no instance can take it; start one, or change the route`;
 }
 
-export function whyForbidden(endpoint: Endpoint, { key, transport }: Service): string {
+export function explainForbidden(endpoint: Endpoint, { key, transport }: Service): string {
   const { id, address } = endpoint;
-  if (transport.refuses(endpoint)) return whyNoPlaintext(key, endpoint);
+  if (transport.refuses(endpoint)) return plaintextRefusalText(key, endpoint);
   if (address.kind !== "unix")
     return `endpoint ${id} is at ${address.value} of another machine, which cannot be reached from here; register it with an address of that machine (--address)`;
   return `endpoint ${id} is at the unix socket ${address.value}, which this agent may not use; if it should, add the path to unixSockets in its settings`;

@@ -94,7 +94,9 @@ export function withRegistryFields(
   return native === undefined ? owned : { ...owned, native };
 }
 
-export function conflictOf(candidate: RegistrationCandidate): RegisterRefusal | undefined {
+export function findRegisterConflict(
+  candidate: RegistrationCandidate,
+): RegisterRefusal | undefined {
   const { key, instance, registrationId, state, firstHlc } = candidate;
   const name = `${key}/${instance.id}`;
   const known = state.find((process) => process.registrationId === registrationId);
@@ -120,7 +122,7 @@ export function conflictOf(candidate: RegistrationCandidate): RegisterRefusal | 
   return stale(`the lease of ${name} ended in generation ${ended}`, ended + 1);
 }
 
-export function limitRefusalOf(
+export function checkRegistryLimits(
   registry: { readonly instanceCount: number; readonly usedServiceCount: number },
   limits: RegistryLimits,
   key: ServiceKey,

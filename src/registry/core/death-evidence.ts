@@ -10,7 +10,7 @@ import type { SelfPreservation } from "./self-preservation.ts";
  * network may be at fault. Self-preservation does not keep them, not even a service's last instance, because requests
  * to a closed port fail anyway.
  */
-export function confirmedClosedPortRecords(
+export function selectClosedPortExpiries(
   { instanceCount }: Registry,
   guard: SelfPreservation,
   condemned: readonly InstanceRecord[],

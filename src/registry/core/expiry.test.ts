@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { aLeaseKey, anInstance } from "../../../test/support/registry/builders.ts";
 import { aRegistry } from "../../../test/support/registry/registry.ts";
 import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
-import { expireDue, restartAllLeases, wasPaused } from "./expiry.ts";
+import { expireRegistrations, restartAllLeases, wasPaused } from "./expiry.ts";
 import { LeaseGroup } from "./lease.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 import type { Registry } from "./registry.ts";
@@ -38,7 +38,7 @@ function fleet(count: number, perService = count, importedCount = 0): void {
 function run(fromMs: number, untilMs: number, silentCount: number): void {
   for (let nowMs = fromMs; nowMs <= untilMs; nowMs += 1_000) {
     for (const group of sessions.slice(silentCount)) registry.heard(group, nowMs);
-    expireDue(registry, guard, { nowMs, wallMs: 1_700_000_000_000 + nowMs });
+    expireRegistrations(registry, guard, { nowMs, wallMs: 1_700_000_000_000 + nowMs });
   }
 }
 
@@ -76,7 +76,7 @@ describe("expiry while a replica is unreachable", () => {
   const round = (nowMs: number, isAttached: boolean) => {
     for (const group of sessions.slice(1)) registry.heard(group, nowMs);
     const time = { nowMs, wallMs: 1_700_000_000_000 + nowMs };
-    return expireDue(registry, guard, time, { isAttached: () => isAttached });
+    return expireRegistrations(registry, guard, time, { isAttached: () => isAttached });
   };
 
   test("while a replica is unreachable, a disconnected client's registration is kept until its port is closed", () => {
@@ -133,7 +133,11 @@ describe("expiry", () => {
     expect(removed).toEqual([]);
     for (const group of sessions.slice(1)) registry.heard(group, 15_000);
     const time = { nowMs: 15_000, wallMs: 1_700_000_015_000 };
-    expect(expireDue(registry, guard, time)).toEqual({ silent: 1, refused: 0, replaced: 0 });
+    expect(expireRegistrations(registry, guard, time)).toEqual({
+      silent: 1,
+      refused: 0,
+      replaced: 0,
+    });
     expect(removed).toEqual(["i0"]);
   });
 
@@ -210,7 +214,7 @@ describe("a pause of this process", () => {
   test("every instance gets a full lease again after the replica was paused", () => {
     run(0, 5_000, 100);
     restartAllLeases(registry, 500_000);
-    expireDue(registry, guard, { nowMs: 514_000, wallMs: 0 });
+    expireRegistrations(registry, guard, { nowMs: 514_000, wallMs: 0 });
     expect(removed).toEqual([]);
     expect(guard.frozenScopes()).toEqual([]);
   });
@@ -240,7 +244,7 @@ describe("a silent instance", () => {
     for (let nowMs = 1_000; nowMs <= 20_000; nowMs += 1_000) {
       for (const group of [...sessions.slice(12, 20), ...sessions.slice(21)])
         registry.heard(group, nowMs);
-      expireDue(registry, guard, { nowMs, wallMs: 1_700_000_000_000 + nowMs });
+      expireRegistrations(registry, guard, { nowMs, wallMs: 1_700_000_000_000 + nowMs });
     }
     expect(removed).toEqual(["i20"]);
     expect(guard.frozenScopes().map(({ scope }) => scope)).toEqual(["default/svc-0"]);

@@ -1,6 +1,6 @@
-import { CLUSTER_KEY } from "../../shared/core/kubernetes-metadata.ts";
+import { KUBE_CLUSTER_KEY } from "../../shared/core/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { confirmedClosedPortRecords, findReplacedAtAddress } from "./death-evidence.ts";
+import { findReplacedAtAddress, selectClosedPortExpiries } from "./death-evidence.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 import type { Registry } from "./registry.ts";
 import type { ScopeCount, SelfPreservation } from "./self-preservation.ts";
@@ -29,7 +29,7 @@ export type ExpiryReason = (typeof EXPIRY_REASONS)[number];
 
 export type ExpiryCounts = Readonly<Record<ExpiryReason, number>>;
 
-export interface RoundTime {
+export interface ExpiryRoundTime {
   readonly nowMs: number;
   readonly wallMs: number;
 }
@@ -39,7 +39,7 @@ export interface RoundTime {
  * clocks, because monotonic time stops while a machine sleeps. A wall clock jump also counts, and delays expiry by one
  * lease.
  */
-export function wasPaused(last: RoundTime, now: RoundTime): boolean {
+export function wasPaused(last: ExpiryRoundTime, now: ExpiryRoundTime): boolean {
   return now.nowMs - last.nowMs > MAX_GAP_MS || now.wallMs - last.wallMs > MAX_GAP_MS;
 }
 
@@ -54,10 +54,10 @@ export function restartAllLeases(registry: Registry, nowMs: number): void {
  * without a client whose port is closed or unreachable. Also removes registrations whose address was reused.
  * @param hold if given, silent registrations are kept unless there is evidence that they are dead
  */
-export function expireDue(
+export function expireRegistrations(
   registry: Registry,
   guard: SelfPreservation,
-  time: RoundTime,
+  time: ExpiryRoundTime,
   hold?: ExpirySuspension,
 ): ExpiryCounts {
   registry.unowned.beginRound(time.nowMs);
@@ -74,7 +74,7 @@ export function expireDue(
     return expired;
   }
   review(registry, guard, due, time.nowMs);
-  const believed = confirmedClosedPortRecords(registry, guard, condemned);
+  const believed = selectClosedPortExpiries(registry, guard, condemned);
   for (const record of believed) end(registry, guard, record, time);
   expired.refused += believed.length;
   const others = condemned.filter(({ isGone }) => !isGone);
@@ -115,7 +115,7 @@ function suspend(
 
 /** Whether to keep a silent imported pod. The controller renews its lease, so silence does not mean that the pod died. */
 function outlivesController(record: InstanceRecord, nowMs: number): boolean {
-  if (!record.instance.metadata.has(CLUSTER_KEY)) return false;
+  if (!record.instance.metadata.has(KUBE_CLUSTER_KEY)) return false;
   return !record.isSuspect || nowMs - record.suspectSinceMs < IMPORTED_KEPT_MS;
 }
 
@@ -123,7 +123,7 @@ function expireOne(
   registry: Registry,
   guard: SelfPreservation,
   record: InstanceRecord,
-  time: RoundTime,
+  time: ExpiryRoundTime,
 ): boolean {
   const { service } = record;
   const silentMs = record.isSuspect ? time.nowMs - record.suspectSinceMs : 0;
@@ -140,7 +140,7 @@ function end(
   registry: Registry,
   guard: SelfPreservation,
   record: InstanceRecord,
-  { nowMs, wallMs }: RoundTime,
+  { nowMs, wallMs }: ExpiryRoundTime,
 ): void {
   registry.remove(record, "expired", wallMs);
   guard.expired(record.service.key, nowMs);

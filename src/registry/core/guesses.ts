@@ -1,4 +1,4 @@
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import {
   type Attachment,
   FINAL_GENERATION,
@@ -39,7 +39,7 @@ export function findGuess(
 export function reclaimFromGuess(
   { process, group }: InstanceRecord,
   guess: ProcessState,
-  self: Origin,
+  self: ReplicaRun,
   nowMs: number,
 ): ProcessState | undefined {
   if (isGuess(process.attachment) || nowMs - group.renewedAtMs > group.leaseMs) return undefined;
@@ -48,7 +48,7 @@ export function reclaimFromGuess(
 }
 
 /** Removes a peer's guess from the state that the peer sent, for an instance whose owner is still reachable. */
-export function withoutGuess(record: InstanceRecord, theirs: InstanceState): InstanceState {
+export function withoutPeerGuess(record: InstanceRecord, theirs: InstanceState): InstanceState {
   const { registrationId, attachment, end } = record.process;
   if (isGuess(attachment)) return theirs;
   const guess = findGuess(record, joinStates(record.state, theirs));
@@ -63,7 +63,7 @@ export function withoutGuess(record: InstanceRecord, theirs: InstanceState): Ins
  * Whether a manual registration was sent again here after another replica had ended or superseded it. If so, this
  * replica mistook a new registration for a renewal of the old one.
  */
-export function isRepeatedSince(
+export function wasResentAfterEnd(
   { process }: InstanceRecord,
   state: InstanceState,
   repeatedHlc: number,

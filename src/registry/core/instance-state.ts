@@ -1,7 +1,7 @@
 import type { RemovalReason } from "../../shared/core/endpoint.ts";
 import type { Instance, ServiceDefaults } from "../../shared/core/instance.ts";
 import type { RegistrationId } from "../../shared/core/names.ts";
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 
 /** A client's lease at one replica. Only that replica writes it; each write increments `revision`. */
 export interface Attachment {
@@ -10,7 +10,7 @@ export interface Attachment {
   readonly defaults: ServiceDefaults | undefined;
   /** Incremented each time a replica takes over the lease from another replica. */
   readonly adoption: number;
-  readonly owner: Origin;
+  readonly owner: ReplicaRun;
   readonly revision: number;
   /** Whether the lease has run out and the instance is kept only by self-preservation. */
   readonly isSuspect: boolean;
@@ -53,7 +53,7 @@ export type ServedProcess = ProcessState & { readonly attachment: Attachment };
 /** The replicated state of one instance id: its processes, newest first. */
 export type InstanceState = readonly ProcessState[];
 
-export const UNDECIDED: DrainDecision = { revision: 0, isDraining: false };
+export const NO_DRAIN_DECISION: DrainDecision = { revision: 0, isDraining: false };
 
 /** Returns the process that agents use: the newest process, unless it has ended. Older processes are superseded. */
 export function servedProcessOf(state: InstanceState): ServedProcess | undefined {

@@ -1,6 +1,6 @@
 import type { RemovalReason } from "../../shared/core/endpoint.ts";
 import type { Instance } from "../../shared/core/instance.ts";
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import type { RegisterInput } from "./admission.ts";
 import { type Attachment, FINAL_GENERATION, type ProcessState } from "./instance-state.ts";
 import type { InstanceRecord } from "./record.ts";
@@ -9,7 +9,7 @@ import type { InstanceRecord } from "./record.ts";
 export function attachmentOf(
   instance: Instance,
   { defaults, isProvisional }: RegisterInput,
-  self: Origin,
+  self: ReplicaRun,
   former: Attachment | undefined,
 ): Attachment {
   // If the client moved here from another replica without a new generation, this replica takes over the lease.
@@ -32,12 +32,12 @@ export function attachmentOf(
  * Whether an earlier run of this replica wrote the attachment under a higher epoch, because its clock was ahead.
  * This run must then take the lease over, or its writes would lose every merge.
  */
-export function hasHigherEpoch({ owner }: Attachment, self: Origin): boolean {
+export function hasHigherEpoch({ owner }: Attachment, self: ReplicaRun): boolean {
   return owner.replicaId === self.replicaId && owner.epoch > self.epoch;
 }
 
 /** Returns the next revision of an attachment; 0 if this run of this replica did not own it before. */
-export function revisionAfter(former: Attachment | undefined, self: Origin): number {
+export function revisionAfter(former: Attachment | undefined, self: ReplicaRun): number {
   const isOwn = former?.owner.replicaId === self.replicaId && former.owner.epoch === self.epoch;
   return isOwn ? former.revision + 1 : 0;
 }

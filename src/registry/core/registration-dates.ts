@@ -3,7 +3,7 @@ import { type HybridClock, hlcAt } from "./hlc.ts";
 import type { ProcessState } from "./instance-state.ts";
 import type { RegistrationClaim } from "./process-order.ts";
 import type { InstanceRecord } from "./record.ts";
-import type { OtherReplicas, RegistryOptions } from "./registry-options.ts";
+import type { PeerReachability, RegistryOptions } from "./registry-options.ts";
 
 const UNDATED: RegisterRefusal = {
   kind: "undated",
@@ -14,7 +14,7 @@ const UNDATED: RegisterRefusal = {
 /** Assigns registration timestamps, so that all replicas order processes identically, in any order of arrival. */
 export class RegistrationTimes {
   readonly #hlc: HybridClock;
-  readonly #others: OtherReplicas | undefined;
+  readonly #others: PeerReachability | undefined;
   readonly #recoversUntilMs: number;
   readonly #hearsAll = (): boolean => this.#others?.hearsAll() ?? true;
   readonly #repeatedHlc = new WeakMap<InstanceRecord, number>();

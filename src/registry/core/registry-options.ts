@@ -1,7 +1,7 @@
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import type { RegistryLimits } from "./admission.ts";
 
-export interface OtherReplicas {
+export interface PeerReachability {
   hearsAll(): boolean;
   /** Like `hearsAll`, but also requires contact with replicas that have long been silent. */
   hearsEveryone(): boolean;
@@ -13,7 +13,7 @@ export interface OtherReplicas {
 
 export interface RegistryOptions {
   /** The current run of this replica, which owns the registrations made here. */
-  readonly self: Origin;
+  readonly self: ReplicaRun;
   readonly limits?: RegistryLimits;
   /**
    * The end of the recovery period after a restart, in monotonic time. Until then, clients' claims of earlier
@@ -23,6 +23,6 @@ export interface RegistryOptions {
   /** Whether instances without a connected client are probed. If not, their leases expire normally. */
   readonly asksUnowned?: boolean;
   /** Omitted for a standalone replica. */
-  readonly others?: OtherReplicas | undefined;
+  readonly others?: PeerReachability | undefined;
   readonly retentionMs?: number | undefined;
 }

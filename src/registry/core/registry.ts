@@ -7,29 +7,29 @@ import {
   type ServiceKey,
   serviceKey,
 } from "../../shared/core/names.ts";
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import type { ValidInstance } from "../../shared/core/validate-instance.ts";
 import {
-  conflictOf,
+  checkRegistryLimits,
   DEFAULT_REGISTRY_LIMITS,
-  limitRefusalOf,
+  findRegisterConflict,
   type RegisterInput,
   type RegisterResult,
   type RegistryLimits,
   withRegistryFields,
 } from "./admission.ts";
-import { findGuess, isRepeatedSince, reclaimFromGuess } from "./guesses.ts";
+import { findGuess, reclaimFromGuess, wasResentAfterEnd } from "./guesses.ts";
 import { HybridClock } from "./hlc.ts";
 import {
   type Attachment,
   FINAL_GENERATION,
   type InstanceState,
   joinStates,
+  NO_DRAIN_DECISION,
   type ProcessEnd,
   type ProcessState,
   type ServedProcess,
   servedProcessOf,
-  UNDECIDED,
 } from "./instance-state.ts";
 import { InstanceTable } from "./instance-table.ts";
 import { DEFAULT_LEASE_MS, LeaseGroup, LeaseWheel } from "./lease.ts";
@@ -42,7 +42,7 @@ import type { RegistryOptions } from "./registry-options.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import type { TableDigest } from "./table-digest.ts";
 import { isPastRetention, type Tombstones } from "./tombstones.ts";
-import { addSingleLease, UnownedRecords } from "./unowned.ts";
+import { addIndividualLease, UnownedRecords } from "./unowned.ts";
 
 /** Identifies a lease. An empty registrationId matches any registration of the instance id. */
 export interface LeaseKey {
@@ -81,7 +81,7 @@ export class Registry {
   /** Orders processes that claim the same instance id. */
   readonly hlc = new HybridClock();
   readonly dates: RegistrationTimes;
-  #self: Origin;
+  #self: ReplicaRun;
   readonly #limits: RegistryLimits;
   readonly #recoversUntilMs: number;
   readonly asksUnowned: boolean;
@@ -107,7 +107,7 @@ export class Registry {
     return this.#table.instanceCount;
   }
 
-  get self(): Origin {
+  get self(): ReplicaRun {
     return this.#self;
   }
 
@@ -148,9 +148,11 @@ export class Registry {
     const believed = registrationId === instance.registrationId ? claim.firstHlc : undefined;
     const firstHlc = known?.firstHlc ?? believed;
     const refusal =
-      conflictOf({ key, instance, registrationId, state, firstHlc }) ??
+      findRegisterConflict({ key, instance, registrationId, state, firstHlc }) ??
       this.dates.refusalOf(input, known, time) ??
-      (record === undefined ? limitRefusalOf(this.#table, this.#limits, key, service) : undefined);
+      (record === undefined
+        ? checkRegistryLimits(this.#table, this.#limits, key, service)
+        : undefined);
     if (refusal !== undefined) return refusal;
 
     const to = service ?? this.#table.directory.add(key, instance.namespace, instance.service);
@@ -164,7 +166,7 @@ export class Registry {
         registrationId,
         firstHlc: known?.firstHlc ?? this.dates.firstOf(returnsAtHlc, believed, time, state[0]),
         attachment: attachmentOf(attached, input, this.#self, known?.attachment),
-        decision: known?.decision ?? UNDECIDED,
+        decision: known?.decision ?? NO_DRAIN_DECISION,
         end: known?.end,
       };
       this.#write(key, attached.id, joinStates(state, [process]), group);
@@ -210,7 +212,7 @@ export class Registry {
     if (record === undefined) return this.whyMissing(lease);
     // Restored or unowned records of different clients share one lease group, so give this record its own lease.
     if (record.isOwn && record.group.sessionId === "" && !this.hasSingleLease(record, nowMs))
-      this.regroup(record, addSingleLease(this.leases, record, nowMs));
+      this.regroup(record, addIndividualLease(this.leases, record, nowMs));
     this.heard(record.group, nowMs);
     return "renewed";
   }
@@ -295,7 +297,13 @@ export class Registry {
     const state = this.stateOf(service, instanceId);
     const known = state.find((process) => process.registrationId === registrationId);
     if (known?.end?.generation === FINAL_GENERATION) return false;
-    const unseen = { registrationId, firstHlc: 0, attachment: undefined, decision: UNDECIDED, end };
+    const unseen = {
+      registrationId,
+      firstHlc: 0,
+      attachment: undefined,
+      decision: NO_DRAIN_DECISION,
+      end,
+    };
     this.#write(service, instanceId, joinStates(state, [unseen]));
     return true;
   }
@@ -375,7 +383,7 @@ export class Registry {
     if (guess !== undefined) this.#listener.written(service, id);
     const repeatedHlc = own?.isGone === true ? this.dates.lastRepeated(own) : undefined;
     if (own === undefined || repeatedHlc === undefined) return;
-    if (!isRepeatedSince(own, this.stateOf(service, id), repeatedHlc)) return;
+    if (!wasResentAfterEnd(own, this.stateOf(service, id), repeatedHlc)) return;
     const instance = { ...own.instance, registrationId: "", generation: 0 } as ValidInstance;
     this.register({ instance, defaults: own.defaults }, () => own.group, time, repeatedHlc);
   }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
 import { hlcAt } from "./hlc.ts";
-import { FINAL_GENERATION, type InstanceState, UNDECIDED } from "./instance-state.ts";
+import { FINAL_GENERATION, type InstanceState, NO_DRAIN_DECISION } from "./instance-state.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import { TableDigest } from "./table-digest.ts";
 import {
@@ -24,7 +24,7 @@ function ended(atMs: number, firstHlc = 1): InstanceState {
     hlc: hlcAt(atMs),
   } as const;
   const registrationId = "r" as RegistrationId;
-  return [{ registrationId, firstHlc, attachment: undefined, decision: UNDECIDED, end }];
+  return [{ registrationId, firstHlc, attachment: undefined, decision: NO_DRAIN_DECISION, end }];
 }
 
 test("a tombstone expires by its end time, not by its arrival time", () => {

@@ -6,7 +6,7 @@ import {
   mergeInstanceState,
 } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../../shared/core/names.ts";
-import { expireDue, restartAllLeases } from "./expiry.ts";
+import { expireRegistrations, restartAllLeases } from "./expiry.ts";
 import { LeaseGroup } from "./lease.ts";
 import type { InstanceRecord } from "./record.ts";
 import type { Registry } from "./registry.ts";
@@ -31,7 +31,7 @@ function adopted(count: number): InstanceRecord[] {
 
 function rounds(fromMs: number, untilMs: number): void {
   for (let nowMs = fromMs; nowMs <= untilMs; nowMs += 1_000) {
-    expireDue(registry, guard, { nowMs, wallMs: WALL_MS + nowMs });
+    expireRegistrations(registry, guard, { nowMs, wallMs: WALL_MS + nowMs });
   }
 }
 
@@ -120,7 +120,12 @@ test("a silent registration is not expired because of another service that alrea
   register("metrics", 1_000);
   registry.renew(aLeaseKey("a"), 5_000);
   for (let nowMs = 5_000; nowMs < 30_000; nowMs += 1_000) {
-    expireDue(registry, guard, { nowMs, wallMs: WALL_MS + nowMs }, { isAttached: () => false });
+    expireRegistrations(
+      registry,
+      guard,
+      { nowMs, wallMs: WALL_MS + nowMs },
+      { isAttached: () => false },
+    );
   }
   expect([removed, registry.unowned.group.size]).toEqual([[], 1]);
 });

@@ -78,7 +78,7 @@ export class UnownedRecords {
   }
 }
 
-export function addSingleLease(
+export function addIndividualLease(
   wheel: LeaseWheel<InstanceRecord>,
   record: InstanceRecord,
   nowMs: number,

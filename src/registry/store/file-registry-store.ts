@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
-import { SET_ASIDE_PHRASE } from "../../shared/core/problem-phrases.ts";
+import { CORRUPT_FILE_PHRASE } from "../../shared/core/problem-phrases.ts";
 import {
   readChecksummed,
   setAsideCorruptFile,
@@ -9,7 +9,7 @@ import {
 import { lockFolder } from "../../shared/files/folder-lock.ts";
 import { assertSupportedStateDir, SNAPSHOT_FILE } from "../../shared/files/formats.ts";
 import { makeFolder } from "../../shared/files/make-folder.ts";
-import { storageFailed } from "../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../shared/files/storage-error.ts";
 import { SerialQueue } from "../../shared/timing/serial-queue.ts";
 import { Journal } from "./journal.ts";
 import { PeerCopiesFile } from "./peer-copies-file.ts";
@@ -33,7 +33,7 @@ export function openRegistryStore(stateDir: string): RegistryStore {
   try {
     makeFolder(stateDir);
   } catch (error) {
-    throw storageFailed("create", stateDir, error);
+    throw storageFailedError("create", stateDir, error);
   }
   const unlock = lockFolder(stateDir);
   try {
@@ -85,7 +85,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   #setAside(reason: string, path = this.#path): string {
-    return `${path} cannot be used: ${reason}; ${SET_ASIDE_PHRASE} ${setAsideCorruptFile(path)}`;
+    return `${path} cannot be used: ${reason}; ${CORRUPT_FILE_PHRASE} ${setAsideCorruptFile(path)}`;
   }
 
   appendJournal(entry: JournalEntry): Promise<void> {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { JOURNAL_FILE } from "../../shared/files/formats.ts";
-import { storageFailed } from "../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../shared/files/storage-error.ts";
 import { decodeRecord, encodeRecord } from "./registry-records.ts";
 import type { JournalEntry } from "./registry-store.ts";
 
@@ -56,7 +56,7 @@ function readText(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch (error) {
-    throw storageFailed("read", path, error);
+    throw storageFailedError("read", path, error);
   }
 }
 

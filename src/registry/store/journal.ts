@@ -2,11 +2,11 @@ import { readdirSync, rmSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { MeshError } from "../../shared/core/mesh-error.ts";
-import { SET_ASIDE_PHRASE } from "../../shared/core/problem-phrases.ts";
+import { CORRUPT_FILE_PHRASE } from "../../shared/core/problem-phrases.ts";
 import { syncFolder } from "../../shared/files/atomic-file.ts";
 import { setAsideCorruptFile } from "../../shared/files/checksummed.ts";
 import { inheritOwner } from "../../shared/files/inherit-owner.ts";
-import { errorCode, storageFailed } from "../../shared/files/storage-error.ts";
+import { errorCode, storageFailedError } from "../../shared/files/storage-error.ts";
 import { encodeJournalLine, readSegment, SEGMENT_HEAD } from "./journal-segment.ts";
 import type { JournalEntry } from "./registry-store.ts";
 
@@ -50,7 +50,7 @@ export class Journal {
       if (segment.problem === undefined) continue;
       // The next snapshot deletes segments, but a damaged one is kept for inspection.
       const aside = setAsideCorruptFile(path, segment.entries.length > 0);
-      problems.push(`${path}: ${segment.problem}; ${SET_ASIDE_PHRASE} ${aside}`);
+      problems.push(`${path}: ${segment.problem}; ${CORRUPT_FILE_PHRASE} ${aside}`);
     }
     return { entries, problems };
   }
@@ -83,7 +83,7 @@ export class Journal {
       try {
         rmSync(path, { force: true });
       } catch (error) {
-        throw storageFailed("delete", path, error);
+        throw storageFailedError("delete", path, error);
       }
     }
   }
@@ -105,7 +105,7 @@ export class Journal {
         await this.#file.datasync();
         for (const { resolve } of batch) resolve();
       } catch (error) {
-        const failure = storageFailed("write", this.#path(this.#number), error);
+        const failure = storageFailedError("write", this.#path(this.#number), error);
         await this.#endSegment();
         for (const { reject } of batch) reject(failure);
       }
@@ -155,7 +155,7 @@ function segmentNumbers(folder: string): number[] {
     const numbers = readdirSync(folder).map((name) => Number(SEGMENT_NAME.exec(name)?.[1]));
     return numbers.filter((number) => !Number.isNaN(number)).sort((a, b) => a - b);
   } catch (error) {
-    throw storageFailed("list", folder, error);
+    throw storageFailedError("list", folder, error);
   }
 }
 

@@ -1,6 +1,6 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { readChecksummed, writeChecksummed } from "../../shared/files/checksummed.ts";
-import { PEER_COPIES_FILE } from "../../shared/files/formats.ts";
+import { PEER_INSTANCES_FILE } from "../../shared/files/formats.ts";
 import { SerialQueue } from "../../shared/timing/serial-queue.ts";
 import type { PeerCopyStore, SavedPeerCopies } from "./registry-store.ts";
 
@@ -14,7 +14,7 @@ export class PeerCopiesFile implements PeerCopyStore {
 
   /** @returns the problem as text when the file cannot be used, and `undefined` when it is missing */
   read(): SavedPeerCopies | string | undefined {
-    const file = readChecksummed(this.path, PEER_COPIES_FILE);
+    const file = readChecksummed(this.path, PEER_INSTANCES_FILE);
     if (file.kind !== "ok") return file.kind === "corrupt" ? file.reason : undefined;
     try {
       const reader = new BinaryReader(file.body);
@@ -32,6 +32,6 @@ export class PeerCopiesFile implements PeerCopyStore {
       yield new BinaryWriter().double(savedAtWallMs).finish();
       for (const message of messages) yield new BinaryWriter().bytes(message).finish();
     }
-    return this.writes.run(() => writeChecksummed(this.path, PEER_COPIES_FILE, body()));
+    return this.writes.run(() => writeChecksummed(this.path, PEER_INSTANCES_FILE, body()));
   }
 }

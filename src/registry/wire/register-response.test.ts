@@ -7,7 +7,7 @@ import { aLeaseToken } from "../../../test/support/registry/lease-token.ts";
 import { RegisterResponse } from "../../gen/weir/v1/registry.ts";
 import { msToDuration } from "../../shared/wire/duration.ts";
 import type { InstanceRecord } from "../core/record.ts";
-import { registeredToWire } from "./registration.ts";
+import { toRegisterResponse } from "./registration.ts";
 
 function answerTo({ instance }: InstanceRecord): RegisterResponse {
   const { registrationId, generation, leaseMs } = instance;
@@ -30,7 +30,7 @@ test.each([
   "the RegisterResponse for the registration id %s round-trips through protobuf",
   (registrationId, generation, leaseMs) => {
     const record = anInstanceRecord(registrationId, generation, leaseMs);
-    const bytes = Buffer.from(RegisterResponse.encode(registeredToWire(record)).finish());
+    const bytes = Buffer.from(RegisterResponse.encode(toRegisterResponse(record)).finish());
     expect(RegisterResponse.decode(bytes)).toEqual(answerTo(record));
   },
 );

@@ -63,7 +63,7 @@ export function registrationFromWire(message: Registration, prefix: string): Reg
   return { instance, defaults, firstRegisteredHlc: token.firstRegisteredHlc };
 }
 
-export function registeredToWire(
+export function toRegisterResponse(
   { instance, firstRegisteredHlc }: InstanceRecord,
   warnings: RegistrationWarning[] = [],
   partitioned = false,

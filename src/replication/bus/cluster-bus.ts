@@ -2,9 +2,9 @@ import type { Random } from "../../shared/core/random.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Bus } from "../../shared/nats/bus.ts";
 import { ClusterSubjects } from "../../shared/nats/core/subjects.ts";
-import type { PolicyTrouble } from "../../shared/nats/jetstream-trouble.ts";
-import type { LeaseCell } from "../../shared/nats/leadership.ts";
-import { natsLeaseCell } from "../../shared/nats/lease-cell.ts";
+import type { JetStreamProblem } from "../../shared/nats/jetstream-trouble.ts";
+import type { LeaderLeaseStore } from "../../shared/nats/leadership.ts";
+import { createNatsLeaseStore } from "../../shared/nats/lease-cell.ts";
 import type { NatsDialOptions } from "../../shared/nats/nats-dial.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { ClientCertificates } from "../../shared/tls/certificates.ts";
@@ -36,7 +36,7 @@ export interface KvBucketOptions extends NatsDialOptions {
   /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: 1 | 3;
   /** Returns the error from writing the leader's lease, which is written continually, if resources are affected too. */
-  readonly leaseTrouble?: () => PolicyTrouble | undefined;
+  readonly leaseTrouble?: () => JetStreamProblem | undefined;
 }
 
 export interface ClusterBus {
@@ -45,10 +45,13 @@ export interface ClusterBus {
   /** Options for the store of the cluster's policies, which has its own connection. */
   readonly policies: KvBucketOptions;
   /** The leader's lease, over its own connection. */
-  readonly leaseCell: LeaseCell;
+  readonly leaseCell: LeaderLeaseStore;
 }
 
-export function bucketsOf(cluster: string): { readonly policies: string; readonly leader: string } {
+export function bucketNamesOf(cluster: string): {
+  readonly policies: string;
+  readonly leader: string;
+} {
   return { policies: `weir-${cluster}-policies`, leader: `weir-${cluster}-leader` };
 }
 
@@ -78,8 +81,8 @@ export function openClusterBus(
     random,
   };
   const replicas = settings.policyCopies ?? (settings.nats.length >= SERVERS_FOR_QUORUM ? 3 : 1);
-  const buckets = bucketsOf(settings.cluster);
-  const leaseCell = natsLeaseCell({
+  const buckets = bucketNamesOf(settings.cluster);
+  const leaseCell = createNatsLeaseStore({
     ...options,
     bucket: buckets.leader,
     job: "policies",

@@ -1,22 +1,22 @@
 import { ErrorCode, type NatsConnection, NatsError } from "nats";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { natsDefectsOf, RECOMMENDED_NATS_VERSION } from "../../shared/core/nats-versions.ts";
-import { RepeatedMessages } from "../../shared/core/repeated-messages.ts";
+import { RepeatedLogFilter } from "../../shared/core/repeated-messages.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type {
   Bus,
-  BusChange,
   BusMessage,
   BusProblem,
   BusState,
+  BusStateChange,
   BusSubscription,
 } from "../../shared/nats/bus.ts";
 import { isSubjectPattern, matchesSubject } from "../../shared/nats/core/subjects.ts";
 import { DIAL_TIMEOUT_MS, dialNats, type NatsDialOptions } from "../../shared/nats/nats-dial.ts";
 import { NatsLink } from "../../shared/nats/nats-link.ts";
-import { describeForbidden, permissionFix } from "../../shared/nats/nats-problem.ts";
+import { describeForbidden, natsPermissionAdvice } from "../../shared/nats/nats-problem.ts";
 import { type NatsServer, serversToDial } from "../../shared/nats/nats-settings.ts";
-import { withinTime } from "../../shared/nats/within-time.ts";
+import { withNatsTimeout } from "../../shared/nats/within-time.ts";
 import { BusRequestError } from "../core/bus-request-error.ts";
 import { NatsDenials } from "./nats-denials.ts";
 import { NatsOutbox } from "./nats-outbox.ts";
@@ -44,7 +44,7 @@ export class NatsBus implements Bus {
   readonly #outbox: NatsOutbox;
   readonly #subscriptions: NatsSubscriptions;
   readonly #link: NatsLink;
-  readonly #listeners = new Set<(change: BusChange) => void>();
+  readonly #listeners = new Set<(change: BusStateChange) => void>();
   #server = "";
   #serverName = "";
   #serverVersion = "";
@@ -54,7 +54,7 @@ export class NatsBus implements Bus {
   #listenerErrorCount = 0;
   #requestCount = 0;
   #lastProblem: BusProblem | undefined;
-  readonly #reported = new RepeatedMessages();
+  readonly #reported = new RepeatedLogFilter();
   #isClosed = false;
 
   /** @throws MeshError INVALID_ARGUMENT for a bad URL or contradictory settings */
@@ -142,7 +142,7 @@ export class NatsBus implements Bus {
     }
   }
 
-  onState(listener: (change: BusChange) => void): () => void {
+  onState(listener: (change: BusStateChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -162,7 +162,7 @@ export class NatsBus implements Bus {
     if (!this.#outbox.isOpen) this.#denials.clear();
     this.#subscriptions.attach(connection);
     try {
-      await withinTime(connection.flush(), dialTimeoutMs, clock, "subscribing");
+      await withNatsTimeout(connection.flush(), dialTimeoutMs, clock, "subscribing");
       if (connection.isClosed()) {
         throw (await connection.closed()) ?? new Error("it closed the connection");
       }
@@ -226,7 +226,7 @@ export class NatsBus implements Bus {
   }
 
   #denied(operation: "publish" | "subscribe", subject: string): void {
-    const fix = permissionFix(operation, subject);
+    const fix = natsPermissionAdvice(operation, subject);
     const action = describeForbidden(operation, subject);
     const message = `NATS server ${this.#server} forbids ${action}: ${fix}`;
     this.#problem({ kind: "permission", message });
@@ -255,7 +255,7 @@ export class NatsBus implements Bus {
     return false;
   }
 
-  #notify(change: BusChange): void {
+  #notify(change: BusStateChange): void {
     for (const listener of this.#listeners) {
       try {
         listener(change);

@@ -2,7 +2,7 @@ import type { NatsConnection } from "nats";
 import { Backoff } from "../../shared/core/backoff.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { DeniedSubject } from "../../shared/nats/bus.ts";
-import { permissionFix } from "../../shared/nats/nats-problem.ts";
+import { natsPermissionAdvice } from "../../shared/nats/nats-problem.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 
 /** The backoff for retrying denied subjects. Retries work because NATS applies new permissions to open connections. */
@@ -41,7 +41,7 @@ export class NatsDenials {
     const backoff = this.#denials.get(key)?.backoff ?? new Backoff(this.#random, RETRY);
     const waitMs = backoff.nextMs();
     const retryAtMs = this.#clock.nowMs() + waitMs;
-    const fix = permissionFix(operation, subject);
+    const fix = natsPermissionAdvice(operation, subject);
     this.#denials.delete(key);
     this.#denials.set(key, { operation, subject, fix, backoff, retryAtMs });
     const oldest = this.#denials.keys().next();

@@ -4,21 +4,21 @@ import type {
 } from "../../discovery/core/drain-state/drain-question.ts";
 import type { LeaseOutcome } from "../../registry/core/lease.ts";
 import type { LeaseKey } from "../../registry/core/registry.ts";
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 
 /** The maximum number of leases per call. At up to about 300 bytes each, they stay far below the bus's message limit. */
 export const MAX_LEASES_PER_CALL = 500;
 
 /** A call from one replica to another. The replica that received the client's request has already authorized it. */
-export interface Call {
+export interface ReplicaCall {
   readonly type: "call";
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly ask: ReplicaCallRequest;
 }
 
-export interface CallReply {
+export interface ReplicaCallReply {
   readonly type: "call-reply";
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly answer: ReplicaCallAnswer;
 }
 

@@ -1,7 +1,7 @@
 import { Backoff } from "../../shared/core/backoff.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { PullChunk, PullRequest, PullSelection } from "./messages.ts";
-import { PullSession, type SessionState } from "./pull-session.ts";
+import { PullSession, type PullSessionState } from "./pull-session.ts";
 import type { PullSlots } from "./pull-slots.ts";
 
 /** The retry delay when this replica has reached its limit of concurrent pulls. */
@@ -89,7 +89,7 @@ export class PullScheduler {
   }
 
   /** Schedules a retry of the failed session. After `too-old`, the retry requests differences instead of changes. */
-  failed(nowMs: number, state: SessionState = "broken"): void {
+  failed(nowMs: number, state: PullSessionState = "broken"): void {
     const session = this.#session;
     if (session === undefined) return;
     this.#end();

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import { aProcessState } from "../../../test/support/registry/registry.ts";
 import type { InstanceId } from "../../shared/core/names.ts";
-import { ChangeLog, LOG_ENTRIES } from "./change-log.ts";
+import { ChangeLog, MAX_LOG_ENTRIES } from "./change-log.ts";
 import type { StateEntry } from "./messages.ts";
 
 const entry = (id: string): StateEntry => ({
@@ -19,9 +19,9 @@ test("the change log returns the changes after a given sequence number", () => {
   expect(ids(log.since(1))).toBe("b c");
   expect(log.since(3)).toEqual([]);
   expect(log.since(4)).toBeUndefined();
-  log.append(Array.from({ length: LOG_ENTRIES }, () => entry("x")));
+  log.append(Array.from({ length: MAX_LOG_ENTRIES }, () => entry("x")));
   expect(log.since(2)).toBeUndefined();
-  expect(log.since(3)).toHaveLength(LOG_ENTRIES);
+  expect(log.since(3)).toHaveLength(MAX_LOG_ENTRIES);
 });
 
 test("the change log splits batches by count and size, and puts an oversized entry in its own batch", () => {

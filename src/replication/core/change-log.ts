@@ -1,9 +1,9 @@
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import { entryBytesAtMost } from "./entry-size.ts";
 import type { ChangeBatch, StateEntry } from "./messages.ts";
 
 /** The log's capacity: ten seconds at 1,000 changes/s, which covers a short bus outage. */
-export const LOG_ENTRIES = 10_000;
+export const MAX_LOG_ENTRIES = 10_000;
 
 export interface BatchLimits {
   /** The maximum number of entries per batch. 512 typical instances take about 100 KB. */
@@ -16,14 +16,14 @@ export const DEFAULT_BATCH_LIMITS: BatchLimits = { maxEntries: 512, maxBytes: 13
 
 /** This replica's most recently published changes, numbered from 1. */
 export class ChangeLog {
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   /** Lower these limits if the bus has a smaller message limit. A change applies from the next batch. */
   limits: BatchLimits;
-  /** The entry of sequence s is at index s modulo `LOG_ENTRIES`. */
+  /** The entry of sequence s is at index s modulo `MAX_LOG_ENTRIES`. */
   readonly #ring: StateEntry[] = [];
   #seq = 0;
 
-  constructor(origin: Origin, limits: BatchLimits = DEFAULT_BATCH_LIMITS) {
+  constructor(origin: ReplicaRun, limits: BatchLimits = DEFAULT_BATCH_LIMITS) {
     this.origin = origin;
     this.limits = limits;
   }
@@ -40,18 +40,18 @@ export class ChangeLog {
   append(entries: Iterable<StateEntry>): ChangeBatch[] {
     return splitIntoBatches(entries, this.limits).map((batch) => {
       const prevSeq = this.#seq;
-      for (const entry of batch) this.#ring[++this.#seq % LOG_ENTRIES] = entry;
+      for (const entry of batch) this.#ring[++this.#seq % MAX_LOG_ENTRIES] = entry;
       return { type: "changes", origin: this.origin, prevSeq, seq: this.#seq, entries: batch };
     });
   }
 
   /** Returns the changes after `afterSeq`, or `undefined` if they were discarded or `afterSeq` is in the future. */
   since(afterSeq: number): StateEntry[] | undefined {
-    const oldest = Math.max(0, this.#seq - LOG_ENTRIES);
+    const oldest = Math.max(0, this.#seq - MAX_LOG_ENTRIES);
     if (afterSeq < oldest || afterSeq > this.#seq) return undefined;
     const entries: StateEntry[] = [];
     for (let seq = afterSeq + 1; seq <= this.#seq; seq++) {
-      const entry = this.#ring[seq % LOG_ENTRIES];
+      const entry = this.#ring[seq % MAX_LOG_ENTRIES];
       if (entry !== undefined) entries.push(entry);
     }
     return entries;

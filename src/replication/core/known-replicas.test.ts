@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { aHeartbeat } from "../../../test/support/replication/replication.ts";
 import type { ReplicaState } from "../../shared/core/replica-state.ts";
 import { knownReplicas } from "./known-replicas.ts";
-import { Member } from "./member.ts";
+import { TrackedReplica } from "./member.ts";
 import type { ReceivedPosition } from "./messages.ts";
 
 /** Builds a member whose last heartbeat is `silentMs` old. `hears` lists the peers that the member reports. */
@@ -21,7 +21,7 @@ function member(
       heardEpoch: 1,
     }),
   );
-  const one = new Member(aHeartbeat(replicaId, 1, { received }), 0, 0);
+  const one = new TrackedReplica(aHeartbeat(replicaId, 1, { received }), 0, 0);
   one.state = state;
   return one.view(silentMs);
 }

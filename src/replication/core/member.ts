@@ -1,10 +1,10 @@
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import { isLive, type ReplicaState } from "../../shared/core/replica-state.ts";
 import type { StreamCounts } from "../../shared/streams/core/stream-shares.ts";
 import type { Heartbeat, MemberFlags, ReceivedPosition } from "./messages.ts";
 
 export interface MemberView {
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly state: ReplicaState;
   readonly seq: number;
   /** The member's position in the change log of each other replica. */
@@ -22,7 +22,7 @@ export interface MemberView {
   readonly mostClockOffsetMs?: number;
 }
 
-export class Member {
+export class TrackedReplica {
   state: ReplicaState = "alive";
   #heartbeat: Heartbeat;
   #heardMs: number;
@@ -36,7 +36,7 @@ export class Member {
     this.#clockOffsetMs = heartbeat.wallMs - wallMs;
   }
 
-  get origin(): Origin {
+  get origin(): ReplicaRun {
     return this.#heartbeat.origin;
   }
 
@@ -49,7 +49,7 @@ export class Member {
   }
 
   /** Whether the member's heartbeat reports a message from the given replica within the last `withinMs`. */
-  hears({ replicaId, epoch }: Origin, withinMs: number): boolean {
+  hears({ replicaId, epoch }: ReplicaRun, withinMs: number): boolean {
     return this.#heartbeat.received.some(
       (position) =>
         position.replicaId === replicaId &&
@@ -59,7 +59,7 @@ export class Member {
   }
 
   /** Call after `recordHeartbeat`. */
-  measureRoundTrip(heartbeat: Heartbeat, { replicaId, epoch }: Origin, nowMs: number): void {
+  measureRoundTrip(heartbeat: Heartbeat, { replicaId, epoch }: ReplicaRun, nowMs: number): void {
     if (heartbeat !== this.#heartbeat) return;
     const own = heartbeat.received.find(
       (one) => one.replicaId === replicaId && one.epoch === epoch,

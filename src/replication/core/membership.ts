@@ -1,10 +1,10 @@
 import { DEFAULT_RETENTION_MS } from "../../registry/core/retention.ts";
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import type { ReplicaState } from "../../shared/core/replica-state.ts";
 import { adopterOf } from "./adopter.ts";
-import { Member, type MemberView } from "./member.ts";
+import { type MemberView, TrackedReplica } from "./member.ts";
 import type { Heartbeat, ReplicaControlMessage } from "./messages.ts";
-import { OwnHealth } from "./own-health.ts";
+import { ReplicaHealthScore } from "./own-health.ts";
 
 /** The silence after which a replica is suspect: five lost heartbeats. */
 export const SUSPECT_AFTER_MS = 5_000;
@@ -22,7 +22,7 @@ const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
  */
 const MAX_ISOLATION_MS = 5 * 60_000;
 
-export const FORGET_AFTER_MS = 24 * 3_600_000;
+export const FORGET_REPLICA_AFTER_MS = 24 * 3_600_000;
 
 /** Another process with our id counts as running until four of its heartbeats are missing. */
 const TWIN_AFTER_MS = 4_000;
@@ -43,7 +43,7 @@ const MAX_MEMBERS = 1_000;
 export type MembershipChange =
   | {
       readonly kind: "joined" | "restarted" | "suspect" | "alive" | "dead" | "left";
-      readonly member: Origin;
+      readonly member: ReplicaRun;
     }
   | { readonly kind: "fenced" | "duplicate"; readonly epoch: number }
   | { readonly kind: "isolated" | "connected" | "stale" }
@@ -60,9 +60,9 @@ export type QuorumLocation = "here" | "elsewhere" | "unknown";
  * receives heartbeats from less than half of the others.
  */
 export class Membership {
-  readonly health = new OwnHealth();
-  #self: Origin;
-  readonly #members = new Map<string, Member>();
+  readonly health = new ReplicaHealthScore();
+  #self: ReplicaRun;
+  readonly #members = new Map<string, TrackedReplica>();
   #isBusConnected = true;
   #isIsolated = false;
   /** Where JetStream's quorum is. The caller sets this before each `tick`. */
@@ -82,7 +82,7 @@ export class Membership {
   /** The isolation time after which peers may have dropped the tombstones of removals that this replica missed. */
   readonly #staleAfterMs: number;
 
-  constructor(self: Origin, nowMs: number, retentionMs = DEFAULT_RETENTION_MS) {
+  constructor(self: ReplicaRun, nowMs: number, retentionMs = DEFAULT_RETENTION_MS) {
     this.#staleAfterMs = retentionMs / 2;
     this.#self = self;
     this.#lastTickMs = nowMs;
@@ -142,7 +142,7 @@ export class Membership {
       return kind === undefined ? [] : [{ kind, member: origin }];
     }
     if (this.#members.size >= MAX_MEMBERS) return [];
-    const joined = new Member(heartbeat, nowMs, wallMs);
+    const joined = new TrackedReplica(heartbeat, nowMs, wallMs);
     joined.measureRoundTrip(heartbeat, this.#self, nowMs);
     this.#members.set(origin.replicaId, joined);
     return [{ kind: "joined", member: origin }];
@@ -238,7 +238,7 @@ export class Membership {
     const { patience } = this.health;
     for (const [id, member] of this.#members) {
       if (!member.isLive) {
-        if (member.silentMs(nowMs) > FORGET_AFTER_MS) this.#members.delete(id);
+        if (member.silentMs(nowMs) > FORGET_REPLICA_AFTER_MS) this.#members.delete(id);
         continue;
       }
       const silentMs = member.silentMs(nowMs);

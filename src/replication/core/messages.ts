@@ -1,9 +1,9 @@
 import type { InstanceState } from "../../registry/core/instance-state.ts";
 import type { InstanceId, ServiceKey } from "../../shared/core/names.ts";
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { StreamCounts } from "../../shared/streams/core/stream-shares.ts";
-import type { Call, CallReply } from "./calls.ts";
+import type { ReplicaCall, ReplicaCallReply } from "./calls.ts";
 
 /** The messages between replicas; `shared/wire` encodes them. */
 export type ReplicationMessage =
@@ -12,8 +12,8 @@ export type ReplicationMessage =
   | PullRequest
   | PullChunk
   | ReplicaControlMessage
-  | Call
-  | CallReply;
+  | ReplicaCall
+  | ReplicaCallReply;
 
 /** The sender's full state of one instance. Merging an entry twice or late is harmless. */
 export interface StateEntry {
@@ -25,7 +25,7 @@ export interface StateEntry {
 /** Instances that a replica changed. Each entry has one sequence number, so there are `seq - prevSeq` entries. */
 export interface ChangeBatch {
   readonly type: "changes";
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   /** The sequence number that precedes the first entry. */
   readonly prevSeq: number;
   readonly seq: number;
@@ -33,7 +33,7 @@ export interface ChangeBatch {
 }
 
 /** A replica's position in the change log of a peer. */
-export interface ReceivedPosition extends Origin {
+export interface ReceivedPosition extends ReplicaRun {
   readonly seq: number;
   /** The peer's latest known epoch, even if none of its changes has arrived. Messages of lower epochs are ignored. */
   readonly heardEpoch: number;
@@ -46,7 +46,7 @@ export interface ReceivedPosition extends Origin {
 /** Sent by every replica each second. */
 export interface Heartbeat {
   readonly type: "heartbeat";
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly seq: number;
   /** The sender's wall clock, to compute clock offsets. */
   readonly wallMs: number;
@@ -84,7 +84,7 @@ export type PullSelection =
 export interface PullRequest {
   readonly type: "pull-request";
   /** The id and epoch of the replica that should answer. */
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly requester: string;
   /** The session's id, which is unique for the requester. */
   readonly session: number;
@@ -102,7 +102,7 @@ export type PullStatus = "ok" | "too-old" | "other-epoch" | "unknown-session";
 /** One chunk of a pull session. All chunks of a session come from the same snapshot. */
 export interface PullChunk {
   readonly type: "pull-chunk";
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly session: number;
   readonly status: PullStatus;
   readonly chunk: number;
@@ -115,6 +115,6 @@ export interface PullChunk {
 /** A one-time announcement. `leave`: the sender is shutting down, and its clients have moved to other replicas. */
 export interface ReplicaControlMessage {
   readonly type: "control";
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   readonly kind: "leave";
 }

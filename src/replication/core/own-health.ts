@@ -7,7 +7,7 @@ const LATE_MS = 1_000;
  * Estimates this replica's own health: the score is 0 when it is healthy. A replica in trouble waits longer
  * before it suspects others.
  */
-export class OwnHealth {
+export class ReplicaHealthScore {
   #score = 0;
   #isWorse = false;
 

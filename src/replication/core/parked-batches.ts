@@ -1,10 +1,10 @@
 import type { ChangeBatch } from "./messages.ts";
 
 /** Enough for the batches that arrive during a 0.5 s pull under full load. Dropped batches are pulled later. */
-export const MAX_PARKED_BATCHES = 256;
+export const MAX_BUFFERED_BATCHES = 256;
 
 /** Batches of one epoch that arrived after a gap and wait for the missing ones. */
-export class ParkedBatches {
+export class OutOfOrderBatches {
   readonly #byPrevSeq = new Map<number, ChangeBatch>();
 
   get size(): number {
@@ -14,7 +14,7 @@ export class ParkedBatches {
   /** @returns false when the batch was dropped for lack of room. */
   add(batch: ChangeBatch): boolean {
     const same = this.#byPrevSeq.get(batch.prevSeq);
-    if (same === undefined && this.size >= MAX_PARKED_BATCHES) return false;
+    if (same === undefined && this.size >= MAX_BUFFERED_BATCHES) return false;
     if (same === undefined || same.seq < batch.seq) this.#byPrevSeq.set(batch.prevSeq, batch);
     return true;
   }

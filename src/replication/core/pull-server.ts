@@ -1,4 +1,4 @@
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import { type BatchLimits, splitIntoBatches } from "./change-log.ts";
 import type { PullChunk, PullRequest, PullStatus, StateEntry } from "./messages.ts";
@@ -11,7 +11,7 @@ export const MAX_PULL_SESSIONS = 32;
 const SESSION_IDLE_MS = 30_000;
 
 export interface PullSource {
-  readonly origin: Origin;
+  readonly origin: ReplicaRun;
   /** Returns the requested entries, or `undefined` if the requested changes have been discarded. */
   entriesFor(want: PullRequest["want"]): readonly StateEntry[] | undefined;
   known(): readonly OriginPosition[];

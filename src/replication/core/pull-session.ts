@@ -15,7 +15,7 @@ const MAX_CHUNKS = 65_536;
  * `more`: chunks are missing. `done`: all chunks arrived. `broken`: the chunks are inconsistent, or the server
  * dropped the session; start again. `too-old`, `other-epoch`: the server's status.
  */
-export type SessionState = "more" | "done" | "broken" | "too-old" | "other-epoch";
+export type PullSessionState = "more" | "done" | "broken" | "too-old" | "other-epoch";
 
 interface Asked {
   readonly sentMs: number;
@@ -67,7 +67,7 @@ export class PullSession {
     return false;
   }
 
-  accept(chunk: PullChunk): SessionState {
+  accept(chunk: PullChunk): PullSessionState {
     if (chunk.status !== "ok") return chunk.status === "unknown-session" ? "broken" : chunk.status;
     const first = this.#first ?? chunk;
     const isSame = chunk.chunkCount === first.chunkCount;

@@ -1,6 +1,6 @@
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { ChangeBatch } from "./messages.ts";
-import { ParkedBatches } from "./parked-batches.ts";
+import { OutOfOrderBatches } from "./parked-batches.ts";
 
 const NOTHING: readonly ChangeBatch[] = [];
 
@@ -17,7 +17,7 @@ export class ReceivedChanges {
   #heardSeq = 0;
   /** Whether this replica has all of the peer's state up to `seq`. */
   #isLoaded = false;
-  readonly #parked = new ParkedBatches();
+  readonly #parked = new OutOfOrderBatches();
 
   constructor(replicaId: string) {
     this.replicaId = replicaId;

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeLog } from "../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { TermGate } from "../../apps/control-plane/resources/core/term-gate.ts";
-import type { LeaseCell } from "../../shared/nats/leadership.ts";
+import { LeaderTermFence } from "../../apps/control-plane/resources/core/term-gate.ts";
+import type { LeaderLeaseStore } from "../../shared/nats/leadership.ts";
 import { LeaderLease } from "./leader-lease.ts";
 
 const TTL_MS = 15_000;
@@ -16,7 +16,7 @@ class FakeCell {
   losesAnswers = false;
 
   /** Returns one replica's connection to the cell, which fails while `reach.isCut` is set. */
-  seenBy(reach: { isCut: boolean }): LeaseCell {
+  seenBy(reach: { isCut: boolean }): LeaderLeaseStore {
     const refuse = (): void => {
       if (this.isAway || reach.isCut) throw new Error("no answer");
     };
@@ -108,7 +108,7 @@ test("a paused leader's term is rejected after another replica has taken over", 
   const asked = a.lease.term() ?? 0;
   a.isFrozen = true;
   await pass(3 * TTL_MS);
-  const gate = new TermGate();
+  const gate = new LeaderTermFence();
   expect(gate.admits(b.lease.term() ?? 0)).toBe(true);
   expect(gate.admits(asked)).toBe(false);
   a.isFrozen = false;

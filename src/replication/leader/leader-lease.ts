@@ -1,6 +1,6 @@
 import { LaterFormatError } from "../../shared/core/later-format.ts";
 import type { Log } from "../../shared/log/log.ts";
-import type { Leadership, LeaseCell } from "../../shared/nats/leadership.ts";
+import type { LeaderElection, LeaderLeaseStore } from "../../shared/nats/leadership.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 
 /** A leader that does not renew for this long is replaced. Matches the default instance lease. */
@@ -17,7 +17,7 @@ const SILENT_TERMS = 4;
 
 export interface LeaderLeaseOptions {
   readonly replicaId: string;
-  readonly cell: LeaseCell;
+  readonly cell: LeaderLeaseStore;
   readonly clock: Clock;
   readonly log: Log;
   readonly ttlMs?: number;
@@ -35,7 +35,7 @@ interface Seen {
  *   following -> leading: the cell is unchanged for a TTL, and compare-and-set succeeds
  *   leading -> following: another revision appears, or no renewal is confirmed for 0.9 TTL
  */
-export class LeaderLease implements Leadership {
+export class LeaderLease implements LeaderElection {
   readonly #options: LeaderLeaseOptions;
   readonly #ttlMs: number;
   #leader = "";

@@ -26,24 +26,29 @@ import { type ResourceKey, serviceOfResource } from "../../shared/core/resource.
 import { isRegistrationId } from "../../shared/core/validate-names.ts";
 import { malformedReplicationError, safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import { pendingReasonFromWire, pendingReasonToWire } from "../../shared/wire/pending-reason.ts";
-import type { Call, CallReply, ReplicaCallAnswer, ReplicaCallRequest } from "../core/calls.ts";
+import type {
+  ReplicaCall,
+  ReplicaCallAnswer,
+  ReplicaCallReply,
+  ReplicaCallRequest,
+} from "../core/calls.ts";
 import { originFromWire, originToWire } from "./state-entry.ts";
 
-export function callToWire({ origin, ask }: Call): CallMessage {
+export function callToWire({ origin, ask }: ReplicaCall): CallMessage {
   return { origin: originToWire(origin), call: askToWire(ask) };
 }
 
 /** @throws Error for a malformed call */
-export function callFromWire({ origin, call }: CallMessage): Call {
+export function callFromWire({ origin, call }: CallMessage): ReplicaCall {
   return { type: "call", origin: originFromWire(origin), ask: askFromWire(call) };
 }
 
-export function replyToWire({ origin, answer }: CallReply): ReplyMessage {
+export function replyToWire({ origin, answer }: ReplicaCallReply): ReplyMessage {
   return { origin: originToWire(origin), reply: answerToWire(answer) };
 }
 
 /** @throws Error for a malformed reply */
-export function replyFromWire({ origin, reply }: ReplyMessage): CallReply {
+export function replyFromWire({ origin, reply }: ReplyMessage): ReplicaCallReply {
   return { type: "call-reply", origin: originFromWire(origin), answer: answerFromWire(reply) };
 }
 

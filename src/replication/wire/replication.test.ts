@@ -3,12 +3,15 @@ import { describe, expect, test } from "vitest";
 import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import { aProcessState } from "../../../test/support/registry/registry.ts";
 import { aHeartbeat } from "../../../test/support/replication/replication.ts";
-import type { PendingAgent, PendingKind } from "../../discovery/core/drain-state/drain-barrier.ts";
+import type {
+  DrainBlockReason,
+  PendingAgent,
+} from "../../discovery/core/drain-state/drain-barrier.ts";
 import { Envelope } from "../../gen/weir/replication/v1/replication.ts";
 import { FINAL_GENERATION, type ProcessState } from "../../registry/core/instance-state.ts";
 import { BUCKET_COUNT } from "../../registry/core/table-digest.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
-import { MAX_POSITIONS } from "../../shared/core/version-vector.ts";
+import { MAX_VECTOR_ENTRIES } from "../../shared/core/version-vector.ts";
 import type { ReplicaCallAnswer, ReplicaCallRequest } from "../core/calls.ts";
 import { entryBytesAtMost, MESSAGE_OVERHEAD_BYTES } from "../core/entry-size.ts";
 import type { ChangeBatch, PullChunk, ReplicationMessage, StateEntry } from "../core/messages.ts";
@@ -18,7 +21,7 @@ import { entryToWire } from "./state-entry.ts";
 const ORIGIN = { replicaId: "a", epoch: 1_700_000_000_000 };
 const wire = new ReplicationWire("prod");
 
-const KINDS: readonly PendingKind[] = [
+const KINDS: readonly DrainBlockReason[] = [
   "not-acknowledged",
   "in-flight",
   "disconnected",
@@ -261,7 +264,7 @@ test("an encoded message never exceeds its estimated size", () => {
 
 test("a pull chunk without entries fits in MESSAGE_OVERHEAD_BYTES", () => {
   const position = { replicaId: "r".repeat(128), epoch: 2 ** 52, sequence: 2 ** 52 };
-  const known = Array.from({ length: MAX_POSITIONS }, () => position);
+  const known = Array.from({ length: MAX_VECTOR_ENTRIES }, () => position);
   const chunk = { ...aChunk(), entries: [], known };
   expect(wire.encode(chunk).length).toBeLessThanOrEqual(MESSAGE_OVERHEAD_BYTES);
 });

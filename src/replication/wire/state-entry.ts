@@ -19,14 +19,14 @@ import {
   serviceKey,
   splitServiceKey,
 } from "../../shared/core/names.ts";
-import type { Origin } from "../../shared/core/origin.ts";
+import type { ReplicaRun } from "../../shared/core/origin.ts";
 import { isRegistrationId } from "../../shared/core/validate-names.ts";
 import { removalReasonFromWire, removalReasonToWire } from "../../shared/wire/endpoint.ts";
 import {
   defaultsToWire,
-  defaultsUnchecked,
   instanceToWire,
-  instanceUnchecked,
+  uncheckedDefaults,
+  uncheckedInstance,
 } from "../../shared/wire/instance.ts";
 import { malformedReplicationError, safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import type { StateEntry } from "../core/messages.ts";
@@ -34,12 +34,12 @@ import type { StateEntry } from "../core/messages.ts";
 /** The maximum length of a replica id, in characters. */
 const MAX_REPLICA_ID = 128;
 
-export function originToWire({ replicaId, epoch }: Origin): OriginMessage {
+export function originToWire({ replicaId, epoch }: ReplicaRun): OriginMessage {
   return { replicaId, epoch: BigInt(epoch) };
 }
 
 /** @throws MeshError for a malformed origin */
-export function originFromWire(message: OriginMessage | undefined): Origin {
+export function originFromWire(message: OriginMessage | undefined): ReplicaRun {
   const { replicaId = "", epoch = 0n } = message ?? {};
   if (replicaId === "" || replicaId.length > MAX_REPLICA_ID)
     throw malformedReplicationError("an origin has no name");
@@ -117,12 +117,12 @@ function attachmentToWire(attachment: Attachment): AttachmentMessage {
 function attachmentFromWire(message: AttachmentMessage): Attachment {
   if (message.instance === undefined)
     throw malformedReplicationError("an attachment has no instance");
-  const instance = instanceUnchecked(message.instance);
+  const instance = uncheckedInstance(message.instance);
   if (!Number.isSafeInteger(instance.generation))
     throw malformedReplicationError("a generation is out of range");
   return {
     instance: message.native === "" ? instance : { ...instance, native: message.native },
-    defaults: defaultsUnchecked(message.defaults),
+    defaults: uncheckedDefaults(message.defaults),
     adoption: safeIntegerFromWire(message.adoption, "adoption"),
     owner: originFromWire(message.owner),
     revision: safeIntegerFromWire(message.revision, "revision"),

@@ -7,20 +7,20 @@ import type { RedirectSpec } from "./route-spec.ts";
 import {
   chooseRule,
   type RoutedTarget,
-  type RuleChoice,
   type RuleChoiceContext,
+  type RuleSelection,
 } from "./rule-choice.ts";
 import {
+  type CompiledRule,
   type Guard,
-  type Handling,
   mergeFilterLists,
-  type Rule,
+  type RequestHandling,
   type ServiceRules,
 } from "./service-rules.ts";
-import { type Backend, chooseBackend, type Split, statusBackend } from "./split.ts";
+import { type Backend, chooseBackend, statusBackend, type TrafficSplit } from "./split.ts";
 import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
-export interface RoutingFacts<Request> extends RuleChoiceContext<Request> {
+export interface RoutingContext<Request> extends RuleChoiceContext<Request> {
   readonly random: Random;
   /** @returns `undefined` for a service without rules */
   rulesOf(service: ServiceKey): ServiceRules | undefined;
@@ -36,20 +36,20 @@ export interface RoutingFacts<Request> extends RuleChoiceContext<Request> {
 }
 
 /** The result of routing a request: its backend and handling. `path` is the path to forward. */
-export interface Decision extends RoutedTarget {
+export interface RoutingDecision extends RoutedTarget {
   readonly rules: ServiceRules;
-  readonly rule: Rule;
+  readonly rule: CompiledRule;
   readonly backend: Backend;
   /** The backend's port name, or else the port that the `earlier` decision named for the same service. */
   readonly port: string | undefined;
   /** The rule's handling, with unset fields taken from the `earlier` decision. */
-  readonly handling: Handling;
+  readonly handling: RequestHandling;
   /** A shortcut for `handling.changes`. */
   readonly changes: MessageChanges | undefined;
   /** If set, the client receives this redirect and the request is not forwarded. */
   readonly redirect: { readonly status: number; readonly location: string } | undefined;
   /** The preceding decision, if another service's rules forwarded the request to this service. */
-  readonly earlier: Decision | undefined;
+  readonly earlier: RoutingDecision | undefined;
 }
 
 /**
@@ -61,8 +61,8 @@ export function decideRoute<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
   target: RoutedTarget | undefined,
-  facts: RoutingFacts<Request>,
-): Decision {
+  facts: RoutingContext<Request>,
+): RoutingDecision {
   let decision = decideOne(rules, request, target, facts, undefined);
   for (let hop = 1; hop <= 2 && decision.redirect === undefined; hop++) {
     const { service, subset, status } = decision.backend;
@@ -79,7 +79,7 @@ export function decideRoute<Request extends RouteRequest>(
 export function mirrorBackend<Request extends RouteRequest>(
   mirror: Backend,
   request: Request,
-  facts: RoutingFacts<Request>,
+  facts: RoutingContext<Request>,
 ): Backend {
   const rules = facts.rulesOf(mirror.service)?.within(mirror.subset);
   if (rules === undefined) return mirror;
@@ -88,9 +88,9 @@ export function mirrorBackend<Request extends RouteRequest>(
 
 /** Returns the sticky key by which a split chooses the request's backend; `""` if the choice is random. */
 export function stickyKeyOf<Request>(
-  { sticky, visitorField }: Split,
+  { sticky, visitorField }: TrafficSplit,
   request: Request,
-  facts: Pick<RoutingFacts<Request>, "stickyKey">,
+  facts: Pick<RoutingContext<Request>, "stickyKey">,
 ): string {
   if (sticky === undefined) return "";
   return (
@@ -104,9 +104,9 @@ function decideOne<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
   target: RoutedTarget | undefined,
-  facts: RoutingFacts<Request>,
-  earlier: Decision | undefined,
-): Decision {
+  facts: RoutingContext<Request>,
+  earlier: RoutingDecision | undefined,
+): RoutingDecision {
   const choice = target && chooseRule(rules, request, target, facts);
   const rule = choice?.match?.target ?? rules.fallback;
   const given = target ?? earlier ?? NO_TARGET;
@@ -142,10 +142,10 @@ function decideOne<Request extends RouteRequest>(
 }
 
 function handlingOf(
-  rule: Rule,
+  rule: CompiledRule,
   guards: readonly Guard[] | undefined,
-  earlier: Decision | undefined,
-): Handling {
+  earlier: RoutingDecision | undefined,
+): RequestHandling {
   const own =
     guards?.reduceRight((inner, guard) => guard.protect(inner), rule.handling) ?? rule.handling;
   return earlier === undefined ? own : mergeHandling(earlier.handling, own);
@@ -154,10 +154,10 @@ function handlingOf(
 /** Returns an error backend if the request must be rejected: its path is ambiguous, or its filters cannot be applied. */
 function refusalOf<Request>(
   { service }: ServiceRules,
-  choice: RuleChoice | undefined,
-  { isGuarded, name }: Rule,
+  choice: RuleSelection | undefined,
+  { isGuarded, name }: CompiledRule,
   request: Request,
-  facts: RoutingFacts<Request>,
+  facts: RoutingContext<Request>,
 ): Backend | undefined {
   if (choice?.isAmbiguous === true)
     return { ...statusBackend(service, 400), why: "Servers resolve this path differently" };
@@ -173,7 +173,7 @@ function redirectOf(
   spec: RedirectSpec | undefined,
   request: RouteRequest,
   path: string,
-): Decision["redirect"] {
+): RoutingDecision["redirect"] {
   if (spec === undefined) return undefined;
   const scheme = request.header("x-forwarded-proto") === "https" ? "https" : "http";
   const location = redirectLocation(spec, { scheme, host: request.host, path });
@@ -182,9 +182,9 @@ function redirectOf(
 
 function backendOf<Request>(
   { fallback, whole, service }: ServiceRules,
-  { split }: Rule,
+  { split }: CompiledRule,
   stickyKey: string,
-  facts: RoutingFacts<Request>,
+  facts: RoutingContext<Request>,
 ): Backend {
   const { backends, failsWhenEmpty } = split;
   const { random } = facts;
@@ -199,7 +199,7 @@ function backendOf<Request>(
 }
 
 /** Merges the handling of two rules. The second rule wins, because it is closer to the instances. */
-function mergeHandling(first: Handling, second: Handling): Handling {
+function mergeHandling(first: RequestHandling, second: RequestHandling): RequestHandling {
   return {
     timeoutMs: second.timeoutMs ?? first.timeoutMs,
     attemptTimeoutMs: second.attemptTimeoutMs ?? first.attemptTimeoutMs,

@@ -1,9 +1,9 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { normalPath } from "../../shared/core/normal-path.ts";
-import { locationTest } from "./locations.ts";
+import { normalizePath } from "../../shared/core/normal-path.ts";
+import { compileLocationTest } from "./locations.ts";
 import type { RouteRequest } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
-import type { ErrorPageSpec, SpecReaders } from "./route-spec.ts";
+import type { ErrorPageSpec, SpecValueParsers } from "./route-spec.ts";
 
 export interface ErrorPage {
   readonly contentType: string;
@@ -11,7 +11,7 @@ export interface ErrorPage {
 }
 
 /** Finds the custom page for an error that a gateway generates. @param request has the client's original path */
-export type ErrorPages = (
+export type ErrorPageLookup = (
   request: RouteRequest & { readonly path: string },
   status: number,
   reason: string,
@@ -25,16 +25,16 @@ export function renderErrorPage(body: string, status: number, reason: string): s
 export function compileErrorPages(
   specs: readonly ErrorPageSpec[],
   service: ServiceKey,
-  readers: SpecReaders,
-): ErrorPages {
+  readers: SpecValueParsers,
+): ErrorPageLookup {
   const pages = specs.map((spec) => ({
     ...spec,
-    isAt: locationTest(spec.matches ?? [{}], service, readers),
+    isAt: compileLocationTest(spec.matches ?? [{}], service, readers),
   }));
   return (request, status, reason) => {
     if (status < 400) return undefined;
     const sent = withoutQuery(request.path);
-    const path = normalPath(sent) ?? sent;
+    const path = normalizePath(sent) ?? sent;
     const page = pages.find(
       ({ statuses, isAt }) => statuses?.includes(status) !== false && isAt(request, path),
     );

@@ -1,7 +1,7 @@
 import type { Random } from "../../shared/core/random.ts";
 
 /** A delay or abort that is injected before each attempt. Shares range from 0 to 1. */
-export interface Fault {
+export interface InjectedFault {
   readonly delayMs: number;
   readonly delayShare: number;
   readonly abortStatus: number;
@@ -16,7 +16,7 @@ export const FAULT_TIMED_OUT = -1;
  * @returns the delay, and the status with which the attempt then fails; 0 if the request is sent
  */
 export function drawFault(
-  fault: Fault,
+  fault: InjectedFault,
   leftMs: number,
   random: Random,
 ): { readonly delayMs: number; readonly status: number } {

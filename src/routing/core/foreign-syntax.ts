@@ -29,7 +29,7 @@ function faultsOf(text: string | TextSpec | undefined): string[] {
 }
 
 /** Rewrites a match's regular expressions so that `findForeignRegexSyntax` accepts them, without changing behaviour. */
-export function withoutForeignSyntax(match: MatchSpec): MatchSpec {
+export function withPortableRegexes(match: MatchSpec): MatchSpec {
   const ofFields = (fields: MatchSpec["headers"]): MatchSpec["headers"] =>
     fields &&
     Object.fromEntries(

@@ -1,6 +1,6 @@
 import type { CorsSpec } from "./filter-spec.ts";
-import { withoutForeignSyntax } from "./foreign-syntax.ts";
-import { rulesWithClosedGuards, unavailableRule } from "./guards-as-rules.ts";
+import { withPortableRegexes } from "./foreign-syntax.ts";
+import { guardsAsFailingRules, unavailableRule } from "./guards-as-rules.ts";
 import { FILTER_FIELDS, mandatoryFiltersOf } from "./route-fields.ts";
 import type { BackendSpec, HeaderSpec, RouteSpec, RuleSpec } from "./route-spec.ts";
 
@@ -34,12 +34,12 @@ export function hasGuardFields(route: RouteSpec): boolean {
  * claim, and accepts only the first issuer.
  */
 export function withoutGuardFields(route: RouteSpec): RouteSpec {
-  const rules = rulesWithClosedGuards(route)?.map((rule) => {
+  const rules = guardsAsFailingRules(route)?.map((rule) => {
     if (rule.jwt?.requiredClaims !== undefined) return unavailableRule(rule);
     return {
       ...rule,
       // Rules that replace guards copy matches from unguarded rules, which may use regex syntax of other engines.
-      matches: rule.response ? rule.matches?.map(withoutForeignSyntax) : rule.matches,
+      matches: rule.response ? rule.matches?.map(withPortableRegexes) : rule.matches,
       cors: withoutAppOrigins(rule.cors),
       jwt: rule.jwt && { ...rule.jwt, otherIssuers: undefined },
     };
@@ -105,7 +105,7 @@ export function withoutGuards(route: RouteSpec): RouteSpec {
     backends: CLOSED,
     whenEmpty: "fail",
   });
-  const rules = rulesWithClosedGuards(route)?.map((rule) =>
+  const rules = guardsAsFailingRules(route)?.map((rule) =>
     mandatoryFiltersOf(rule).length > 0 ? close(rule) : rule,
   );
   return {

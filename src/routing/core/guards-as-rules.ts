@@ -6,7 +6,7 @@ import {
   type RuleSpec,
   ruleName,
 } from "./route-spec.ts";
-import { looseMatch, normalMatch } from "./rule-path.ts";
+import { normalizeMatch, toLenientMatch } from "./rule-path.ts";
 
 /** The maximum JSON length that converted guards may add to a Route. Above this limit, all requests fail. */
 const MAX_ADDED_LENGTH = 128 * 1_024;
@@ -28,10 +28,7 @@ export function unavailableRule({ name, matches }: RuleSpec): RuleSpec {
  * Returns a Route's rules for clients that do not support `guards`. Each guard becomes a failing rule that outranks
  * every match that it overlaps. The rule may fail more requests than the guard protects, but never fewer.
  */
-export function rulesWithClosedGuards({
-  rules: given,
-  guards = [],
-}: RouteSpec): RouteSpec["rules"] {
+export function guardsAsFailingRules({ rules: given, guards = [] }: RouteSpec): RouteSpec["rules"] {
   if (guards.length === 0) return given;
   const rules = (given ?? []).map((rule, i) => ({ ...rule, name: ruleName(rule, i) }));
   // The empty match represents the requests that match no rule.
@@ -54,7 +51,7 @@ export function rulesWithClosedGuards({
 }
 
 function areaOf(spec: MatchSpec): Area {
-  const { exact, regex, prefix = "" } = pathOf(looseMatch(spec));
+  const { exact, regex, prefix = "" } = pathOf(toLenientMatch(spec));
   const path = regex === undefined ? (exact ?? prefix).replace(/\/$/, "") : undefined;
   return { spec, host: spec.host?.toLowerCase() ?? "*", path, isExact: exact !== undefined };
 }
@@ -77,6 +74,6 @@ function withCommonPath(guarded: Area, rival: Area): MatchSpec | undefined {
     return rival.spec;
   if (rival.isExact || !isUnderPrefix(theirs, own)) return undefined;
   // Use the guard's path only if the rival prefix has no escapes or parameters, which could make it rank higher.
-  const isPlain = !/[%;\\]/.test(pathOf(normalMatch(rival.spec)).prefix ?? "");
+  const isPlain = !/[%;\\]/.test(pathOf(normalizeMatch(rival.spec)).prefix ?? "");
   return isPlain ? { ...rival.spec, grpc: undefined, path: guarded.spec.path } : rival.spec;
 }

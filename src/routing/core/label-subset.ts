@@ -26,6 +26,6 @@ export function labelsText(labels: Labels): string {
     .join(",");
 }
 
-export function sharesKey(a: Labels, b: Labels): boolean {
+export function haveCommonKey(a: Labels, b: Labels): boolean {
   return Object.keys(a).some((key) => Object.hasOwn(b, key));
 }

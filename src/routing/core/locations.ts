@@ -1,13 +1,13 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { MatchIndex } from "./match-index.ts";
 import { compileMatch, type RouteRequest } from "./request-match.ts";
-import type { GuardSpec, LocationSpec, SpecReaders } from "./route-spec.ts";
-import { alsoMatchLowerCase, looseMatch, normalMatch } from "./rule-path.ts";
+import type { GuardSpec, LocationSpec, SpecValueParsers } from "./route-spec.ts";
+import { alsoMatchLowerCase, normalizeMatch, toLenientMatch } from "./rule-path.ts";
 
 /** Tests the host of a request and its path. @param path normalised, without its query */
 export type LocationTest = (request: RouteRequest, path: string) => boolean;
 
-/** Tests whether a guard covers a request. @param readings the result of `loosePaths(path)`, shared by all guards */
+/** Tests whether a guard covers a request. @param readings the result of `lenientPathReadings(path)`, shared by all guards */
 export type GuardScope = (
   request: RouteRequest,
   path: string,
@@ -19,14 +19,14 @@ const NO_CALLER = (): string => "";
 /** Characters that only some servers treat as path separators. */
 const UNCERTAIN_SEPARATOR = /[;\\]|%2F|%5C/;
 
-export function locationTest(
+export function compileLocationTest(
   locations: readonly LocationSpec[],
   service: ServiceKey,
-  { regExp }: SpecReaders,
+  { regExp }: SpecValueParsers,
 ): LocationTest {
   if (locations.length === 0) return () => false;
   const index = new MatchIndex(
-    locations.map((one) => compileMatch(normalMatch(one), true, service, regExp)),
+    locations.map((one) => compileMatch(normalizeMatch(one), true, service, regExp)),
   );
   return (request, path) => index.find(request, path, NO_CALLER) !== undefined;
 }
@@ -35,20 +35,20 @@ export function locationTest(
  * Builds a test of whether a guard applies to a request. The test fails safe: a guard covers every spelling that a
  * lenient server could resolve to a protected path, while an exception covers only its exact spelling.
  */
-export function guardScope(
+export function compileGuardScope(
   { matches = [{}], except = [] }: GuardSpec,
   service: ServiceKey,
-  readers: SpecReaders,
+  readers: SpecValueParsers,
 ): GuardScope {
   const testOf = (locations: readonly LocationSpec[]): LocationTest =>
-    locationTest(locations, service, readers);
+    compileLocationTest(locations, service, readers);
   const isPattern = ({ path }: LocationSpec): boolean => path?.regex !== undefined;
   const loose = new MatchIndex(
     matches
       .filter((one) => !isPattern(one))
-      .map((one) => compileMatch(looseMatch(one), true, service, readers.regExp)),
+      .map((one) => compileMatch(toLenientMatch(one), true, service, readers.regExp)),
   );
-  const matchesPattern = locationTest(matches.filter(isPattern), service, {
+  const matchesPattern = compileLocationTest(matches.filter(isPattern), service, {
     ...readers,
     regExp: (source) => readers.regExp(alsoMatchLowerCase(source)),
   });

@@ -1,6 +1,6 @@
 import {
+  type CompiledMatch,
   hostName,
-  type Match,
   type RequestField,
   type RouteRequest,
   readField,
@@ -11,12 +11,12 @@ import { withoutQuery } from "./request-target.ts";
 /** Finds the match with the highest precedence. Lookup time grows only with the number of regular expressions. */
 export class MatchIndex<Target> {
   /** All matches, in order of precedence. */
-  readonly matches: readonly Match<Target>[];
+  readonly matches: readonly CompiledMatch<Target>[];
   readonly #anyHost: PathIndex<Target> | undefined;
   /** Keyed by host name; the key of `*.example.com` is `.example.com`. */
   readonly #byHost = new Map<string, PathIndex<Target>>();
 
-  constructor(matches: readonly Match<Target>[]) {
+  constructor(matches: readonly CompiledMatch<Target>[]) {
     this.matches = sortByPrecedence(matches);
     for (const [host, those] of Map.groupBy(this.matches, (match) => match.host)) {
       if (host === "*") this.#anyHost = new PathIndex(those);
@@ -28,7 +28,11 @@ export class MatchIndex<Target> {
    * @param path includes the query
    * @param caller returns the calling service; called only if a match needs it
    */
-  find(request: RouteRequest, path: string, caller: () => string): Match<Target> | undefined {
+  find(
+    request: RouteRequest,
+    path: string,
+    caller: () => string,
+  ): CompiledMatch<Target> | undefined {
     if (this.#byHost.size > 0) {
       const host = hostName(request.host);
       for (let at = 0; at !== -1; at = host.indexOf(".", at + 1)) {
@@ -42,12 +46,12 @@ export class MatchIndex<Target> {
 
 class PathIndex<Target> {
   readonly #exact = new Map<string, SamePath<Target>>();
-  readonly #patterns: readonly Match<Target>[];
+  readonly #patterns: readonly CompiledMatch<Target>[];
   readonly #prefixes = new Map<string, SamePath<Target>>();
   /** The lengths of the prefixes, the longest first. */
   readonly #lengths: readonly number[];
 
-  constructor(matches: readonly Match<Target>[]) {
+  constructor(matches: readonly CompiledMatch<Target>[]) {
     const { exact = [], regex = [], prefix = [] } = Object.groupBy(matches, (one) => one.pathKind);
     for (const [path, those] of Map.groupBy(exact, (one) => one.path))
       this.#exact.set(path, new SamePath(those));
@@ -57,7 +61,11 @@ class PathIndex<Target> {
     this.#lengths = [...new Set(prefix.map(({ path }) => path.length))];
   }
 
-  find(request: RouteRequest, target: string, caller: () => string): Match<Target> | undefined {
+  find(
+    request: RouteRequest,
+    target: string,
+    caller: () => string,
+  ): CompiledMatch<Target> | undefined {
     const path = withoutQuery(target);
     const exact = this.#exact.size > 0 && this.#exact.get(path)?.find(request, target, caller);
     if (exact) return exact;
@@ -79,12 +87,12 @@ const MAX_SCANNED = 4;
 /** The matches that share a host and path. Large sets are indexed by one field, such as a tenant header. */
 class SamePath<Target> {
   readonly #field: RequestField | undefined;
-  readonly #byValue = new Map<string, Match<Target>[]>();
+  readonly #byValue = new Map<string, CompiledMatch<Target>[]>();
   /** The matches that require no exact value of the indexed field. */
-  readonly #others: Match<Target>[] = [];
-  readonly #ranks: ReadonlyMap<Match<Target>, number> | undefined;
+  readonly #others: CompiledMatch<Target>[] = [];
+  readonly #ranks: ReadonlyMap<CompiledMatch<Target>, number> | undefined;
 
-  constructor(matches: readonly Match<Target>[]) {
+  constructor(matches: readonly CompiledMatch<Target>[]) {
     const field = matches.length > MAX_SCANNED ? mostSelectiveField(matches) : undefined;
     this.#field = field;
     this.#ranks = field && new Map(matches.map((match, rank) => [match, rank]));
@@ -98,7 +106,11 @@ class SamePath<Target> {
     }
   }
 
-  find(request: RouteRequest, path: string, caller: () => string): Match<Target> | undefined {
+  find(
+    request: RouteRequest,
+    path: string,
+    caller: () => string,
+  ): CompiledMatch<Target> | undefined {
     const other = firstOf(this.#others, request, path, caller);
     if (this.#field === undefined) return other;
     const indexed = this.#byValue.get(readField(this.#field, request, path, caller));
@@ -109,7 +121,7 @@ class SamePath<Target> {
 }
 
 /** Returns the field with the most distinct exact values. */
-function mostSelectiveField(matches: readonly Match<unknown>[]): RequestField | undefined {
+function mostSelectiveField(matches: readonly CompiledMatch<unknown>[]): RequestField | undefined {
   const exact = matches.flatMap(({ conditions }) => conditions.filter(({ text }) => text.exact));
   const groups = [...Map.groupBy(exact, ({ source, name }) => `${source} ${name}`).values()];
   const counted = groups.map((group) => ({
@@ -120,17 +132,17 @@ function mostSelectiveField(matches: readonly Match<unknown>[]): RequestField | 
 }
 
 function firstOf<Target>(
-  matches: readonly Match<Target>[],
+  matches: readonly CompiledMatch<Target>[],
   request: RouteRequest,
   path: string,
   caller: () => string,
-): Match<Target> | undefined {
+): CompiledMatch<Target> | undefined {
   for (const match of matches) if (holds(match, request, path, caller)) return match;
   return undefined;
 }
 
 function holds(
-  { conditions }: Match<unknown>,
+  { conditions }: CompiledMatch<unknown>,
   request: RouteRequest,
   path: string,
   caller: () => string,

@@ -2,7 +2,7 @@ import { portOf } from "../../shared/core/host-port.ts";
 import { isName } from "../../shared/core/names.ts";
 import { MatchIndex } from "./match-index.ts";
 import { rewrittenPath } from "./message-changes.ts";
-import type { Destination } from "./port-choice.ts";
+import type { CallDestination } from "./port-choice.ts";
 import { hostName, prefixMatch, type RouteRequest } from "./request-match.ts";
 import {
   authoritiesOf,
@@ -26,7 +26,7 @@ export interface PathRoute {
   readonly stripPrefix: boolean;
 }
 
-export interface RouteMatch {
+export interface ServiceMatch {
   readonly namespace: string;
   readonly service: string;
   /** The path that the service sees, including the query. */
@@ -38,12 +38,12 @@ export interface RouteMatch {
   /** The name of the instances' port, unless a rule names one. Default: as in the caller's settings. */
   readonly port?: string | undefined;
   /** The called port. Set for a declared upstream or a real host name, where the port number is significant. */
-  readonly destination?: Destination | undefined;
+  readonly destination?: CallDestination | undefined;
   /** The application called a host name that also resolves without the mesh and is not declared in any setting. */
   readonly isUndeclared?: boolean;
 }
 
-type CalledService = NamedService & Pick<RouteMatch, "destination">;
+type CalledService = NamedService & Pick<ServiceMatch, "destination">;
 
 export interface RouteTable {
   /** Used for hosts without a namespace, such as `orders.weir`. */
@@ -91,7 +91,11 @@ export function routeTable(
  * @param path origin-form, with its query
  * @returns `undefined` if no route matches
  */
-export function matchRoute(table: RouteTable, host: string, path: string): RouteMatch | undefined {
+export function matchRoute(
+  table: RouteTable,
+  host: string,
+  path: string,
+): ServiceMatch | undefined {
   const named = matchHost(table, host, path);
   if (named !== undefined) return named;
   const routed = matchPath(table, path);
@@ -109,17 +113,21 @@ export function matchViaConnection(
   via: string,
   host: string,
   path: string,
-): RouteMatch | undefined {
+): ServiceMatch | undefined {
   const name = hostName(via);
   if (name.endsWith(SUFFIX)) return matchRoute(table, host, path) ?? matchHost(table, via, path);
   const isLocalPort = name.startsWith("127.") || name.startsWith("[");
   if (isLocalPort && !isOwnHost(table, host) && matchHost(table, host) === undefined)
     return undefined;
-  return matchHost(table, via, path) ?? matchName(table, via, path);
+  return matchHost(table, via, path) ?? matchUndeclaredHost(table, via, path);
 }
 
 /** Matches a host name that is not a declared upstream, but is known to refer to a mesh service. */
-export function matchName(table: RouteTable, host: string, path = ""): RouteMatch | undefined {
+export function matchUndeclaredHost(
+  table: RouteTable,
+  host: string,
+  path = "",
+): ServiceMatch | undefined {
   const named = serviceOfName(hostName(host), table.namespace);
   const destination = { calledPort: portOf(host) ?? 80 };
   return named && { ...named, path, strippedPrefix: "", isUndeclared: true, destination };
@@ -142,7 +150,7 @@ function isOwnHost({ names }: RouteTable, host: string): boolean {
 }
 
 /** Matches by host alone, for connections that have no path. @returns `undefined` if the host names no service */
-export function matchHost(table: RouteTable, host: string, path = ""): RouteMatch | undefined {
+export function matchHost(table: RouteTable, host: string, path = ""): ServiceMatch | undefined {
   const named = table.hosts.get(host) ?? nameService(table, host);
   if (named === undefined) return undefined;
   const { namespace, service, destination } = named;
@@ -179,7 +187,7 @@ export function meshServiceOf(name: string, ownNamespace: string): NamedService 
 const ANY_REQUEST: RouteRequest = { method: "", host: "", header: () => "" };
 const NO_CALLER = (): string => "";
 
-function matchPath(table: RouteTable, path: string): RouteMatch | undefined {
+function matchPath(table: RouteTable, path: string): ServiceMatch | undefined {
   const match = table.paths.find(ANY_REQUEST, path, NO_CALLER);
   if (match === undefined) return undefined;
   const { namespace, service, stripPrefix } = match.target;

@@ -24,7 +24,7 @@ export interface MessageChanges {
   readonly response: HeaderChanges | undefined;
 }
 
-export function headerChanges(spec: HeaderSpec | undefined): HeaderChanges | undefined {
+export function compileHeaderChanges(spec: HeaderSpec | undefined): HeaderChanges | undefined {
   if (spec === undefined) return undefined;
   const { set = {}, add = {}, remove = [] } = spec;
   const added = [...Object.entries(set), ...Object.entries(add)];

@@ -1,5 +1,5 @@
 import { MAX_OPERATION_LENGTH, OTHER_OPERATION } from "../../shared/core/operation.ts";
-import type { Decision } from "./decide.ts";
+import type { RoutingDecision } from "./decide.ts";
 import type { TrafficKind } from "./port-choice.ts";
 import { withoutQuery } from "./request-target.ts";
 
@@ -34,7 +34,7 @@ export function operationOf(traffic: TrafficKind, method: string, target: string
 }
 
 /** Names the operation after a named rule with a regex path. Users can thereby group paths whose ids are not detected. */
-export function operationOfRule({ rule }: Decision): string | undefined {
+export function operationOfRule({ rule }: RoutingDecision): string | undefined {
   const { name, matches } = rule.spec;
   const isPattern = matches?.some(({ path }) => path?.regex !== undefined) === true;
   return name !== undefined && isPattern ? `rule ${name}` : undefined;

@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { labelsText, sharesKey } from "./label-subset.ts";
+import { haveCommonKey, labelsText } from "./label-subset.ts";
 import { type RolloutTraffic, type RouteSpec, ruleName } from "./route-spec.ts";
-import { serviceNamed } from "./split.ts";
+import { resolveServiceKey } from "./split.ts";
 
 /** Finds Routes that select a version themselves and thereby bypass a rollout's traffic share. */
 
@@ -11,7 +11,7 @@ export function explainRolloutOverride(
   { backends = [] }: RouteSpec,
   { to }: Pick<RolloutTraffic, "to">,
 ): string | undefined {
-  if (!backends.some(({ subset = {} }) => sharesKey(subset, to))) return undefined;
+  if (!backends.some(({ subset = {} }) => haveCommonKey(subset, to))) return undefined;
   return `the backends of the Route of ${service} choose by this label, in place of the rollout to ${labelsText(to)}; remove them first`;
 }
 
@@ -28,12 +28,12 @@ export function describePinnedRules(
   ];
   return uses.flatMap(({ name, backends = [] }) => {
     const chosen = backends.flatMap(({ subset = {}, weight, service: named }) => {
-      if (weight === 0 || serviceNamed(named, owner) !== service) return [];
+      if (weight === 0 || resolveServiceKey(named, owner) !== service) return [];
       const isRetired = retired.some((labels) =>
         Object.entries(labels).every(([key, value]) => subset[key] === value),
       );
       if (isRetired) return `${labelsText(subset)}, which a rollout has retired`;
-      const isPinned = percent !== undefined && sharesKey(subset, to);
+      const isPinned = percent !== undefined && haveCommonKey(subset, to);
       return isPinned ? `${labelsText(subset)}, whatever the rollout's share` : [];
     });
     return chosen.map((text) => `${name} of the Route of ${owner} chooses ${text}`);

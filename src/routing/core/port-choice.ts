@@ -1,4 +1,4 @@
-import { PORTS_LABEL } from "../../shared/core/agent-labels.ts";
+import { APP_PORTS_LABEL } from "../../shared/core/agent-labels.ts";
 import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
 
 export type TrafficKind = "http" | "grpc" | "tcp";
@@ -37,7 +37,7 @@ export function protocolToUse(port: Port, traffic: TrafficKind): Protocol {
 }
 
 /** The port and instance of a service that a caller addresses. */
-export interface Destination {
+export interface CallDestination {
   /** The port number that the application called. */
   readonly calledPort?: number | undefined;
   /** The name of the instance's port, if an upstream sets one. */
@@ -56,7 +56,7 @@ type PortsOf = Pick<Instance, "ports" | "metadata">;
 export function portNameFor(
   endpoint: PortsOf,
   traffic: TrafficKind,
-  { calledPort, targetPort }: Destination,
+  { calledPort, targetPort }: CallDestination,
   configured: string | undefined,
 ): string | undefined {
   const { ports } = endpoint;
@@ -73,7 +73,7 @@ export function portNameFor(
 
 /** Finds a port by the application's own port number. Behind an agent, the registered numbers are the agent's ports. */
 function portNumbered({ ports, metadata }: PortsOf, number: number): Port | undefined {
-  const own = metadata.get(PORTS_LABEL);
+  const own = metadata.get(APP_PORTS_LABEL);
   return own === undefined
     ? ports.find(({ port }) => port === number)
     : ports[own.split(",").indexOf(String(number))];

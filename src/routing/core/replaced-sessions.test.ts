@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { InstanceId } from "../../shared/core/names.ts";
-import { ReplacedSessions } from "./replaced-sessions.ts";
+import { RolloutSessionDrain } from "./replaced-sessions.ts";
 import type { RolloutTraffic } from "./route-spec.ts";
 
 const IDS = ["v0", "v1", "v2"] as InstanceId[];
@@ -13,8 +13,8 @@ const ABORTED = { to: v2, state: "aborted", retired: [v0, v2] };
 const NEXT = { to: { version: "v3" }, percent: 1, retired: [v0, v1] };
 
 /** @param states rollout states, keyed by their arrival time */
-function after(states: Record<number, RolloutTraffic>): ReplacedSessions {
-  const sessions = new ReplacedSessions();
+function after(states: Record<number, RolloutTraffic>): RolloutSessionDrain {
+  const sessions = new RolloutSessionDrain();
   for (const [time, rollout] of Object.entries(states))
     sessions.follow(rollout, INSTANCES, 60, { nowMs: Number(time), wallMs: Number(time) });
   return sessions;

@@ -12,7 +12,7 @@ const HAS_SHARE = Number.POSITIVE_INFINITY;
  * Applies `sessionDrain` to the instances of one service whose version a rollout replaces. The period begins when an instance
  * loses its share. A version that is rolled back or aborted gets no period, because its users must leave it at once.
  */
-export class ReplacedSessions {
+export class RolloutSessionDrain {
   /** The end of each instance's drain period on the monotonic clock, by instance id. */
   #endsMs = new Map<string, number>();
 

@@ -1,6 +1,6 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
-import type { MatchSpec, SpecReaders, TextSpec } from "./route-spec.ts";
-import { serviceNamed } from "./split.ts";
+import type { MatchSpec, SpecValueParsers, TextSpec } from "./route-spec.ts";
+import { resolveServiceKey } from "./split.ts";
 
 /** The parts of a request that rules can match, apart from its path. */
 export interface RouteRequest {
@@ -20,13 +20,13 @@ export interface RequestField {
   readonly name: string;
 }
 
-export interface Condition extends RequestField {
+export interface MatchCondition extends RequestField {
   readonly text: TextSpec;
   readonly holds: (value: string) => boolean;
 }
 
 /** A compiled set of conditions under which a request is routed to `target`. */
-export interface Match<Target> {
+export interface CompiledMatch<Target> {
   readonly target: Target;
   /** The host pattern in lower case: a name, `*.example.com` or `*`. */
   readonly host: string;
@@ -34,7 +34,7 @@ export interface Match<Target> {
   /** The path, regex or prefix. A prefix has no trailing slash, so `""` matches every path. */
   readonly path: string;
   readonly pattern: RegExp | undefined;
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly MatchCondition[];
 }
 
 /** @param own the Route's service, whose namespace is the default for `caller` */
@@ -42,8 +42,8 @@ export function compileMatch<Target>(
   spec: MatchSpec,
   target: Target,
   own: ServiceKey,
-  regExp: SpecReaders["regExp"],
-): Match<Target> {
+  regExp: SpecValueParsers["regExp"],
+): CompiledMatch<Target> {
   const { method, headers = {}, query = {}, caller } = spec;
   const condition = (source: RequestField["source"], name: string, given: string | TextSpec) => {
     const text = typeof given === "string" ? { exact: given } : given;
@@ -53,7 +53,7 @@ export function compileMatch<Target>(
     ...(method === undefined ? [] : [condition("method", "", method)]),
     ...Object.entries(headers).map(([name, text]) => condition("header", name.toLowerCase(), text)),
     ...Object.entries(query).map(([name, text]) => condition("query", name, text)),
-    ...(caller === undefined ? [] : [condition("caller", "", serviceNamed(caller, own))]),
+    ...(caller === undefined ? [] : [condition("caller", "", resolveServiceKey(caller, own))]),
   ];
   const { exact, regex, prefix = "" } = pathOf(spec);
   const widerKind = regex === undefined ? "prefix" : "regex";
@@ -68,7 +68,11 @@ export function compileMatch<Target>(
 }
 
 /** Builds a match on host and path prefix only, for the routes in agent settings and gateway files. */
-export function prefixMatch<Target>(target: Target, prefix: string, host = "*"): Match<Target> {
+export function prefixMatch<Target>(
+  target: Target,
+  prefix: string,
+  host = "*",
+): CompiledMatch<Target> {
   const path = prefix.replace(/\/+$/, "");
   return { target, host, pathKind: "prefix", path, pattern: undefined, conditions: [] };
 }
@@ -81,7 +85,7 @@ export function pathOf({ path = {}, grpc }: MatchSpec): TextSpec {
 }
 
 /** Builds the test for a text condition. An empty value counts as absent, so only `present: false` matches it. */
-function predicateOf(text: TextSpec, regExp: SpecReaders["regExp"]): Condition["holds"] {
+function predicateOf(text: TextSpec, regExp: SpecValueParsers["regExp"]): MatchCondition["holds"] {
   const { exact, prefix, regex, present } = text;
   if (exact !== undefined) return (value) => value === exact;
   if (prefix !== undefined) return (value) => value.startsWith(prefix);
@@ -96,7 +100,9 @@ const PATH_KINDS = ["exact", "regex", "prefix"];
  * Sorts matches by precedence: host, path, method, most headers, most query parameters, caller, then input order.
  * Source: Gateway API, HTTPRouteRule.matches, which leaves the rank of regular expressions open.
  */
-export function sortByPrecedence<Target>(matches: readonly Match<Target>[]): Match<Target>[] {
+export function sortByPrecedence<Target>(
+  matches: readonly CompiledMatch<Target>[],
+): CompiledMatch<Target>[] {
   const keyed = matches.map((match) => {
     const { host, pathKind, path, conditions } = match;
     const counts = ["method", "header", "query", "caller"].map(

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { connectTarget, requestTarget } from "./request-target.ts";
+import { parseConnectTarget, parseRequestTarget } from "./request-target.ts";
 
 test.each([
   { target: "/x?y=1", host: "orders.weir", as: { host: "orders.weir", path: "/x?y=1" } },
@@ -10,7 +10,7 @@ test.each([
   { target: "http://orders.weir?q=/", host: "", as: absolute("orders.weir", "/?q=/") },
   { target: "/x", host: "[::1]:15001", as: { host: "[::1]:15001", path: "/x" } },
 ])("$target with Host $host is accepted", ({ target, host, as }) => {
-  expect(requestTarget(target, host)).toEqual(as);
+  expect(parseRequestTarget(target, host)).toEqual(as);
 });
 
 test.each([
@@ -26,13 +26,13 @@ test.each([
   { target: "/", host: "a.weir:port", because: "Host header" },
   { target: "/", host: `${"a".repeat(300)}.weir`, because: "Host header" },
 ])("$target with Host $host is refused: $because", ({ target, host, because }) => {
-  expect(requestTarget(target, host)).toContain(because);
+  expect(parseRequestTarget(target, host)).toContain(because);
 });
 
 test.each(["orders.weir:80", "example.com:443", "[::1]:5432"])(
   "CONNECT %s is accepted",
   (target) => {
-    expect(connectTarget(target)).toEqual(absolute(target, ""));
+    expect(parseConnectTarget(target)).toEqual(absolute(target, ""));
   },
 );
 
@@ -44,7 +44,7 @@ test.each([
   "me@orders.weir:80",
   "[::1]",
 ])("CONNECT %s is refused", (target) => {
-  expect(connectTarget(target)).toContain("HOST:PORT");
+  expect(parseConnectTarget(target)).toContain("HOST:PORT");
 });
 
 function absolute(host: string, path: string) {

@@ -28,7 +28,7 @@ const HTTP_SCHEME = "http://";
  * @param hostHeader `""` when the client sent none.
  * @returns the target, or an error message for a request that must be refused with 400.
  */
-export function requestTarget(target: string, hostHeader: string): RequestTarget | string {
+export function parseRequestTarget(target: string, hostHeader: string): RequestTarget | string {
   if (hostHeader !== "" && !isAuthority(hostHeader)) {
     return "the Host header is not a host name with an optional port";
   }
@@ -45,9 +45,9 @@ export function requestTarget(target: string, hostHeader: string): RequestTarget
 /**
  * The target of a CONNECT request: `orders.weir:80`. Source: RFC 9110, 9.3.6.
  *
- * @returns the target, or an error message, as `requestTarget` does.
+ * @returns the target, or an error message, as `parseRequestTarget` does.
  */
-export function connectTarget(target: string): RequestTarget | string {
+export function parseConnectTarget(target: string): RequestTarget | string {
   if (!isAuthority(target) || !/:[0-9]+$/.test(target)) return "CONNECT needs HOST:PORT";
   return { host: target, path: "", isForAnyHost: true };
 }

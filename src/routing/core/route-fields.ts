@@ -11,7 +11,7 @@ export const CLIENT_KINDS = {
   envoy: "Envoy with `rules_of`",
 } as const;
 
-export type ClientKind = keyof typeof CLIENT_KINDS;
+export type RoutingClientKind = keyof typeof CLIENT_KINDS;
 
 /**
  * How a kind of client treats a Route field. `ignores`: silently skips the field, so `weir apply` warns.
@@ -31,7 +31,7 @@ const ALL = {
 /** Client support for fields that modify messages. `pick` sends no requests, and xDS gRPC cannot modify them. */
 const CHANGES_MESSAGES = { ...ALL, pick: "ignores", xdsGrpc: "ignores" } as const;
 
-function filter(others: "ignores" | "closes"): Record<ClientKind, FieldSupport> {
+function filter(others: "ignores" | "closes"): Record<RoutingClientKind, FieldSupport> {
   return {
     proxy: "applies",
     libraryFetch: others,
@@ -43,7 +43,7 @@ function filter(others: "ignores" | "closes"): Record<ClientKind, FieldSupport> 
 }
 
 /** The filters in execution order. `cors` precedes authentication, because preflight requests carry no credentials. */
-const FILTERS: Readonly<Record<FilterField, Record<ClientKind, FieldSupport>>> = {
+const FILTERS: Readonly<Record<FilterField, Record<RoutingClientKind, FieldSupport>>> = {
   requestId: filter("ignores"),
   networks: filter("closes"),
   cors: filter("ignores"),
@@ -71,7 +71,7 @@ const XDS_WHEN_EMPTY = {
 
 /** How each kind of client supports each rule field. The type forces an entry for every new field or client. */
 export const ROUTE_FIELDS: Readonly<
-  Record<Exclude<keyof RuleSpec, "name">, Readonly<Record<ClientKind, FieldSupport>>>
+  Record<Exclude<keyof RuleSpec, "name">, Readonly<Record<RoutingClientKind, FieldSupport>>>
 > = {
   matches: {
     ...ALL,
@@ -113,7 +113,7 @@ export const ROUTE_FIELDS: Readonly<
   ...FILTERS,
 };
 
-export function ignoredFields(caller: ClientKind, spec: RuleSpec): string[] {
+export function ignoredFields(caller: RoutingClientKind, spec: RuleSpec): string[] {
   const fields = Object.keys(ROUTE_FIELDS) as (keyof typeof ROUTE_FIELDS)[];
   return fields.filter(
     (field) => ROUTE_FIELDS[field][caller] === "ignores" && spec[field] !== undefined,

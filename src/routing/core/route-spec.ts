@@ -156,7 +156,7 @@ export interface RolloutTraffic {
 }
 
 /** Injected parsers for values in a document, because core has none of its own. */
-export interface SpecReaders {
+export interface SpecValueParsers {
   /** Compiles a regular expression that must match the whole string. */
   readonly regExp: (source: string) => RegExp;
   readonly durationMs: (text: string) => number;

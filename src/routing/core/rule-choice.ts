@@ -1,15 +1,15 @@
-import { mergedSlashes, normalPathWithSlashes } from "../../shared/core/normal-path.ts";
+import { mergeSlashes, normalizeKeepingSlashes } from "../../shared/core/normal-path.ts";
 import { rewrittenPath } from "./message-changes.ts";
-import { type Match, type RouteRequest, sortByPrecedence } from "./request-match.ts";
+import { type CompiledMatch, type RouteRequest, sortByPrecedence } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import {
   hasDotSegment,
-  loosePaths,
+  lenientPathReadings,
   mergeSlashesInMatchedPart,
   substituteCaptureGroups,
   withSingleLeadingSlash,
 } from "./rule-path.ts";
-import type { Guard, Rule, ServiceRules } from "./service-rules.ts";
+import type { CompiledRule, Guard, ServiceRules } from "./service-rules.ts";
 
 /** A path with its query, and the prefix that earlier routes removed from it. */
 export interface RoutedTarget {
@@ -19,8 +19,8 @@ export interface RoutedTarget {
   readonly isPublic?: boolean | undefined;
 }
 
-export interface RuleChoice {
-  readonly match: Match<Rule> | undefined;
+export interface RuleSelection {
+  readonly match: CompiledMatch<CompiledRule> | undefined;
   /** The rewritten path, including the query. */
   readonly path: string;
   /** Whether the service might resolve the path differently from the rule. */
@@ -44,17 +44,17 @@ export function chooseRule<Request extends RouteRequest>(
   request: Request,
   { path: target, isPublic }: RoutedTarget,
   facts: RuleChoiceContext<Request>,
-): RuleChoice {
+): RuleSelection {
   const { isGuarded, guardIndex } = rules;
   const sent = isPublic === true || isGuarded ? withoutQuery(target) : "";
-  const kept = normalPathWithSlashes(sent);
+  const kept = normalizeKeepingSlashes(sent);
   if (kept === undefined) {
     if (isGuarded) return { match: undefined, path: target, isAmbiguous: true };
     return applyRewrite(find(rules, rules.index, request, target, facts), target, false);
   }
-  const [merged, query] = [mergedSlashes(kept), target.slice(sent.length)];
+  const [merged, query] = [mergeSlashes(kept), target.slice(sent.length)];
   const match = find(rules, rules.normalIndex, request, merged + query, facts);
-  const readings = isGuarded ? loosePaths(merged) : [];
+  const readings = isGuarded ? lenientPathReadings(merged) : [];
   if (
     guardIndex &&
     readings.some((one) => isEvaded(guardIndex.find(request, one + query, facts.caller), match))
@@ -71,7 +71,10 @@ export function chooseRule<Request extends RouteRequest>(
 }
 
 /** Whether a request avoids a guarded rule by a spelling that lenient servers accept, such as `/ADMIN`. */
-function isEvaded(guard: Match<Rule> | undefined, match: Match<Rule> | undefined): boolean {
+function isEvaded(
+  guard: CompiledMatch<CompiledRule> | undefined,
+  match: CompiledMatch<CompiledRule> | undefined,
+): boolean {
   if (guard === undefined) return false;
   if (match === undefined) return true;
   return guard.target !== match.target && sortByPrecedence([match, guard])[0] === guard;
@@ -90,7 +93,7 @@ function find<Request extends RouteRequest>(
   request: Request,
   path: string,
   { caller, appliesFilters }: RuleChoiceContext<Request>,
-): Match<Rule> | undefined {
+): CompiledMatch<CompiledRule> | undefined {
   const method = hasFilters ? preflightMethod(request) : "";
   if (method !== "" && appliesFilters?.(request) === true) {
     const announced = { method, host: request.host, header: request.header.bind(request) };
@@ -101,10 +104,10 @@ function find<Request extends RouteRequest>(
 }
 
 function applyRewrite(
-  match: Match<Rule> | undefined,
+  match: CompiledMatch<CompiledRule> | undefined,
   target: string,
   isNormal: boolean,
-): RuleChoice {
+): RuleSelection {
   const { redirect, rewrite = redirect } = match?.target.spec ?? {};
   if (match === undefined || rewrite === undefined)
     return { match, path: target, isAmbiguous: false };

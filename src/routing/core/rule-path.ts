@@ -1,16 +1,16 @@
-import { mergedSlashes, normalEscapes, normalPath } from "../../shared/core/normal-path.ts";
-import type { Match } from "./request-match.ts";
+import { mergeSlashes, normalizeEscapes, normalizePath } from "../../shared/core/normal-path.ts";
+import type { CompiledMatch } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { MatchSpec, RuleSpec } from "./route-spec.ts";
 
 /** Normalises a match's path for comparison with normalised requests. @returns the same object if nothing changes */
-export function normalMatch(match: MatchSpec): MatchSpec {
+export function normalizeMatch(match: MatchSpec): MatchSpec {
   const [kind, text] = Object.entries(match.path ?? {})[0] ?? [];
   if (kind === undefined || typeof text !== "string") return match;
   const normal =
     kind === "regex"
-      ? normalEscapes(text, (character) => character.replace(/[.-]/, "\\$&"))
-      : (normalPath(text) ?? text);
+      ? normalizeEscapes(text, (character) => character.replace(/[.-]/, "\\$&"))
+      : (normalizePath(text) ?? text);
   return normal === text ? match : { ...match, path: { [kind]: normal } };
 }
 
@@ -19,7 +19,7 @@ export function normalMatch(match: MatchSpec): MatchSpec {
  * did. The rest keeps its slashes, which may belong to a key or a signed URL.
  */
 export function mergeSlashesInMatchedPart(
-  { pathKind, path, pattern }: Pick<Match<unknown>, "pathKind" | "path" | "pattern">,
+  { pathKind, path, pattern }: Pick<CompiledMatch<unknown>, "pathKind" | "path" | "pattern">,
   sent: string,
   merged: string,
 ): string {
@@ -42,7 +42,7 @@ export function referencedGroupNumbers({ rewrite, redirect }: RuleSpec): number[
   return Array.from(path.matchAll(GROUP), ([, number]) => Number(number));
 }
 
-export function groupCount(pattern: RegExp | undefined): number {
+export function countCaptureGroups(pattern: RegExp | undefined): number {
   return pattern === undefined ? 0 : (new RegExp(`|${pattern.source}`).exec("")?.length ?? 1) - 1;
 }
 
@@ -61,7 +61,7 @@ export function substituteCaptureGroups(template: string, pattern: RegExp, targe
 /** Detects `.` and `..` segments, which a rewrite can create: `/img(.*)` to `/files/$1` turns `/img..` into `/files/..`. */
 export function hasDotSegment(target: string): boolean {
   const path = withoutQuery(target);
-  return normalPath(path) === undefined || /\/(?:\.|%2e){1,2}(?:\/|$)/i.test(path);
+  return normalizePath(path) === undefined || /\/(?:\.|%2e){1,2}(?:\/|$)/i.test(path);
 }
 
 /** Reads a normalised path as lenient servers do: ignoring case and `;` parameters, and accepting any kind of slash. */
@@ -71,7 +71,7 @@ function loosePath(path: string): string {
 }
 
 function folded(path: string): string {
-  return mergedSlashes(path.toLowerCase()).replace(/(.)\/$/, "$1");
+  return mergeSlashes(path.toLowerCase()).replace(/(.)\/$/, "$1");
 }
 
 const PARAMETERS = /;[^/]*/g;
@@ -80,10 +80,10 @@ const PARAMETERS = /;[^/]*/g;
 const PUNCTUATION = /[!"$&'()*+,:<=>@[\]^`{|}]/g;
 
 /**
- * The ways in which servers read a normalised path, to be compared with a `looseMatch`. Servers differ in whether they decode
+ * The ways in which servers read a normalised path, to be compared with a `toLenientMatch`. Servers differ in whether they decode
  * escapes, and in whether they remove parameters before decoding, afterwards, or not at all.
  */
-export function loosePaths(path: string): string[] {
+export function lenientPathReadings(path: string): string[] {
   if (!/[^\w/.~-]/.test(path)) return [loosePath(path)];
   const ascii = path.replace(/[\x80-\xff]/g, escaped);
   const decoded = ascii.replace(
@@ -115,8 +115,8 @@ export function alsoMatchLowerCase(source: string): string {
   });
 }
 
-export function looseMatch(match: MatchSpec): MatchSpec {
-  const { path, grpc, ...rest } = normalMatch(match);
+export function toLenientMatch(match: MatchSpec): MatchSpec {
+  const { path, grpc, ...rest } = normalizeMatch(match);
   const loose = (text: string | undefined) => text && loosePath(text);
   return {
     ...rest,

@@ -17,6 +17,6 @@ export function isSameConnectionTarget(a: Place, b: Place): boolean {
 }
 
 /** Returns a separate pool key for upstreams pinned to one instance, so that a failback keeps their connections. */
-export function pinnedKey(key: string): string {
+export function pinnedPoolKey(key: string): string {
   return `${key}\npinned`;
 }

@@ -1,15 +1,15 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
-import { compileErrorPages, type ErrorPages } from "./error-pages.ts";
-import type { Fault } from "./fault.ts";
+import { compileErrorPages, type ErrorPageLookup } from "./error-pages.ts";
+import type { InjectedFault } from "./fault.ts";
 import type { FilterField, FilterSpecs } from "./filter-spec.ts";
 import { commonRequestHeaders, hasGuards } from "./guarded-route.ts";
 import type { LabelSubset } from "./label-subset.ts";
-import { type GuardScope, guardScope } from "./locations.ts";
+import { compileGuardScope, type GuardScope } from "./locations.ts";
 import { MatchIndex } from "./match-index.ts";
 import {
   combineHeaderChanges,
+  compileHeaderChanges,
   type HeaderList,
-  headerChanges,
   type MessageChanges,
 } from "./message-changes.ts";
 import { compileMatch } from "./request-match.ts";
@@ -25,12 +25,12 @@ import {
   type RouteSpec,
   type RuleSpec,
   ruleName,
-  type SpecReaders,
+  type SpecValueParsers,
   type SplitSpec,
 } from "./route-spec.ts";
-import { looseMatch, normalMatch } from "./rule-path.ts";
-import { type Backend, BackendBuilder, type Split, serviceNamed } from "./split.ts";
-import { visitorFieldOf } from "./visitor-key.ts";
+import { normalizeMatch, toLenientMatch } from "./rule-path.ts";
+import { type Backend, BackendBuilder, resolveServiceKey, type TrafficSplit } from "./split.ts";
+import { visitorCookieField } from "./visitor-key.ts";
 
 export interface AppliedFilter<Field extends FilterField = FilterField> {
   readonly field: Field;
@@ -43,22 +43,22 @@ export interface AppliedFilter<Field extends FilterField = FilterField> {
 }
 
 /** How a rule's requests are sent. An `undefined` field falls back to the caller's own settings. */
-export interface Handling {
+export interface RequestHandling {
   readonly timeoutMs: number | undefined;
   readonly attemptTimeoutMs: number | undefined;
   readonly retries: RetrySpec | undefined;
   readonly changes: MessageChanges | undefined;
   readonly mirror: { readonly backend: Backend; readonly share: number } | undefined;
-  readonly fault: Fault | undefined;
+  readonly fault: InjectedFault | undefined;
   /** The filters in execution order; `undefined` if there are none. */
   readonly filters: readonly AppliedFilter[] | undefined;
 }
 
-export interface Rule {
+export interface CompiledRule {
   readonly name: string;
   readonly spec: RuleSpec;
-  readonly split: Split;
-  readonly handling: Handling;
+  readonly split: TrafficSplit;
+  readonly handling: RequestHandling;
   /** Whether the rule has mandatory filters, so that only a caller that applies filters may serve it. */
   readonly isGuarded: boolean;
 }
@@ -68,7 +68,7 @@ export interface Guard {
   readonly spec: GuardSpec;
   readonly appliesTo: GuardScope;
   /** Adds the guard's filters to those of a rule. The result is cached. */
-  protect(handling: Handling): Handling;
+  protect(handling: RequestHandling): RequestHandling;
 }
 
 /** A service's Route and Rollout, compiled for routing requests. */
@@ -77,21 +77,21 @@ export interface ServiceRules {
   readonly spec: RouteSpec;
   readonly rollout: RolloutTraffic | undefined;
   /** The rules, in the order of the Route document. */
-  readonly rules: readonly Rule[];
-  readonly index: MatchIndex<Rule>;
+  readonly rules: readonly CompiledRule[];
+  readonly index: MatchIndex<CompiledRule>;
   /** The index for requests whose path is normalised. */
-  readonly normalIndex: MatchIndex<Rule>;
-  /** The index of the guarded rules, for the paths that `loosePaths` returns; `undefined` if no rule is guarded. */
-  readonly guardIndex: MatchIndex<Rule> | undefined;
+  readonly normalIndex: MatchIndex<CompiledRule>;
+  /** The index of the guarded rules, for the paths that `lenientPathReadings` returns; `undefined` if no rule is guarded. */
+  readonly guardIndex: MatchIndex<CompiledRule> | undefined;
   readonly guards: readonly Guard[];
   /** Whether the Route has guards or guarded rules. */
   readonly isGuarded: boolean;
-  readonly errorPages: ErrorPages | undefined;
+  readonly errorPages: ErrorPageLookup | undefined;
   readonly hasFilters: boolean;
   /** The headers for responses that the caller generates itself. */
   readonly ownHeaders: HeaderList | undefined;
   /** The rule for TCP connections, and for requests that match no other rule. */
-  readonly fallback: Rule;
+  readonly fallback: CompiledRule;
   /** The whole service as a backend: the last resort when all of a request's backends are empty. */
   readonly whole: Backend;
   /** The other services that receive routed or mirrored requests. */
@@ -110,13 +110,13 @@ export function compileRules(
   service: ServiceKey,
   route: RouteSpec,
   rollout: RolloutTraffic | undefined,
-  readers: SpecReaders,
+  readers: SpecValueParsers,
   bounds: Labels = {},
 ): ServiceRules {
   const builder = new BackendBuilder(service, rollout);
   const whole = builder.plain({ subset: bounds });
-  const splits = new Map<string, Split>();
-  const splitOf = (name: string, spec: SplitSpec): Split => {
+  const splits = new Map<string, TrafficSplit>();
+  const splitOf = (name: string, spec: SplitSpec): TrafficSplit => {
     const { backends: given = [{}], whenEmpty = route.whenEmpty } = spec;
     const sticky = spec.sticky ?? route.sticky ?? rollout?.sticky;
     const key = JSON.stringify([given, sticky, whenEmpty]);
@@ -128,16 +128,16 @@ export function compileRules(
         ? builder.build(route.backends ?? given)
         : builder.build(given, route.backends);
     const backends = [first, ...more] as const;
-    const visitorField = more.length > 0 ? visitorFieldOf(sticky, service) : undefined;
+    const visitorField = more.length > 0 ? visitorCookieField(sticky, service) : undefined;
     const split = { name, backends, sticky, visitorField, failsWhenEmpty: whenEmpty === "fail" };
     splits.set(key, split);
     return split;
   };
   const common = {
-    request: headerChanges(commonRequestHeaders(route)),
-    response: headerChanges(route.responseHeaders),
+    request: compileHeaderChanges(commonRequestHeaders(route)),
+    response: compileHeaderChanges(route.responseHeaders),
   };
-  const ruleOf = (name: string, spec: RuleSpec): Rule => ({
+  const ruleOf = (name: string, spec: RuleSpec): CompiledRule => ({
     name,
     spec,
     split: splitOf(
@@ -172,36 +172,41 @@ export function compileRules(
   };
 }
 
-function guardOf(name: string, spec: GuardSpec, service: ServiceKey, readers: SpecReaders): Guard {
+function guardOf(
+  name: string,
+  spec: GuardSpec,
+  service: ServiceKey,
+  readers: SpecValueParsers,
+): Guard {
   const filters = filtersOf({ service, rule: name, owner: "guard" }, spec, {});
-  const cache = new WeakMap<Handling, Handling>();
-  const protect = (handling: Handling): Handling => {
+  const cache = new WeakMap<RequestHandling, RequestHandling>();
+  const protect = (handling: RequestHandling): RequestHandling => {
     const known = cache.get(handling);
     if (known !== undefined) return known;
     const guarded = { ...handling, filters: mergeFilterLists(filters, handling.filters) };
     cache.set(handling, guarded);
     return guarded;
   };
-  return { name, spec, appliesTo: guardScope(spec, service, readers), protect };
+  return { name, spec, appliesTo: compileGuardScope(spec, service, readers), protect };
 }
 
 /** Merges two lists of filters that a request must both pass. */
 export function mergeFilterLists(
-  first: Handling["filters"],
-  second: Handling["filters"],
-): Handling["filters"] {
+  first: RequestHandling["filters"],
+  second: RequestHandling["filters"],
+): RequestHandling["filters"] {
   if (first === undefined || second === undefined) return first ?? second;
   const all = [...first, ...second];
   return FILTER_FIELDS.flatMap((field) => all.filter((use) => use.field === field));
 }
 
-function servicesOf(own: ServiceKey, rules: readonly Rule[], route: RouteSpec) {
+function servicesOf(own: ServiceKey, rules: readonly CompiledRule[], route: RouteSpec) {
   const named = rules.flatMap(({ split, handling }) => [
     ...split.backends.map(({ service }) => service),
     handling.mirror?.backend.service ?? own,
   ]);
   const asked = [...(route.guards ?? []), ...(route.rules ?? [])].map((spec) =>
-    serviceNamed(spec.externalAuth?.service, own),
+    resolveServiceKey(spec.externalAuth?.service, own),
   );
   const othersIn = (keys: ServiceKey[]) => [...new Set(keys)].filter((key) => key !== own);
   return { others: othersIn(named), needed: othersIn([...named, ...asked]) };
@@ -219,7 +224,11 @@ function filtersOf(
   return uses.length === 0 ? undefined : uses;
 }
 
-function indexesOf(service: ServiceKey, rules: readonly Rule[], { regExp }: SpecReaders) {
+function indexesOf(
+  service: ServiceKey,
+  rules: readonly CompiledRule[],
+  { regExp }: SpecValueParsers,
+) {
   const all = rules.flatMap((rule) =>
     (rule.spec.matches ?? [{}]).map((match) => ({ match, rule })),
   );
@@ -228,10 +237,10 @@ function indexesOf(service: ServiceKey, rules: readonly Rule[], { regExp }: Spec
       those.map(({ match, rule }) => compileMatch(spell(match), rule, service, regExp)),
     );
   const index = indexOf((match) => match);
-  const isNormal = all.every(({ match }) => normalMatch(match) === match);
+  const isNormal = all.every(({ match }) => normalizeMatch(match) === match);
   const guarded = all.filter(({ rule }) => rule.isGuarded);
-  const guardIndex = guarded.length === 0 ? undefined : indexOf(looseMatch, guarded);
-  return { index, normalIndex: isNormal ? index : indexOf(normalMatch), guardIndex };
+  const guardIndex = guarded.length === 0 ? undefined : indexOf(toLenientMatch, guarded);
+  return { index, normalIndex: isNormal ? index : indexOf(normalizeMatch), guardIndex };
 }
 
 const ALL: LabelSubset = { labels: {}, without: [] };
@@ -240,7 +249,7 @@ function narrowing(
   service: ServiceKey,
   { sticky }: RouteSpec,
   rollout: RolloutTraffic | undefined,
-  readers: SpecReaders,
+  readers: SpecValueParsers,
 ): ServiceRules["within"] {
   const compiled = new WeakMap<LabelSubset, ServiceRules>();
   return (subset = ALL) => {
@@ -258,12 +267,15 @@ function handlingOf(
   spec: RuleSpec,
   common: Omit<MessageChanges, "host">,
   builder: BackendBuilder,
-  readers: SpecReaders,
-): Omit<Handling, "filters"> {
+  readers: SpecValueParsers,
+): Omit<RequestHandling, "filters"> {
   const { mirror, fault, retries, rewrite } = spec;
   const ms = (text: string | undefined) => (text === undefined ? text : readers.durationMs(text));
-  const request = combineHeaderChanges(common.request, headerChanges(spec.requestHeaders));
-  const response = combineHeaderChanges(common.response, headerChanges(spec.responseHeaders));
+  const request = combineHeaderChanges(common.request, compileHeaderChanges(spec.requestHeaders));
+  const response = combineHeaderChanges(
+    common.response,
+    compileHeaderChanges(spec.responseHeaders),
+  );
   const hasChanges = (request ?? response ?? rewrite?.host) !== undefined;
   return {
     timeoutMs: ms(spec.timeout),

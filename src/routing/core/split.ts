@@ -2,7 +2,7 @@ import { hash32, mix32 } from "../../shared/core/hash.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
-import { hasLabels, type LabelSubset, labelsText, sharesKey } from "./label-subset.ts";
+import { hasLabels, haveCommonKey, type LabelSubset, labelsText } from "./label-subset.ts";
 import type { BackendSpec, Labels, RolloutTraffic } from "./route-spec.ts";
 
 /** Instances that get a share of a rule's requests. */
@@ -28,7 +28,7 @@ export interface Backend {
   readonly routeLabels?: Labels;
 }
 
-export interface Split {
+export interface TrafficSplit {
   /** The name of the first rule that uses this split. */
   readonly name: string;
   readonly backends: readonly [Backend, ...Backend[]];
@@ -45,7 +45,7 @@ const MAX_NAMED = 3;
 const NO_INSTANCE: LabelSubset = { labels: {}, without: [{}] };
 
 /** Resolves `orders` or `shop/orders` to a service key. `own` provides the default namespace and service. */
-export function serviceNamed(text: string | undefined, own: ServiceKey): ServiceKey {
+export function resolveServiceKey(text: string | undefined, own: ServiceKey): ServiceKey {
   if (text === undefined) return own;
   return text.includes("/") ? (text as ServiceKey) : serviceKey(own.split("/")[0] ?? "", text);
 }
@@ -71,7 +71,7 @@ export class BackendBuilder {
     const wholeWeight = whole.reduce((sum, { weight = 1 }) => sum + weight, 0);
     const partsOf = (spec: BackendSpec, origin: number): Backend[] => {
       const { subset, status, weight = 1 } = spec;
-      const service = serviceNamed(spec.service, this.#own);
+      const service = resolveServiceKey(spec.service, this.#own);
       if (status !== undefined) return [{ ...statusBackend(service, status), weight, origin }];
       if (service !== this.#own) return [this.#backend(service, subset ?? {}, weight, origin)];
       if (subset !== undefined) return this.#divided(subset, weight, origin);
@@ -86,7 +86,7 @@ export class BackendBuilder {
 
   /** Builds a backend without applying the rollout. */
   plain({ service, subset = {}, port }: BackendSpec): Backend {
-    return atPort(this.#backend(serviceNamed(service, this.#own), subset, 1, 0), port);
+    return atPort(this.#backend(resolveServiceKey(service, this.#own), subset, 1, 0), port);
   }
 
   #divided(routeLabels: Labels, weight: number, origin: number): Backend[] {
@@ -97,8 +97,8 @@ export class BackendBuilder {
   /** Divides a backend between the old and new versions, unless its subset already selects by the rollout's label. */
   #byVersion(labels: Labels, weight: number, origin: number): Backend[] {
     const { to = {}, percent, retired = [] } = this.#rollout ?? {};
-    const without = retired.filter((other) => !sharesKey(other, labels));
-    if (percent === undefined || sharesKey(to, labels)) {
+    const without = retired.filter((other) => !haveCommonKey(other, labels));
+    if (percent === undefined || haveCommonKey(to, labels)) {
       return [this.#backend(this.#own, labels, weight, origin, without)];
     }
     const oldWeight = (weight * (100 - percent)) / 100;

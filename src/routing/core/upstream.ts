@@ -2,7 +2,7 @@ import { hash32 } from "../../shared/core/hash.ts";
 import { joinHostPort, parseHostPort } from "../../shared/core/host-port.ts";
 import { isLoopback } from "../../shared/core/loopback.ts";
 import { isInstanceId, isName } from "../../shared/core/names.ts";
-import type { Destination } from "./port-choice.ts";
+import type { CallDestination } from "./port-choice.ts";
 
 export interface NamedService {
   readonly namespace: string;
@@ -94,7 +94,7 @@ function clusterNames({ namespace, service }: NamedService, own: string): string
   ];
 }
 
-export function destinationOf({ port, targetPort, instance }: Upstream): Destination {
+export function destinationOf({ port, targetPort, instance }: Upstream): CallDestination {
   return { calledPort: port, targetPort, instance };
 }
 

@@ -3,8 +3,8 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
 import { PRIVATE_COOKIE } from "./cache-protection.ts";
 import { buildHeaderChanges, type MessageChanges } from "./message-changes.ts";
-import { serviceCookie } from "./session-cookie.ts";
-import { type Backend, chooseBackend, type Split } from "./split.ts";
+import { sessionCookieName } from "./session-cookie.ts";
+import { type Backend, chooseBackend, type TrafficSplit } from "./split.ts";
 
 /**
  * A new visitor receives the application's cookie only with the first response, after a backend was chosen, and that cookie
@@ -19,17 +19,17 @@ const MAX_DRAWS = 100;
 const NO_HEADERS: ReadonlySet<string> = new Set();
 
 /** Returns the cookie for a visitor's sticky key, as `cookie:NAME`; `undefined` unless `sticky` names a cookie. */
-export function visitorFieldOf(
+export function visitorCookieField(
   sticky: string | undefined,
   service: ServiceKey,
 ): string | undefined {
   if (!sticky?.startsWith(COOKIE)) return undefined;
-  return serviceCookie(`${COOKIE}weir-split.${sticky.slice(COOKIE.length)}`, service);
+  return sessionCookieName(`${COOKIE}weir-split.${sticky.slice(COOKIE.length)}`, service);
 }
 
 /** Draws a random sticky key that maps to a usable backend, so that the visitor stays when other backends recover. */
 export function drawVisitorKey(
-  { backends, failsWhenEmpty }: Split,
+  { backends, failsWhenEmpty }: TrafficSplit,
   facts: { readonly random: Random; canServe(backend: Backend): boolean },
 ): string {
   for (let draw = 1; ; draw++) {
@@ -40,7 +40,7 @@ export function drawVisitorKey(
   }
 }
 
-/** Returns the response header change that sets the visitor cookie. @param field from `visitorFieldOf` */
+/** Returns the response header change that sets the visitor cookie. @param field from `visitorCookieField` */
 export function visitorCookie(field: string, key: string): MessageChanges {
   const cookie = `${field.slice(COOKIE.length)}=${key}; Path=/; HttpOnly`;
   const response = buildHeaderChanges(NO_HEADERS, [["set-cookie", cookie], PRIVATE_COOKIE]);

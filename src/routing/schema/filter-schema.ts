@@ -1,17 +1,17 @@
 import { z } from "zod";
 import { boundedDuration } from "../../shared/config/fields.ts";
 import { networkField } from "../../shared/config/networks.ts";
-import { serviceField, wholeNumber } from "../../shared/config/word-fields.ts";
-import { durationText } from "../../shared/core/duration-text.ts";
+import { serviceField, wholeNumberField } from "../../shared/config/word-fields.ts";
+import { formatExactDuration } from "../../shared/core/duration-text.ts";
 import { isLoopback } from "../../shared/core/loopback.ts";
 import { meshServiceOf } from "../core/match.ts";
 import {
   changeableHeaderName,
+  HTTP_TOKEN_PATTERN,
   headerChangeProblem,
   headerValueField,
   portNameField,
   recordWithCheckedKeys,
-  TOKEN,
   textField,
 } from "./rule-parts.ts";
 
@@ -29,17 +29,19 @@ const MAX_OTHER_ISSUERS = 15;
 /** Limits `-` and `_` in a header name: each doubles the spellings that must be stripped from a request. */
 const MAX_SEPARATORS = 5;
 
-export function listOf<Item extends z.ZodType>(item: Item, max = MAX_LISTED) {
+export function listSchemaOf<Item extends z.ZodType>(item: Item, max = MAX_LISTED) {
   return z
     .array(item, { error: "must be a list, like [a, b]" })
     .max(max, { error: `has more than the limit of ${max} entries` });
 }
 
 function span(minMs: number, maxMs: number) {
-  return boundedDuration({ minMs, maxMs }).transform(durationText).optional();
+  return boundedDuration({ minMs, maxMs }).transform(formatExactDuration).optional();
 }
 
-const tokens = listOf(textField.regex(TOKEN, { error: "must be one name, or *" })).optional();
+const tokens = listSchemaOf(
+  textField.regex(HTTP_TOKEN_PATTERN, { error: "must be one name, or *" }),
+).optional();
 
 const origin = textField.regex(
   /^(\*|[a-z][a-z\d+.-]{0,63}:\/\/(\*|(\*\.)?[\w-]+(\.[\w-]+)*|\[[\da-f:]+\])(:\d{1,5})?)$/i,
@@ -49,14 +51,14 @@ const origin = textField.regex(
 );
 
 const cors = z.strictObject({
-  allowOrigins: listOf(origin),
-  allowMethods: listOf(
+  allowOrigins: listSchemaOf(origin),
+  allowMethods: listSchemaOf(
     textField.regex(/^(\*|[A-Z][A-Z-]*)$/, { error: "must be a method in capitals, or *" }),
   ).optional(),
   allowHeaders: tokens,
   exposeHeaders: tokens,
   allowCredentials: z.boolean().optional(),
-  maxAge: wholeNumber(0, 2 ** 31 - 1).optional(),
+  maxAge: wholeNumberField(0, 2 ** 31 - 1).optional(),
 });
 
 const UNITS = { B: 1, kB: 1e3, MB: 1e6, GB: 1e9, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
@@ -72,7 +74,7 @@ const size = z
     return count === undefined ? Number(given) : Number(count) * UNITS[unit as keyof typeof UNITS];
   });
 
-const networkList = listOf(networkField, MAX_NETWORKS).optional();
+const networkList = listSchemaOf(networkField, MAX_NETWORKS).optional();
 
 const networks = z
   .strictObject({ allow: networkList, deny: networkList })
@@ -99,7 +101,7 @@ const word = (example: string) =>
     .max(2_048);
 
 const claimValue = z.union([word("admin"), z.number(), z.boolean()]);
-const claimValues = listOf(claimValue).min(1, { error: "needs at least one" }).optional();
+const claimValues = listSchemaOf(claimValue).min(1, { error: "needs at least one" }).optional();
 
 const claimRequirement = z.union(
   [
@@ -115,7 +117,7 @@ const claimRequirement = z.union(
 
 const issuer = z.strictObject({
   issuer: word("https://login.example.com/"),
-  audiences: listOf(word("orders")).min(1, { error: "needs at least one" }),
+  audiences: listSchemaOf(word("orders")).min(1, { error: "needs at least one" }),
   jwksUri: word("https://login.example.com/jwks.json").refine(isSafeSource, {
     error:
       "must be a URL with https, or with http for localhost or a service (http://SERVICE.weir/PATH), and without a password",
@@ -133,7 +135,7 @@ const jwt = z
       .regex(/^(header|cookie):[\w.-]{1,256}$/, { error: "must be header:NAME or cookie:NAME" })
       .optional(),
     claimHeaders: issuer.shape.claimHeaders,
-    otherIssuers: listOf(issuer.partial({ audiences: true }), MAX_OTHER_ISSUERS).optional(),
+    otherIssuers: listSchemaOf(issuer.partial({ audiences: true }), MAX_OTHER_ISSUERS).optional(),
     refresh: span(5_000, 3_600_000),
     clockSkew: span(0, 600_000),
   })
@@ -150,8 +152,8 @@ const externalAuth = z.strictObject({
     .max(1_024)
     .regex(/^\/[!"$-~]*$/, { error: "must start with a slash, and have no space" })
     .optional(),
-  allowedHeaders: listOf(changeableHeaderName).optional(),
-  allowedResponseHeaders: listOf(
+  allowedHeaders: listSchemaOf(changeableHeaderName).optional(),
+  allowedResponseHeaders: listSchemaOf(
     textField.refine((name) => !vouchedFault(name), {
       error: ({ input }) => vouchedFault(`${input}`),
     }),
@@ -166,7 +168,7 @@ export const responseBody = textField.max(MAX_BODY_LENGTH, {
 
 const response = z
   .strictObject({
-    status: wholeNumber(200, 599),
+    status: wholeNumberField(200, 599),
     body: responseBody,
     contentType: headerValueField,
   })

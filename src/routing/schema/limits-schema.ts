@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { isHashOn } from "../../balancing/core/balancing.ts";
+import { isHashKeySource } from "../../balancing/core/balancing.ts";
 import { boundedDuration } from "../../shared/config/fields.ts";
-import { wholeNumber } from "../../shared/config/word-fields.ts";
-import { durationText } from "../../shared/core/duration-text.ts";
+import { wholeNumberField } from "../../shared/config/word-fields.ts";
+import { formatExactDuration } from "../../shared/core/duration-text.ts";
 import { isName } from "../../shared/core/names.ts";
-import { claimOf, type LimitsSpec } from "../core/limits/limit-spec.ts";
+import { claimKeyOf, type LimitsSpec } from "../core/limits/limit-spec.ts";
 import { matchesField } from "./route-schema.ts";
 
 /** The number of rate limits is capped because every request is matched against each of them. */
@@ -18,13 +18,16 @@ const rate = z
       .string({ error: "is missing; refusals and metrics name the limit" })
       .refine(isName, { error: "must be 1 to 63 of a-z, 0-9 and hyphens" }),
     perSecond: z.number(NO_RATE).min(0.001, NO_RATE).max(10_000_000, NO_RATE),
-    burst: wholeNumber(1, 10_000_000).optional(),
+    burst: wholeNumberField(1, 10_000_000).optional(),
     matches: matchesField.optional(),
     per: z
       .string()
-      .refine((text) => text === "caller" || isHashOn(text) || /^claim:[!-~]{1,256}$/.test(text), {
-        error: "must be caller, ip, path, header:NAME, cookie:NAME or claim:NAME",
-      })
+      .refine(
+        (text) => text === "caller" || isHashKeySource(text) || /^claim:[!-~]{1,256}$/.test(text),
+        {
+          error: "must be caller, ip, path, header:NAME, cookie:NAME or claim:NAME",
+        },
+      )
       .optional()
       .meta({
         description:
@@ -36,7 +39,7 @@ const rate = z
     }),
     at: z.enum(["callers", "instances"]).optional(),
   })
-  .refine((one) => one.at !== "instances" || claimOf(one) === undefined, {
+  .refine((one) => one.at !== "instances" || claimKeyOf(one) === undefined, {
     error: "counts by a claim, which only the caller that verifies the token knows; leave `at` out",
   });
 
@@ -54,9 +57,9 @@ export const limitsSchema: z.ZodType<LimitsSpec> = z.strictObject({
     }),
   concurrency: z
     .strictObject({
-      max: wholeNumber(1, 10_000),
-      queue: wholeNumber(0, 10_000).optional(),
-      wait: boundedDuration({ minMs: 1, maxMs: 60_000 }).transform(durationText).optional(),
+      max: wholeNumberField(1, 10_000),
+      queue: wholeNumberField(0, 10_000).optional(),
+      wait: boundedDuration({ minMs: 1, maxMs: 60_000 }).transform(formatExactDuration).optional(),
     })
     .optional()
     .meta({

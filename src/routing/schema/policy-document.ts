@@ -3,7 +3,7 @@ import { type DocumentKind, parseDocuments } from "../../shared/config/yaml-docu
 import { policyViolations, type ServicePolicy } from "../core/service-policy.ts";
 
 /** Converts the object form `{ policy: adaptive, session: cookie:cart }` to `adaptive?session=cookie:cart`. */
-export function balancingText(balancing: unknown): unknown {
+export function balancingObjectToText(balancing: unknown): unknown {
   if (typeof balancing !== "object" || balancing === null) return balancing;
   const { policy = "", ...parameters } = balancing as Readonly<Record<string, unknown>>;
   const pairs = Object.entries(parameters).map(([name, value]) => `${name}=${String(value)}`);
@@ -11,10 +11,10 @@ export function balancingText(balancing: unknown): unknown {
 }
 
 /** A policy as users write it, or as `weir policy get -o json` prints it; fields set by the server are ignored. */
-export const schema = z.strictObject({
+export const policyDocumentSchema = z.strictObject({
   namespace: z.string().optional(),
   service: z.string().default(""),
-  balancing: z.preprocess(balancingText, z.string().default("")),
+  balancing: z.preprocess(balancingObjectToText, z.string().default("")),
   etag: z.string().default(""),
   apiVersion: z.literal("weir/v1").optional(),
   revision: z.unknown().optional(),
@@ -30,9 +30,9 @@ const elsewhere = z
   })
   .optional();
 
-const POLICY: DocumentKind<z.infer<typeof schema>> = {
+const POLICY: DocumentKind<z.infer<typeof policyDocumentSchema>> = {
   name: "a policy",
-  schema: schema.extend({ weights: elsewhere, slowStart: elsewhere }),
+  schema: policyDocumentSchema.extend({ weights: elsewhere, slowStart: elsewhere }),
   fields: ["namespace", "service", "balancing", "etag"],
   example: '"service: orders" and "balancing: peak_ewma"',
 };

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { boundedDuration } from "../../shared/config/fields.ts";
-import { durationText } from "../../shared/core/duration-text.ts";
+import { formatExactDuration } from "../../shared/core/duration-text.ts";
 import { labelsField, stickyField } from "./route-schema.ts";
 
 export function numberBetween(min: number, max: number, unit = ""): z.ZodNumber {
@@ -34,8 +34,8 @@ export const rolloutPolicyField = z
       examples: ["version"],
     }),
     steps: stepsField.optional(),
-    stepTime: boundedDuration(STEP_TIME_RANGE).transform(durationText).optional(),
-    stepTimeout: boundedDuration(STEP_TIMEOUT_RANGE).transform(durationText).optional(),
+    stepTime: boundedDuration(STEP_TIME_RANGE).transform(formatExactDuration).optional(),
+    stepTimeout: boundedDuration(STEP_TIMEOUT_RANGE).transform(formatExactDuration).optional(),
     errorIncrease: errorIncreaseField.optional(),
     latencyRatio: latencyRatioField.optional(),
     sticky: stickyField.optional(),

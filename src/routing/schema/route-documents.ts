@@ -10,7 +10,7 @@ import {
   type RouteSpec,
 } from "../core/route-spec.ts";
 import { compileRules, type ServiceRules } from "../core/service-rules.ts";
-import { rolloutTrafficShape, routeSchema, SPEC_READERS } from "./route-schema.ts";
+import { rolloutTrafficShape, routeSchema, SPEC_VALUE_PARSERS } from "./route-schema.ts";
 
 /** The Rollout fields that clients need for routing. Only the control plane uses the other fields. */
 const rolloutTraffic = z.object({
@@ -59,7 +59,7 @@ export function readRules(
     const route = whole ?? specOf(ROUTE_KIND, routeSchema);
     const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);
     if (route === undefined && rollout === undefined) return undefined;
-    return compileRules(service, route ?? {}, rollout, SPEC_READERS);
+    return compileRules(service, route ?? {}, rollout, SPEC_VALUE_PARSERS);
   } catch (error) {
     return errorMessage(error).slice(0, 300);
   }

@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { isHashOn } from "../../balancing/core/balancing.ts";
+import { isHashKeySource } from "../../balancing/core/balancing.ts";
 import { boundedDuration } from "../../shared/config/fields.ts";
-import { serviceField, wholeNumber } from "../../shared/config/word-fields.ts";
-import { durationText } from "../../shared/core/duration-text.ts";
+import { serviceField, wholeNumberField } from "../../shared/config/word-fields.ts";
+import { formatExactDuration } from "../../shared/core/duration-text.ts";
 import { checkMetadata } from "../../shared/core/validate-metadata.ts";
 import { findForeignRegexSyntax } from "../core/foreign-syntax.ts";
 import { FILTER_FIELDS, mandatoryFiltersOf } from "../core/route-fields.ts";
@@ -12,13 +12,13 @@ import {
   type RouteSpec,
   type RuleSpec,
   ruleName,
-  type SpecReaders,
+  type SpecValueParsers,
 } from "../core/route-spec.ts";
 import {
   accessFilterShape,
   commonFilterShape,
   filterShape,
-  listOf,
+  listSchemaOf,
   responseBody,
 } from "./filter-schema.ts";
 import { linearRegExp } from "./linear-regexp.ts";
@@ -41,13 +41,13 @@ const DURATION = boundedDuration({ minMs: 1, maxMs: 86_400_000 });
 
 const STORED_DURATION = boundedDuration({ minMs: 0, maxMs: 86_400_000 });
 
-export const SPEC_READERS: SpecReaders = {
+export const SPEC_VALUE_PARSERS: SpecValueParsers = {
   regExp: (source) => linearRegExp(`^(?:${source})$`),
   durationMs: (text) => STORED_DURATION.parse(text),
 };
 
 /** A duration, stored in normalized form: `90s` is unchanged, and `0.5s` becomes `500ms`. */
-export const durationField = DURATION.transform(durationText);
+export const durationField = DURATION.transform(formatExactDuration);
 
 const NO_PERCENT = { error: "must be a number of 0..100" };
 export const percentField = z.number(NO_PERCENT).min(0, NO_PERCENT).max(100, NO_PERCENT);
@@ -61,7 +61,7 @@ export const labelsField = z.record(z.string(), textField).superRefine((pairs, c
 
 export const stickyField = z
   .string()
-  .refine(isHashOn, { error: "must be ip, path, header:NAME or cookie:NAME" })
+  .refine(isHashKeySource, { error: "must be ip, path, header:NAME or cookie:NAME" })
   .meta({
     description:
       "The request attribute for sticky routing. Requests with the same attribute value go to the same backend.",
@@ -137,10 +137,10 @@ export const matchesField = z
 
 const ownBackend = z.strictObject({
   subset: labelsField,
-  weight: wholeNumber(0, 1_000_000).optional(),
+  weight: wholeNumberField(0, 1_000_000).optional(),
 });
 
-const status = wholeNumber(400, 599);
+const status = wholeNumberField(400, 599);
 
 const backend = ownBackend
   .extend({ service: serviceField, port: portNameField, status })
@@ -171,7 +171,7 @@ const rule = z
     whenEmpty,
     timeout: durationField,
     attemptTimeout: durationField,
-    retries: z.strictObject({ attempts: wholeNumber(0, 10), on: z.array(status).optional() }),
+    retries: z.strictObject({ attempts: wholeNumberField(0, 10), on: z.array(status).optional() }),
     requestHeaders: headerChangesField,
     responseHeaders: headerChangesField,
     rewrite: z.strictObject({ host, path, prefix: path }).partial(),
@@ -179,7 +179,7 @@ const rule = z
       .strictObject({
         scheme: z.enum(["http", "https"]),
         host,
-        port: wholeNumber(1, 65_535),
+        port: wholeNumberField(1, 65_535),
         path,
         prefix: path,
         status: z.literal([301, 302, 303, 307, 308]),
@@ -258,7 +258,7 @@ const location = z
 
 const NOT_EMPTY = { error: "is empty; add an entry, or leave the field out" };
 
-const locations = listOf(location).min(1, NOT_EMPTY);
+const locations = listSchemaOf(location).min(1, NOT_EMPTY);
 
 const guard = z
   .strictObject({ name: labelField, matches: locations, except: locations, ...accessFilterShape })
@@ -268,7 +268,7 @@ const guard = z
   });
 
 const errorPage = z.strictObject({
-  statuses: listOf(status).min(1, NOT_EMPTY).optional(),
+  statuses: listSchemaOf(status).min(1, NOT_EMPTY).optional(),
   matches: locations.optional(),
   body: responseBody,
   contentType: headerValueField.optional(),
@@ -295,11 +295,11 @@ export const routeSchema: z.ZodType<RouteSpec> = z
     rules: rulesField.meta({
       description: "Routing rules. The most specific rule that matches a request applies.",
     }),
-    guards: listOf(guard).meta({
+    guards: listSchemaOf(guard).meta({
       description:
         "Access restrictions for hosts or paths. A request must pass every guard that matches it, whichever rule routes it.",
     }),
-    errorPages: listOf(errorPage).meta({
+    errorPages: listSchemaOf(errorPage).meta({
       description:
         "Bodies for the error responses that a gateway generates. The first page that fits applies.",
     }),

@@ -4,7 +4,7 @@ const MAX_CONDITIONS = 16;
 
 export const textField = z.string({ error: "must be text: put it in quotes" });
 
-export const TOKEN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]{1,256}$/;
+export const HTTP_TOKEN_PATTERN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]{1,256}$/;
 
 export function recordWithCheckedKeys<Value extends z.ZodType>(
   values: Value,
@@ -20,7 +20,7 @@ export function recordWithCheckedKeys<Value extends z.ZodType>(
 
 export function headerNameProblem(name: string): string {
   if (name.toLowerCase() === "host") return "is not an ordinary header; use the field `host`";
-  return TOKEN.test(name) ? "" : "is not the name of a header";
+  return HTTP_TOKEN_PATTERN.test(name) ? "" : "is not the name of a header";
 }
 
 /** Headers that rules must not change: message framing, hop-by-hop headers, and headers that the mesh sets. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { durationText, parseDuration } from "../core/duration-text.ts";
+import { formatExactDuration, parseDuration } from "../core/duration-text.ts";
 import { parseHostPort } from "../core/host-port.ts";
 
 const DAY_MS = 86_400_000;
@@ -9,7 +9,7 @@ export function boundedDuration(bounds: { readonly minMs: number; readonly maxMs
   return z.union([z.string(), z.number()]).transform((text, context) => {
     const ms = parseDuration(String(text).trim()) ?? Number.NaN;
     if (ms >= bounds.minMs && ms <= bounds.maxMs) return ms;
-    const range = `${durationText(bounds.minMs)}..${boundText(bounds.maxMs)}`;
+    const range = `${formatExactDuration(bounds.minMs)}..${boundText(bounds.maxMs)}`;
     context.addIssue(`${text} is not a duration of ${range}; write 250ms, 5s, 5m or 1h`);
     return z.NEVER;
   });
@@ -17,7 +17,7 @@ export function boundedDuration(bounds: { readonly minMs: number; readonly maxMs
 
 /** Formats large bounds in days, because a value such as the timer limit 2147483647ms is hard to read. */
 function boundText(ms: number): string {
-  return ms < DAY_MS ? durationText(ms) : `${Math.floor(ms / DAY_MS)}d`;
+  return ms < DAY_MS ? formatExactDuration(ms) : `${Math.floor(ms / DAY_MS)}d`;
 }
 
 /** A schema for `host:port`, such as `127.0.0.1:7400` or `[::1]:7400`. */

@@ -1,14 +1,14 @@
 import { z } from "zod";
-import { durationText } from "../core/duration-text.ts";
-import { conditionDetail } from "../core/error-condition.ts";
+import { formatExactDuration } from "../core/duration-text.ts";
+import { errorDetailFor } from "../core/error-condition.ts";
 import { type FieldViolation, MeshError } from "../core/mesh-error.ts";
-import { shortened } from "../core/text.ts";
+import { truncateText } from "../core/text.ts";
 import { closestWord } from "./closest.ts";
-import { keysAt, leavesOf, type SettingLeaf } from "./schema-shape.ts";
+import { keysAt, type SettingLeaf, settingLeavesOf } from "./schema-shape.ts";
 import { flagAndVariableNames, isDuration } from "./setting.ts";
 import {
   type LoadedSettingsFile,
-  type RawValues,
+  type RawSettingValues,
   readSettingsFile,
   type SettingsFile,
 } from "./settings-file.ts";
@@ -62,7 +62,7 @@ interface Given {
  */
 export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): ParsedSettings<T> {
   const file = raw.file && ("values" in raw.file ? raw.file : readSettingsFile(raw.file, schema));
-  const leaves = leavesOf(schema);
+  const leaves = settingLeavesOf(schema);
   const merged = structuredClone(file?.values ?? {}) as Record<string, unknown>;
   const [places, standIns] = [new Map<string, string>(), new Map<string, string>()];
   for (const leaf of leaves) {
@@ -94,7 +94,8 @@ export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): Parsed
     const { path } = leaf;
     const isSaid = valueAt(merged, path) !== undefined;
     const value = withoutSecrets(valueAt(result.data, path));
-    const text = typeof value === "number" && isDuration(leaf) && { text: durationText(value) };
+    const text = typeof value === "number" &&
+      isDuration(leaf) && { text: formatExactDuration(value) };
     return { name: path.join("."), value, source: isSaid ? sourceOf(path) : "default", ...text };
   });
   return { settings: result.data, sources, placeOf };
@@ -132,8 +133,8 @@ export function settingsError(
 ): MeshError {
   const shown = violations.slice(0, MAX_SHOWN);
   const fields: FieldViolation[] = shown.map(({ path, description }) => ({
-    field: shortened(dotted(path), MAX_FIELD_CHARACTERS),
-    description: shortened(textWithoutSecrets(description), MAX_DESCRIPTION_CHARACTERS),
+    field: truncateText(dotted(path), MAX_FIELD_CHARACTERS),
+    description: truncateText(textWithoutSecrets(description), MAX_DESCRIPTION_CHARACTERS),
   }));
   const lines = fields.map(
     ({ field, description }, i) => `${placeOf(shown[i]?.path ?? [])}: ${field}: ${description}`,
@@ -143,7 +144,7 @@ export function settingsError(
   const message = `settings cannot be used:\n  ${lines.join("\n  ")}`;
   return new MeshError("INVALID_ARGUMENT", message, {
     violations: fields,
-    ...conditionDetail("INVALID_SETTINGS"),
+    ...errorDetailFor("INVALID_SETTINGS"),
   });
 }
 
@@ -183,7 +184,9 @@ function put(target: Record<string, unknown>, path: readonly string[], value: un
 function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
   return path.reduce<unknown>(
     (value, key) =>
-      typeof value === "object" && value !== null ? (value as RawValues)[String(key)] : undefined,
+      typeof value === "object" && value !== null
+        ? (value as RawSettingValues)[String(key)]
+        : undefined,
     root,
   );
 }

@@ -9,7 +9,7 @@ export interface SettingLeaf {
 }
 
 /** Lists all settings of a schema, with nested objects flattened into their fields. */
-export function leavesOf(
+export function settingLeavesOf(
   schema: z.ZodType,
   path: readonly string[] = [],
   fields: readonly z.ZodType[] = [],
@@ -17,7 +17,7 @@ export function leavesOf(
   const inner = unwrapSchema(schema);
   if (!(inner instanceof z.ZodObject)) return [{ path, kind: kindOf(inner), fields }];
   return Object.entries(inner.shape).flatMap(([key, value]) =>
-    leavesOf(value as z.ZodType, [...path, key], [...fields, value as z.ZodType]),
+    settingLeavesOf(value as z.ZodType, [...path, key], [...fields, value as z.ZodType]),
   );
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
-import { openPortViolations, securityShape, securityViolations } from "./security-fields.ts";
+import { plaintextPortViolations, securityShape, securityViolations } from "./security-fields.ts";
 
 const schema = z.strictObject(securityShape);
 
@@ -30,7 +30,7 @@ describe("listener port security", () => {
 
   test("a DNS port outside loopback needs --insecure, because TLS cannot protect it", () => {
     const wrongOpen = (settings: z.input<typeof schema>, dns: string | undefined) =>
-      openPortViolations(schema.parse(settings), { dns }).map(({ path }) => path.join("."));
+      plaintextPortViolations(schema.parse(settings), { dns }).map(({ path }) => path.join("."));
     expect(wrongOpen({ tls: PAIR, tokenFile: "tokens" }, "0.0.0.0:53")).toEqual(["dns"]);
     expect(wrongOpen({ tls: PAIR, insecure: true }, "0.0.0.0:53")).toEqual([]);
     expect(wrongOpen({}, "127.0.0.1:53")).toEqual([]);
@@ -44,6 +44,9 @@ test.each([
   [{ clientCa: "ca.crt" }, ["tls.clientCa"]],
   [{ cert: "a.crt", clientCa: "ca.crt" }, ["tls.cert", "tls.clientCa"]],
   [{ ...PAIR, clientCa: "ca.crt" }, []],
-])("the TLS settings %j are valid only if the certificate and the key are both given", (tls, expected) => {
-  expect(wrong({ tls })).toEqual(expected);
-});
+])(
+  "the TLS settings %j are valid only if the certificate and the key are both given",
+  (tls, expected) => {
+    expect(wrong({ tls })).toEqual(expected);
+  },
+);

@@ -4,24 +4,24 @@ import { flagField } from "./fields.ts";
 import type { SettingViolation } from "./parse-settings.ts";
 import { setting } from "./setting.ts";
 
-export const filePath = z.string().min(1);
+export const filePathField = z.string().min(1);
 
 export const securityShape = {
   tls: z
     .strictObject({
       cert: setting(
-        filePath.optional(),
+        filePathField.optional(),
         "<file> serve TLS with this certificate (PEM) on all listeners except a gateway's public listeners",
       ),
-      key: setting(filePath.optional(), "<file> private key for --tls-cert"),
+      key: setting(filePathField.optional(), "<file> private key for --tls-cert"),
       clientCa: setting(
-        filePath.optional(),
+        filePathField.optional(),
         "<file> require client certificates signed by this CA",
       ),
     })
     .prefault({}),
   tokenFile: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> require clients to send a bearer token listed in this file; each line is NAME:TOKEN or TOKEN",
   ),
   insecure: setting(flagField.default(false), "allow plaintext connections from other machines"),
@@ -66,7 +66,7 @@ export function securityViolations(
  * protect them.
  * @param ports listen addresses by setting name; `undefined` for a port that is not opened
  */
-export function openPortViolations(
+export function plaintextPortViolations(
   { insecure }: SecuritySettings,
   ports: Readonly<Record<string, string | undefined>>,
 ): SettingViolation[] {

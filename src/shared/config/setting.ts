@@ -1,6 +1,6 @@
 import type { z } from "zod";
-import { durationText } from "../core/duration-text.ts";
-import { leavesOf, type SettingLeaf } from "./schema-shape.ts";
+import { formatExactDuration } from "../core/duration-text.ts";
+import { type SettingLeaf, settingLeavesOf } from "./schema-shape.ts";
 
 export interface SettingMetadata {
   /** The flag's value placeholder, such as `<file>`; `""` for a boolean flag or a file-only setting. */
@@ -45,7 +45,7 @@ export interface DeclaredSetting extends SettingMetadata, Pick<SettingLeaf, "kin
 
 /** @throws Error for a field that was not declared by `setting` */
 export function settingsOf(schema: z.ZodType): DeclaredSetting[] {
-  return leavesOf(schema).map(({ path, kind, fields }) => {
+  return settingLeavesOf(schema).map(({ path, kind, fields }) => {
     const [name, field] = [path.join("."), fields.at(-1) as z.ZodType];
     const facts = FACTS.get(field);
     if (facts === undefined) throw new Error(`${name} is not declared by setting()`);
@@ -56,7 +56,9 @@ export function settingsOf(schema: z.ZodType): DeclaredSetting[] {
   });
 }
 
-export function liveKeysOf<Shape extends z.ZodRawShape>(shape: Shape): (keyof Shape & string)[] {
+export function reloadableKeysOf<Shape extends z.ZodRawShape>(
+  shape: Shape,
+): (keyof Shape & string)[] {
   return Object.keys(shape).filter((key) => FACTS.get(shape[key] as z.ZodType)?.isLive);
 }
 
@@ -71,7 +73,7 @@ export function flagAndVariableNames(path: readonly string[]): { flag: string; v
 
 function defaultOf(field: z.ZodType, { value }: SettingMetadata): string {
   const given = field.safeParse(undefined).data;
-  if (typeof given === "number" && value === "<duration>") return durationText(given);
+  if (typeof given === "number" && value === "<duration>") return formatExactDuration(given);
   if (Array.isArray(given)) return given.join(",");
   return given === undefined || given === false ? "" : String(given);
 }

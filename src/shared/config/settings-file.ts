@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import { typedValues } from "./typed-values.ts";
+import { coerceToSchemaTypes } from "./typed-values.ts";
 import { readYaml, unreadableFileError } from "./yaml-reader.ts";
 
 export interface SettingsFile {
@@ -8,10 +8,10 @@ export interface SettingsFile {
   readonly text: string;
 }
 
-export type RawValues = Readonly<Record<string, unknown>>;
+export type RawSettingValues = Readonly<Record<string, unknown>>;
 
 export interface LoadedSettingsFile {
-  readonly values: RawValues;
+  readonly values: RawSettingValues;
   /** Returns `FILE:LINE` of a setting, or of its nearest enclosing mapping. */
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
@@ -24,9 +24,12 @@ export function readSettingsFile(
   const [document, second] = readYaml(path, text);
   if (second !== undefined)
     throw unreadableFileError(`${path} has several documents; remove the line "---" between them`);
-  const values = typedValues(document?.content, schema) ?? {};
+  const values = coerceToSchemaTypes(document?.content, schema) ?? {};
   if (typeof values !== "object" || Array.isArray(values)) {
     throw unreadableFileError(`${path} must contain settings, one "name: value" per line`);
   }
-  return { values: values as RawValues, placeOf: (at) => `${path}:${document?.lineOf(at) ?? 1}` };
+  return {
+    values: values as RawSettingValues,
+    placeOf: (at) => `${path}:${document?.lineOf(at) ?? 1}`,
+  };
 }

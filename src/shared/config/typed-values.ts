@@ -18,7 +18,7 @@ export class UnquotedScalar {
  *
  * @param schema if omitted, scalars keep their YAML types.
  */
-export function typedValues(content: unknown, schema?: z.ZodType): unknown {
+export function coerceToSchemaTypes(content: unknown, schema?: z.ZodType): unknown {
   const wanted = schema && optionsOf(schema);
   if (typeof content === "string" || content instanceof UnquotedScalar)
     return typedScalar(content, wanted ?? []);
@@ -27,12 +27,12 @@ export function typedValues(content: unknown, schema?: z.ZodType): unknown {
     const element = wanted?.find((one) => one instanceof z.ZodArray)?.element as
       | z.ZodType
       | undefined;
-    return content.map((item) => typedValues(item, element));
+    return content.map((item) => coerceToSchemaTypes(item, element));
   }
   const pairs = Object.entries(content);
   const mapping = wanted?.find((one) => one instanceof z.ZodRecord || fits(one, pairs));
   return Object.fromEntries(
-    pairs.map(([key, value]) => [key, typedValues(value, fieldOf(mapping, key))]),
+    pairs.map(([key, value]) => [key, coerceToSchemaTypes(value, fieldOf(mapping, key))]),
   );
 }
 
@@ -65,7 +65,9 @@ function fits(schema: z.ZodType, pairs: readonly [string, unknown][]): boolean {
     schema instanceof z.ZodObject &&
     pairs.every(([key, value]) => {
       const field = fieldOf(schema, key);
-      return !(field instanceof z.ZodLiteral) || field.safeParse(typedValues(value)).success;
+      return (
+        !(field instanceof z.ZodLiteral) || field.safeParse(coerceToSchemaTypes(value)).success
+      );
     })
   );
 }

@@ -23,12 +23,12 @@ function isServiceName(text: string): boolean {
 }
 
 /** A schema for an integer between `min` and `max`, inclusive. */
-export function wholeNumber(min: number, max: number) {
+export function wholeNumberField(min: number, max: number) {
   const error = `must be a whole number from ${min} to ${max}`;
   return z.number({ error }).int({ error }).min(min, { error }).max(max, { error });
 }
 
-export function oneOf<const Words extends readonly [string, ...string[]]>(words: Words) {
+export function enumField<const Words extends readonly [string, ...string[]]>(words: Words) {
   return z.enum(words, {
     error: ({ input }) => `${quote(input)} is not one of ${words.join(", ")}`,
   });

@@ -2,7 +2,7 @@ import type { z } from "zod";
 import type { FieldViolation } from "../core/mesh-error.ts";
 import { invalidArgument } from "../core/violations.ts";
 import { closestWord } from "./closest.ts";
-import { typedValues } from "./typed-values.ts";
+import { coerceToSchemaTypes } from "./typed-values.ts";
 import { readYaml, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
 
 export interface DocumentKind<Content> {
@@ -42,7 +42,9 @@ export function parseDocuments<Content, Result>(
   const documents = documentsOf(path, text, kind);
   for (const [index, { content, lineOf }] of documents.entries()) {
     const place = documents.length === 1 ? path : `${path} #${index + 1}`;
-    const { data, error } = kind.schema.safeParse(typedValues(content, kind.types ?? kind.schema));
+    const { data, error } = kind.schema.safeParse(
+      coerceToSchemaTypes(content, kind.types ?? kind.schema),
+    );
     if (error !== undefined) {
       for (const one of violationsOf(place, content, error, kind)) found.push(one);
       continue;

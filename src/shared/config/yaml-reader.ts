@@ -25,7 +25,7 @@ const VALUE_TOKENS =
   /^(scalar|.*-scalar|alias|flow-.*-start|seq-item-ind|explicit-key-ind|doc-start)$/;
 
 export interface YamlDocument {
-  /** Lists, mappings, strings, `null` and `UnquotedScalar`, which `typedValues` converts to a schema's types. */
+  /** Lists, mappings, strings, `null` and `UnquotedScalar`, which `coerceToSchemaTypes` converts to a schema's types. */
   readonly content: unknown;
   /** Returns the line of a value, or of its nearest enclosing value. */
   lineOf(path: readonly PropertyKey[]): number;

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { type AdmissionLoop, type AdmissionPolicy, AdmissionQueue } from "./admission-queue.ts";
+import { type AdmissionHooks, type AdmissionPolicy, AdmissionQueue } from "./admission-queue.ts";
 
 const POLICY = {
   perTurn: 8,
@@ -10,7 +10,7 @@ const POLICY = {
 };
 
 /** Each turn takes 10 ms, so the capacity is 800 items per second. */
-function aQueue(policy: AdmissionPolicy = POLICY, more: Partial<AdmissionLoop> = {}) {
+function aQueue(policy: AdmissionPolicy = POLICY, more: Partial<AdmissionHooks> = {}) {
   let nowMs = 0;
   let count = 0;
   const turns: (() => void)[] = [];

@@ -21,7 +21,7 @@ export interface AdmissionPolicy {
   readonly shedsEarly?: boolean;
 }
 
-export interface AdmissionLoop {
+export interface AdmissionHooks {
   readonly nowMs: () => number;
   /** Runs the task after the events that have already arrived. */
   readonly nextTurn: (task: () => void) => void;
@@ -58,7 +58,7 @@ const SHEDDING = { backlogMs: 1_000, forMs: 10_000, displaced: 3, drainedMs: 250
  */
 export class AdmissionQueue {
   readonly #policy: AdmissionPolicy;
-  readonly #loop: AdmissionLoop;
+  readonly #loop: AdmissionHooks;
   /** Oldest first. */
   readonly #waiting: { readonly work: WaitingWork; readonly sinceMs: number }[] = [];
   #quota: number;
@@ -74,7 +74,7 @@ export class AdmissionQueue {
   #shedsUntilMs = 0;
   #longTurns = 0;
 
-  constructor(policy: AdmissionPolicy, loop: AdmissionLoop) {
+  constructor(policy: AdmissionPolicy, loop: AdmissionHooks) {
     this.#policy = policy;
     this.#loop = loop;
     this.#quota = policy.perTurn;

@@ -7,10 +7,10 @@ import { speaksMeshTls } from "./mesh-tls.ts";
 import { checkMetadata } from "./validate-metadata.ts";
 
 /** The application's own port numbers, in the order of the registered inbound ports: `5672,15672`. */
-export const PORTS_LABEL = "weir-ports";
+export const APP_PORTS_LABEL = "weir-ports";
 
 /** The source address that a TCP application sees for mesh callers: `loopback`, `machine`, or a configured address. */
-export const SOURCE_LABEL = "weir-source";
+export const SOURCE_ADDRESS_LABEL = "weir-source";
 export const SOURCE_LOOPBACK = "loopback";
 
 /** The label for a port that is registered as HTTP but uses another protocol. Its value includes the evidence. */
@@ -32,5 +32,5 @@ export function withAgentLabels(
 
 /** Whether the labels show an inbound listener, which accepts connections even while its application is down. */
 export function isBehindAgent(instance: { readonly metadata: Metadata }): boolean {
-  return speaksMeshTls(instance) || instance.metadata.has(SOURCE_LABEL);
+  return speaksMeshTls(instance) || instance.metadata.has(SOURCE_ADDRESS_LABEL);
 }

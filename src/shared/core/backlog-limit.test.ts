@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { BacklogLimit } from "./backlog-limit.ts";
+import { AcceptQueueLimiter } from "./backlog-limit.ts";
 
 function aPort() {
   const clock = new FakeClock();
@@ -11,7 +11,7 @@ function aPort() {
     after: clock.after.bind(clock),
     nextTurn: (task: () => void) => turns.push(task),
   };
-  const limit = new BacklogLimit(loop, 8, (length) => lengths.push(length));
+  const limit = new AcceptQueueLimiter(loop, 8, (length) => lengths.push(length));
   const run = (turnCount: number, acceptedPerTurn: number, turnMs = 10) => {
     for (let i = 0; i < turnCount; i++) {
       for (let n = 0; n < acceptedPerTurn; n++) limit.accepted();

@@ -1,4 +1,4 @@
-import type { AdmissionLoop } from "./admission-queue.ts";
+import type { AdmissionHooks } from "./admission-queue.ts";
 
 /** How long a port must lag before its accept queue is shortened, so that a short burst can use the whole queue. */
 const INTERVAL_MS = 500;
@@ -12,7 +12,7 @@ const REVIEW_MS = 1_000;
 /** How long a connection waits in the shortened queue. */
 const TARGET_WAIT_MS = 200;
 
-interface BacklogLoop extends AdmissionLoop {
+interface BacklogLoop extends AdmissionHooks {
   readonly after: (delayMs: number, task: () => void) => void;
 }
 
@@ -21,7 +21,7 @@ interface BacklogLoop extends AdmissionLoop {
  * overload it would deliver only connections whose clients have given up. A full queue makes the kernel ignore new
  * connection requests, which costs this process nothing. Clients repeat their requests after a second.
  */
-export class BacklogLimit {
+export class AcceptQueueLimiter {
   readonly #loop: BacklogLoop;
   readonly #socketCount: number;
   readonly #resize: (length: number) => void;

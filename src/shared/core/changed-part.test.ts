@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { changedPart } from "./changed-part.ts";
+import { findChangedRange } from "./changed-part.ts";
 
 test.each([
   ["abc", "abc", "", ""],
@@ -8,7 +8,10 @@ test.each([
   ["abcd", "acbd", "bc", "cb"],
   ["aa", "a", "a", ""],
   ["", "ab", "", "ab"],
-])("the difference between %j and %j is found to be %j replaced by %j", (former, next, left, came) => {
-  const { start, formerEnd, nextEnd } = changedPart([...former], [...next]);
-  expect([former.slice(start, formerEnd), next.slice(start, nextEnd)]).toEqual([left, came]);
-});
+])(
+  "the difference between %j and %j is found to be %j replaced by %j",
+  (former, next, left, came) => {
+    const { start, formerEnd, nextEnd } = findChangedRange([...former], [...next]);
+    expect([former.slice(start, formerEnd), next.slice(start, nextEnd)]).toEqual([left, came]);
+  },
+);

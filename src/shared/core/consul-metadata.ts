@@ -61,7 +61,7 @@ export function registeredConsulNameOf(endpoint: Labelled, service: string): str
   );
 }
 
-export function tagsOf(endpoint: Labelled): readonly string[] {
+export function consulTagsOf(endpoint: Labelled): readonly string[] {
   return overflowOf(endpoint)?.tags ?? tagsFromMetadata(endpoint.metadata);
 }
 

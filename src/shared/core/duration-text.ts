@@ -16,7 +16,7 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** Formats a duration exactly, in a single unit that every release can parse: `15000` becomes `15s`. */
-export function durationText(ms: number): string {
+export function formatExactDuration(ms: number): string {
   for (const unit of ["h", "m", "s"] as const)
     if (ms >= UNITS_MS[unit] && ms % UNITS_MS[unit] === 0) return `${ms / UNITS_MS[unit]}${unit}`;
   return `${ms}ms`;

@@ -35,7 +35,7 @@ export interface Endpoint {
   readonly native?: string | undefined;
 }
 
-export interface Removal {
+export interface EndpointRemoval {
   readonly id: InstanceId;
   readonly registrationId: RegistrationId;
   readonly reason: RemovalReason;

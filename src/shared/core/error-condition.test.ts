@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { conditionDetail, hasCondition } from "./error-condition.ts";
+import { errorDetailFor, hasErrorCondition } from "./error-condition.ts";
 import { MeshError } from "./mesh-error.ts";
 
 const NOT_RENEWED = "the certificate of spiffe://weir/ns/default/svc/orders is not renewed";
@@ -18,18 +18,21 @@ test.each([
     "INVALID_ARGUMENT",
     "the token is for another identity: a would replace b",
   ],
-] as const)("the error condition %s is recognised from the message text of an older replica", (condition, code, message) => {
-  expect(hasCondition(new MeshError(code, message), condition)).toBe(true);
-});
+] as const)(
+  "the error condition %s is recognised from the message text of an older replica",
+  (condition, code, message) => {
+    expect(hasErrorCondition(new MeshError(code, message), condition)).toBe(true);
+  },
+);
 
 test("an error's explicit condition is used even if its message suggests another condition", () => {
-  const detail = conditionDetail("ROOT_WITHDRAWN");
+  const detail = errorDetailFor("ROOT_WITHDRAWN");
   const error = new MeshError("UNAUTHENTICATED", "holder a1 was revoked", detail);
-  expect(hasCondition(error, "ROOT_WITHDRAWN")).toBe(true);
-  expect(hasCondition(error, "HOLDER_REVOKED")).toBe(false);
+  expect(hasErrorCondition(error, "ROOT_WITHDRAWN")).toBe(true);
+  expect(hasErrorCondition(error, "HOLDER_REVOKED")).toBe(false);
 });
 
 test("an error about a revoked replica is not mistaken for a revocation of the caller", () => {
   const error = new MeshError("STORAGE_FAILED", "this replica was revoked");
-  expect(hasCondition(error, "HOLDER_REVOKED")).toBe(false);
+  expect(hasErrorCondition(error, "HOLDER_REVOKED")).toBe(false);
 });

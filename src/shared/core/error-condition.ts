@@ -27,11 +27,14 @@ const OLDER_REPLICAS: readonly (readonly [ErrorCondition, MeshErrorCode, string]
   ["EXPIRED_BEYOND_RENEWAL", "UNAUTHENTICATED", "expired more than"],
 ];
 
-export function conditionDetail(condition: ErrorCondition | undefined): MeshErrorDetail {
+export function errorDetailFor(condition: ErrorCondition | undefined): MeshErrorDetail {
   return condition === undefined ? {} : { info: { condition } };
 }
 
-export function hasCondition(error: unknown, ...conditions: readonly ErrorCondition[]): boolean {
+export function hasErrorCondition(
+  error: unknown,
+  ...conditions: readonly ErrorCondition[]
+): boolean {
   if (!(error instanceof MeshError)) return false;
   const condition =
     error.detail.info?.["condition"] ??

@@ -17,7 +17,7 @@ type Pairs = Readonly<Record<string, string>>;
  * so that people and agents can use them.
  * @param kept the Eureka fields to store as JSON, together with any pairs that cannot stay unchanged
  */
-export function joinMetadata(pairs: Pairs, kept: object): Metadata {
+export function encodeEurekaMetadata(pairs: Pairs, kept: object): Metadata {
   const metadata = new Map<string, string>();
   const others: [string, string][] = [];
   for (const key in pairs) {
@@ -36,8 +36,8 @@ export function joinMetadata(pairs: Pairs, kept: object): Metadata {
   return metadata;
 }
 
-/** The inverse of `joinMetadata`. In the result, `text` is the JSON of the Eureka-only fields, or `""`. */
-export function partsOfMetadata(metadata: Metadata): {
+/** The inverse of `encodeEurekaMetadata`. In the result, `text` is the JSON of the Eureka-only fields, or `""`. */
+export function decodeEurekaMetadata(metadata: Metadata): {
   readonly pairs: Pairs;
   readonly text: string;
 } {

@@ -19,31 +19,36 @@ export interface GatewayReport {
 }
 
 /** The reply to a gateway's status report. Corresponds to `weir.v1.ReportGatewayResponse`. */
-export interface GatewayNotes {
+export interface GatewayReportResponse {
   readonly notes: readonly { readonly runId: string; readonly note: string }[];
   readonly complete: boolean;
 }
 
 /** How long a gateway report stays valid. Longer than a gateway needs to move to another replica. */
-export const REPORT_LIFE_MS = 15_000;
+export const GATEWAY_REPORT_TTL_MS = 15_000;
 
 /** These limits keep a report well below the 1 MB limit of a message between replicas. */
-export const REPORT_LIMITS = { certificates: 100, name: 300, problem: 500, note: 262_144 } as const;
+export const GATEWAY_REPORT_LIMITS = {
+  certificates: 100,
+  name: 300,
+  problem: 500,
+  note: 262_144,
+} as const;
 
 /** Keeps the certificates that expire first. */
 export function truncateCertificateStates(all: readonly CertificateState[]): CertificateState[] {
   return all
     .toSorted((a, b) => a.expiresAtMs - b.expiresAtMs)
-    .slice(0, REPORT_LIMITS.certificates)
+    .slice(0, GATEWAY_REPORT_LIMITS.certificates)
     .map((one) => ({
       ...one,
-      name: one.name.slice(0, REPORT_LIMITS.name),
-      problem: one.problem.slice(0, REPORT_LIMITS.problem),
+      name: one.name.slice(0, GATEWAY_REPORT_LIMITS.name),
+      problem: one.problem.slice(0, GATEWAY_REPORT_LIMITS.problem),
     }));
 }
 
 /** Whether a certificate is in the last sixth of its lifetime. Renewal starts in the last third, so it is long overdue. */
-export function isOverdue(
+export function isRenewalOverdue(
   { validFromMs, expiresAtMs }: Pick<CertificateState, "validFromMs" | "expiresAtMs">,
   wallMs: number,
 ): boolean {

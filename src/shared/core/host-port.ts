@@ -57,6 +57,6 @@ export function addressesOverlap(one: string, other: string): boolean {
 }
 
 /** Whether a listener's bound port differs from its configured port. A configured port of 0 allows any port. */
-export function isPortMoved(configured: string, bound: string): boolean {
+export function hasPortChanged(configured: string, bound: string): boolean {
   return ![0, portOf(bound)].includes(portOf(configured));
 }

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { MetricsText } from "./metrics-text.ts";
+import { MetricsBuilder } from "./metrics-text.ts";
 
-test("MetricsText prints metric families with escaped labels and cumulative buckets", () => {
-  const text = new MetricsText();
+test("MetricsBuilder prints metric families with escaped labels and cumulative buckets", () => {
+  const text = new MetricsBuilder();
   text.counter("a_total", "All.", [{ labels: { x: 'q"\\\n' }, value: 3 }]);
   text.gauge("b", "Now.", [{ value: 0.5 }]);
   text.histogram("c_seconds", "Long.", [0.1, 1], [{ counts: [1, 2, 4], sum: 9 }]);

@@ -2,15 +2,15 @@
 
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-export type Labels = Readonly<Record<string, string>>;
+export type MetricLabels = Readonly<Record<string, string>>;
 
-export interface Sample {
-  readonly labels?: Labels;
+export interface MetricSample {
+  readonly labels?: MetricLabels;
   readonly value: number;
 }
 
 export interface HistogramSample {
-  readonly labels?: Labels;
+  readonly labels?: MetricLabels;
   /** The count per bucket, not cumulative. Has one more entry than there are bounds. */
   readonly counts: ArrayLike<number>;
   readonly sum: number;
@@ -19,7 +19,7 @@ export interface HistogramSample {
 /** One line of a family. The lines of a histogram add a suffix to the family's name. */
 export interface MetricSeries {
   readonly name: string;
-  readonly labels: Labels;
+  readonly labels: MetricLabels;
   readonly value: number;
 }
 
@@ -31,14 +31,14 @@ export interface MetricFamily {
   readonly series: readonly MetricSeries[];
 }
 
-export class MetricsText {
+export class MetricsBuilder {
   readonly families: MetricFamily[] = [];
 
-  counter(name: string, help: string, samples: readonly Sample[]): void {
+  counter(name: string, help: string, samples: readonly MetricSample[]): void {
     this.families.push({ name, help, type: "counter", series: seriesOf(name, samples) });
   }
 
-  gauge(name: string, help: string, samples: readonly Sample[]): void {
+  gauge(name: string, help: string, samples: readonly MetricSample[]): void {
     this.families.push({ name, help, type: "gauge", series: seriesOf(name, samples) });
   }
 
@@ -82,7 +82,7 @@ export function seriesId({ name, labels }: MetricSeries): string {
   return pairs.length === 0 ? name : `${name}{${pairs.join(",")}}`;
 }
 
-function seriesOf(name: string, samples: readonly Sample[]): MetricSeries[] {
+function seriesOf(name: string, samples: readonly MetricSample[]): MetricSeries[] {
   return samples.map(({ labels = {}, value }) => ({ name, labels, value }));
 }
 

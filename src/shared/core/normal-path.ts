@@ -16,11 +16,11 @@ const HIDDEN_DOTS =
  * @param path without a query
  * @returns `undefined` for a path that servers resolve differently, which therefore matches no pattern
  */
-export function normalPath(path: string): string | undefined {
+export function normalizePath(path: string): string | undefined {
   if (!path.startsWith("/")) return undefined;
   if (!NEEDS_WORK.test(path)) return path;
   if (/%(?![0-9A-F]{2})|%00/i.test(path)) return undefined;
-  const decoded = normalEscapes(path);
+  const decoded = normalizeEscapes(path);
   const segments: string[] = [];
   for (const segment of decoded.split("/")) {
     if (segment === "..") segments.pop();
@@ -31,20 +31,20 @@ export function normalPath(path: string): string | undefined {
   return HIDDEN_DOTS.test(normal) ? undefined : normal;
 }
 
-/** Like `normalPath`, but keeps repeated slashes unless a dot segment makes them ambiguous. */
-export function normalPathWithSlashes(path: string): string | undefined {
-  const normal = normalPath(path);
+/** Like `normalizePath`, but keeps repeated slashes unless a dot segment makes them ambiguous. */
+export function normalizeKeepingSlashes(path: string): string | undefined {
+  const normal = normalizePath(path);
   if (normal === undefined || !path.includes("//")) return normal;
-  const decoded = normalEscapes(path);
-  return mergedSlashes(decoded) === normal ? decoded : normal;
+  const decoded = normalizeEscapes(path);
+  return mergeSlashes(decoded) === normal ? decoded : normal;
 }
 
-export function mergedSlashes(path: string): string {
+export function mergeSlashes(path: string): string {
   return path.includes("//") ? path.replace(/\/{2,}/g, "/") : path;
 }
 
 /** Decodes unnecessary percent-escapes and uppercases the rest. @param write maps each decoded character */
-export function normalEscapes(text: string, write = (character: string) => character): string {
+export function normalizeEscapes(text: string, write = (character: string) => character): string {
   return text.replace(/%([0-9A-F]{2})/gi, (escaped, hex: string) => {
     const character = String.fromCharCode(Number.parseInt(hex, 16));
     return UNRESERVED.test(character) ? write(character) : escaped.toUpperCase();

@@ -1,5 +1,5 @@
 /** One run of a replica. Only that run numbers its changes and writes its clients' attachments. */
-export interface Origin {
+export interface ReplicaRun {
   readonly replicaId: string;
   /** Increases at each start. A safe integer, in practice the wall-clock time in milliseconds. */
   readonly epoch: number;

@@ -22,7 +22,11 @@ interface Timers {
 }
 
 /** Calls `expire` when a peer has had `timeoutMs` to respond. Returns a function that cancels the timeout. */
-export function peerTimeout(timers: Timers, timeoutMs: number, expire: () => void): () => void {
+export function startPeerTimeout(
+  timers: Timers,
+  timeoutMs: number,
+  expire: () => void,
+): () => void {
   let cancel: (() => void) | undefined;
   let step = 0;
   const next = (): void => {

@@ -1,11 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { afterProbe, type ProbeState, UNPROVEN_PROBE_STATE } from "./probe-state.ts";
+import { nextProbeState, type ProbeState, STARTING_PROBE_STATE } from "./probe-state.ts";
 
 const UP: ProbeState = { isHealthy: true, isProven: true, contrary: 0 };
 
 /** Applies a sequence of probe results, `.` for success and `x` for failure, and returns the final health. */
 function healthAfter(probes: string, start: ProbeState): boolean {
-  return [...probes].reduce((state, probe) => afterProbe(state, probe === "."), start).isHealthy;
+  return [...probes].reduce((state, probe) => nextProbeState(state, probe === "."), start)
+    .isHealthy;
 }
 
 describe("probe state of an instance that is up", () => {
@@ -16,9 +17,12 @@ describe("probe state of an instance that is up", () => {
     { probes: "xxx.", healthy: false, because: "one success is not yet two" },
     { probes: "xxx.x.", healthy: false, because: "a failure resets the count of successes" },
     { probes: "xxx..", healthy: true, because: "the second success in a row restores" },
-  ])("an instance's health changes only after several equal probe results in a row ($probes: $because)", ({ probes, healthy }) => {
-    expect(healthAfter(probes, UP)).toBe(healthy);
-  });
+  ])(
+    "an instance's health changes only after several equal probe results in a row ($probes: $because)",
+    ({ probes, healthy }) => {
+      expect(healthAfter(probes, UP)).toBe(healthy);
+    },
+  );
 });
 
 describe("probe state of an instance that starts", () => {
@@ -28,13 +32,16 @@ describe("probe state of an instance that starts", () => {
     { probes: "xxxxxx", healthy: false, because: "it is still starting" },
     { probes: "xxxxxx.", healthy: true, because: "failures while starting are forgotten" },
     { probes: ".xx", healthy: true, because: "afterwards the thresholds apply" },
-  ])("a starting instance is healthy from its first successful probe ($probes: $because)", ({ probes, healthy }) => {
-    expect(healthAfter(probes, UNPROVEN_PROBE_STATE)).toBe(healthy);
-  });
+  ])(
+    "a starting instance is healthy from its first successful probe ($probes: $because)",
+    ({ probes, healthy }) => {
+      expect(healthAfter(probes, STARTING_PROBE_STATE)).toBe(healthy);
+    },
+  );
 });
 
 test("with thresholds of 1, every probe result sets the health", () => {
   const once = { rise: 1, fall: 1 };
-  expect(afterProbe(UP, false, once).isHealthy).toBe(false);
-  expect(afterProbe(afterProbe(UP, false, once), true, once).isHealthy).toBe(true);
+  expect(nextProbeState(UP, false, once).isHealthy).toBe(false);
+  expect(nextProbeState(nextProbeState(UP, false, once), true, once).isHealthy).toBe(true);
 });

@@ -24,7 +24,7 @@ export interface ProbeState {
 }
 
 /** Unhealthy until the first success, so that a process that is still starting receives no requests. */
-export const UNPROVEN_PROBE_STATE: ProbeState = Object.freeze({
+export const STARTING_PROBE_STATE: ProbeState = Object.freeze({
   isHealthy: false,
   isProven: false,
   contrary: 0,
@@ -37,7 +37,7 @@ export const HEALTHY_PROBE_STATE: ProbeState = Object.freeze({
   contrary: 0,
 });
 
-export function afterProbe(
+export function nextProbeState(
   state: ProbeState,
   succeeded: boolean,
   thresholds: ProbeThresholds = DEFAULT_PROBE_THRESHOLDS,

@@ -1,7 +1,7 @@
 import { MeshError, type MeshErrorDetail } from "./mesh-error.ts";
 
 /** Builds error details for a write without a JetStream leader. @param mayBeStored whether the write may commit */
-export function outageInfo(mayBeStored: boolean): Pick<MeshErrorDetail, "info"> {
+export function noQuorumErrorDetail(mayBeStored: boolean): Pick<MeshErrorDetail, "info"> {
   return { info: { noQuorum: mayBeStored ? "unconfirmed" : "unsent" } };
 }
 

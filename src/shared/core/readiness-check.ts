@@ -19,7 +19,7 @@ export function readinessCheck(
   return { name, state, why };
 }
 
-export function degradedIfProblem(name: string, problem: string): ReadinessCheck {
+export function readinessFromProblem(name: string, problem: string): ReadinessCheck {
   return readinessCheck(name, problem === "" ? "ok" : "degraded", problem);
 }
 

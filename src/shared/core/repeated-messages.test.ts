@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { RepeatedMessages } from "./repeated-messages.ts";
+import { RepeatedLogFilter } from "./repeated-messages.ts";
 
 test("a repeated log message is allowed once a minute, even if other messages come in between", () => {
-  const messages = new RepeatedMessages();
+  const messages = new RepeatedLogFilter();
   const due = (nowMs: number): boolean[] =>
     ["a", "b", "c"].map((text) => messages.isDue(text, nowMs));
   expect(due(0)).toEqual([true, true, true]);
@@ -12,8 +12,8 @@ test("a repeated log message is allowed once a minute, even if other messages co
   expect(due(60_001)).toEqual([true, true, true]);
 });
 
-test("RepeatedMessages remembers a bounded number of messages", () => {
-  const messages = new RepeatedMessages();
+test("RepeatedLogFilter remembers a bounded number of messages", () => {
+  const messages = new RepeatedLogFilter();
   for (let i = 0; i < 64; i++) messages.isDue(String(i), 0);
   expect(messages.isDue("0", 0)).toBe(false);
   messages.isDue("another", 0);

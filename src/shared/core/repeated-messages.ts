@@ -5,7 +5,7 @@ const REPEAT_AFTER_MS = 60_000;
 const MAX_KEPT = 64;
 
 /** Suppresses repeated log messages. Remembers several, because several failing servers produce alternating ones. */
-export class RepeatedMessages {
+export class RepeatedLogFilter {
   readonly #reportedAtMs = new Map<string, number>();
 
   isDue(message: string, nowMs: number): boolean {

@@ -23,10 +23,10 @@ export interface RequestResult {
   readonly cause: string;
 }
 
-export const SUCCESS: RequestResult = { outcome: "success", cause: "" };
-export const ABANDONED: RequestResult = { outcome: "abandoned", cause: "" };
-export const NO_INSTANCE: RequestResult = { outcome: "no_response", cause: "no instance" };
-export const TIMED_OUT: RequestResult = { outcome: "no_response", cause: "timeout" };
+export const SUCCESS_RESULT: RequestResult = { outcome: "success", cause: "" };
+export const ABANDONED_RESULT: RequestResult = { outcome: "abandoned", cause: "" };
+export const NO_INSTANCE_RESULT: RequestResult = { outcome: "no_response", cause: "no instance" };
+export const TIMEOUT_RESULT: RequestResult = { outcome: "no_response", cause: "timeout" };
 
 /** An inbound listener names the cause of its refusal in this header, which the caller's agent removes. */
 export const REFUSED_BY_HEADER = "x-weir-refused-by";
@@ -40,19 +40,19 @@ export function parseRefusalCause(cause: string): RequestResult | undefined {
 
 /** Maps the outcome of a request's last attempt to a request result, for use when nothing more is known. */
 export const RESULT_OF_ATTEMPT: Readonly<Record<AttemptOutcome, RequestResult>> = {
-  success: SUCCESS,
+  success: SUCCESS_RESULT,
   client_error: { outcome: "client_error", cause: "" },
   failure: { outcome: "server_error", cause: "" },
-  cancelled: ABANDONED,
+  cancelled: ABANDONED_RESULT,
 };
 
 /** Whether the service handled the request, either successfully or with a client error. */
-export function isAnswered(outcome: RequestOutcome): boolean {
+export function wasHandledByService(outcome: RequestOutcome): boolean {
   return outcome === "success" || outcome === "client_error";
 }
 
 /** Formats a result for display: `503`, `UNAVAILABLE`, `timeout`, `refused by access`. */
-export function resultText({ outcome, cause }: RequestResult): string {
+export function formatRequestResult({ outcome, cause }: RequestResult): string {
   if (cause === "") return outcome.replace("_", " ");
   return outcome === "refused" ? `refused by ${cause}` : cause;
 }

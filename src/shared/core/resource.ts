@@ -19,7 +19,7 @@ export interface DeliveredResource {
 }
 
 /** The version of a service's resources in the replicas' shared store. */
-export interface ResourcesPosition {
+export interface ResourcesRevision {
   /** Identifies the store. Revisions of different stores cannot be compared. */
   readonly store: number;
   /** The revision of the last change to the resources, which may be a deletion. */
@@ -35,7 +35,7 @@ export const MAX_SPEC_BYTES = 256 * 1024;
 export const MAX_TOTAL_SPEC_BYTES = 64 * 1024 * 1024;
 
 /** The etag of a missing resource. A write that expects this etag succeeds only if it creates the resource. */
-export const ETAG_OF_NONE = "none";
+export const MISSING_RESOURCE_ETAG = "none";
 
 export function isKindName(text: string): boolean {
   return /^[A-Z][A-Za-z0-9]{0,62}$/.test(text);

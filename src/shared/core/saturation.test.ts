@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { Saturation } from "./saturation.ts";
+import { SaturationDetector } from "./saturation.ts";
 
 test("the event loop counts as saturated after five seconds with almost no idle time", () => {
   let idleMs = 0;
-  const saturation = new Saturation(() => idleMs);
+  const saturation = new SaturationDetector(() => idleMs);
   expect(saturation.observe(60_000)).toBe(false);
   expect(saturation.observe(64_000)).toBe(false);
   idleMs += 400;

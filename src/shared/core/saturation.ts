@@ -7,7 +7,7 @@ const MAX_IDLE_SHARE = 0.1;
  * Detects that the event loop is almost never idle. Queue lengths do not show this when callers limit their
  * connections, because the backlog then builds up in the callers.
  */
-export class Saturation {
+export class SaturationDetector {
   readonly #idleMs: () => number;
   #start: { readonly atMs: number; readonly idleMs: number } | undefined;
 

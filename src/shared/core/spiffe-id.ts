@@ -1,11 +1,11 @@
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "./names.ts";
 
-export const ROLES = ["service", "reader", "operator", "replica"] as const;
-export type Role = (typeof ROLES)[number];
+export const IDENTITY_ROLES = ["service", "reader", "operator", "replica"] as const;
+export type IdentityRole = (typeof IDENTITY_ROLES)[number];
 
 export interface SpiffeIdParts {
   readonly trustDomain: string;
-  readonly role: Role;
+  readonly role: IdentityRole;
   /** The name within the role. For a service, it has the form `namespace/service`. */
   readonly name: string;
 }
@@ -21,19 +21,19 @@ export function isTrustDomain(text: string): boolean {
 }
 
 /** Whether `text` can name a reader, an operator or a replica. */
-export function isIdSegment(text: string): boolean {
+export function isSpiffeIdSegment(text: string): boolean {
   return SEGMENT.test(text);
 }
 
 /** Formats a service's SPIFFE ID: `spiffe://DOMAIN/ns/NAMESPACE/svc/SERVICE`. */
-export function serviceId(trustDomain: string, key: ServiceKey): string {
+export function serviceSpiffeId(trustDomain: string, key: ServiceKey): string {
   const { namespace, service } = splitServiceKey(key);
   return `spiffe://${trustDomain}/ns/${namespace}/svc/${service}`;
 }
 
-/** Formats a SPIFFE ID: like `serviceId` for a service, otherwise `spiffe://DOMAIN/ROLE/NAME`. */
+/** Formats a SPIFFE ID: like `serviceSpiffeId` for a service, otherwise `spiffe://DOMAIN/ROLE/NAME`. */
 export function spiffeId({ trustDomain, role, name }: SpiffeIdParts): string {
-  if (role === "service") return serviceId(trustDomain, name as ServiceKey);
+  if (role === "service") return serviceSpiffeId(trustDomain, name as ServiceKey);
   return `spiffe://${trustDomain}/${role}/${name}`;
 }
 
@@ -42,7 +42,7 @@ export function parseSpiffeId(id: string): SpiffeIdParts | undefined {
   const [, trustDomain = "", namespace = "", service = "", role, name = ""] = ID.exec(id) ?? [];
   if (!isTrustDomain(trustDomain)) return undefined;
   if (role !== undefined)
-    return isIdSegment(name) ? { trustDomain, role: role as Role, name } : undefined;
+    return isSpiffeIdSegment(name) ? { trustDomain, role: role as IdentityRole, name } : undefined;
   if (!isName(namespace) || !isName(service)) return undefined;
   return { trustDomain, role: "service", name: serviceKey(namespace, service) };
 }

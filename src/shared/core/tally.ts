@@ -1,5 +1,5 @@
 /** Counts events by kind. The kinds given at construction are reported even while they are 0. */
-export class Tally<Kind extends string> {
+export class EventCounter<Kind extends string> {
   readonly #counts: Map<Kind, number>;
 
   constructor(kinds: readonly Kind[]) {

@@ -31,7 +31,7 @@ export function quoteUntrusted(text: string): string {
     : `"${start}..." (${text.length} characters)`;
 }
 
-export function shortened(text: string, maxCharacters: number): string {
+export function truncateText(text: string, maxCharacters: number): string {
   return text.length <= maxCharacters ? text : `${text.slice(0, maxCharacters).toWellFormed()}...`;
 }
 

@@ -3,7 +3,7 @@ export const SECURITY_MODES = ["permissive", "strict"] as const;
 export type SecurityMode = (typeof SECURITY_MODES)[number];
 
 /** The data that every member of an initialised cluster needs to verify a peer. Contains no secrets. */
-export interface Trust {
+export interface ClusterTrust {
   readonly trustDomain: string;
   /** Increases with each change. */
   readonly version: number;
@@ -16,7 +16,7 @@ export interface Trust {
 }
 
 /** @param holder the id of a certificate's holder, in the form `TOKEN_ID.KEY_ID` */
-export function isRevoked({ revoked }: Pick<Trust, "revoked">, holder: string): boolean {
+export function isRevoked({ revoked }: Pick<ClusterTrust, "revoked">, holder: string): boolean {
   return revoked.includes(holder) || revoked.includes(holder.split(".")[0] ?? "");
 }
 
@@ -24,10 +24,10 @@ export function isRevoked({ revoked }: Pick<Trust, "revoked">, holder: string): 
 export const CONTROL_PLANE_NAME = "control-plane.weir";
 
 /** Certificates are valid from this long before they were issued, to tolerate clocks that are behind. */
-export const BACKDATE_MS = 600_000;
+export const CERT_BACKDATE_MS = 600_000;
 
 /** `Trust` plus the data that a member needs to renew its own certificates. */
-export interface MemberTrust extends Trust {
+export interface MemberTrust extends ClusterTrust {
   /** The pin of the active root CA. */
   readonly pin: string;
   /** The minimum certificate generation. A member immediately renews any certificate of a lower generation. */
@@ -59,7 +59,7 @@ export interface RootCertificateLink {
 }
 
 /** The default identity directory for commands. The value `NO_IDENTITY` makes a command use no identity. */
-export const DEFAULT_IDENTITY = ".weir/identity";
+export const DEFAULT_IDENTITY_DIR = ".weir/identity";
 export const NO_IDENTITY = "none";
 
 /** The state directory of a replica that runs a NATS server, if no `--state-dir` is given. */

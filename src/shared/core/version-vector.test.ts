@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MAX_POSITIONS, type OriginPosition, VersionVector } from "./version-vector.ts";
+import { MAX_VECTOR_ENTRIES, type OriginPosition, VersionVector } from "./version-vector.ts";
 
 const at = (replicaId: string, epoch: number, sequence: number): OriginPosition => ({
   replicaId,
@@ -29,9 +29,9 @@ test("a version vector keeps an origin that an update does not mention", () => {
 
 test("a version vector has a bounded size, and keeps the most recently added origins", () => {
   const many = Array.from({ length: 100 }, (_, i) => at(`r${i}`, 1, 1));
-  expect(after(many)).toHaveLength(MAX_POSITIONS);
-  const seen = after(many.slice(0, MAX_POSITIONS), many.slice(MAX_POSITIONS));
-  expect(seen).toHaveLength(MAX_POSITIONS);
+  expect(after(many)).toHaveLength(MAX_VECTOR_ENTRIES);
+  const seen = after(many.slice(0, MAX_VECTOR_ENTRIES), many.slice(MAX_VECTOR_ENTRIES));
+  expect(seen).toHaveLength(MAX_VECTOR_ENTRIES);
   expect(seen.at(-1)).toEqual(at("r99", 1, 1));
 });
 

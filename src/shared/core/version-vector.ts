@@ -7,10 +7,10 @@ export interface OriginPosition {
 }
 
 /** The replica id under which a version vector tracks resources. Its epoch identifies the resource store. */
-export const RESOURCES_ORIGIN = "/resources";
+export const RESOURCES_REPLICA_ID = "/resources";
 
 /** The maximum number of origins, above the size of any cluster. The oldest entry is dropped first. */
-export const MAX_POSITIONS = 64;
+export const MAX_VECTOR_ENTRIES = 64;
 
 /** An epoch further ahead than this is treated as a clock error. Smaller errors resolve themselves within this time. */
 const MAX_SKEW_MS = 3_600_000;
@@ -33,9 +33,9 @@ export class VersionVector {
    */
   merge(positions: readonly OriginPosition[], wallMs = Number.POSITIVE_INFINITY): void {
     const isFuture = ({ epoch }: OriginPosition): boolean => epoch > wallMs + MAX_SKEW_MS;
-    for (const position of positions.slice(0, MAX_POSITIONS)) {
+    for (const position of positions.slice(0, MAX_VECTOR_ENTRIES)) {
       const known = this.#positions.get(position.replicaId);
-      if (known === undefined && this.#positions.size >= MAX_POSITIONS) this.#forgetOldest();
+      if (known === undefined && this.#positions.size >= MAX_VECTOR_ENTRIES) this.#forgetOldest();
       if (
         known === undefined ||
         isBefore(known, position) ||
@@ -48,16 +48,16 @@ export class VersionVector {
 
   /** Whether a response with these positions may lack a resource that an earlier response included. */
   hasNewerResources(positions: readonly OriginPosition[]): boolean {
-    const known = this.#positions.get(RESOURCES_ORIGIN);
-    const offered = known && positions.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
+    const known = this.#positions.get(RESOURCES_REPLICA_ID);
+    const offered = known && positions.find(({ replicaId }) => replicaId === RESOURCES_REPLICA_ID);
     return known !== undefined && (offered === undefined || isBefore(offered, known));
   }
 
   /** Switches to a settled replica's resource store, even if the previous store had a higher epoch. */
   followStore(positions: readonly OriginPosition[]): void {
-    const offered = positions.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
-    if (offered !== undefined && offered.epoch !== this.#positions.get(RESOURCES_ORIGIN)?.epoch)
-      this.#positions.set(RESOURCES_ORIGIN, offered);
+    const offered = positions.find(({ replicaId }) => replicaId === RESOURCES_REPLICA_ID);
+    if (offered !== undefined && offered.epoch !== this.#positions.get(RESOURCES_REPLICA_ID)?.epoch)
+      this.#positions.set(RESOURCES_REPLICA_ID, offered);
   }
 
   #forgetOldest(): void {

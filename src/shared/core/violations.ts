@@ -1,5 +1,5 @@
 import { type FieldViolation, MeshError } from "./mesh-error.ts";
-import { shortened } from "./text.ts";
+import { truncateText } from "./text.ts";
 
 /**
  * The invalid fields of a request, collected while it is read. `undefined` while there are none, so that
@@ -35,7 +35,10 @@ export function addNestedViolations(
 export function invalidArgument(violations: readonly FieldViolation[]): MeshError {
   const spelledOut = violations
     .slice(0, MAX_IN_MESSAGE)
-    .map(({ field, description }) => `${shortened(field, 200)}: ${shortened(description, 1_000)}`)
+    .map(
+      ({ field, description }) =>
+        `${truncateText(field, 200)}: ${truncateText(description, 1_000)}`,
+    )
     .join("; ");
   const rest = violations.length - MAX_IN_MESSAGE;
   const message = rest > 0 ? `${spelledOut}; and ${rest} more` : spelledOut;

@@ -1,7 +1,7 @@
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { inheritOwner } from "./inherit-owner.ts";
-import { storageFailed } from "./storage-error.ts";
+import { storageFailedError } from "./storage-error.ts";
 
 /**
  * Replaces a file atomically: a reader, or a restart after a power loss, finds either the old content or the new one.
@@ -22,7 +22,7 @@ export async function replaceFile(
     await syncFolder(dirname(path));
   } catch (error) {
     await rm(temporary, { force: true }).catch(() => undefined);
-    throw storageFailed("write", path, error);
+    throw storageFailedError("write", path, error);
   }
 }
 

@@ -4,7 +4,7 @@ import type { FileHandle } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
 import { replaceFile } from "./atomic-file.ts";
 import { type FileFormat, readFileFormatVersion } from "./formats.ts";
-import { errorCode, storageFailed } from "./storage-error.ts";
+import { errorCode, storageFailedError } from "./storage-error.ts";
 
 /**
  * A file with a checksum. It begins with a line of text, so that `head -1` identifies it; the body follows:
@@ -75,7 +75,7 @@ export function readChecksummed(path: string, format: FileFormat): ChecksummedCo
     bytes = readFileSync(path);
   } catch (error) {
     if (errorCode(error) === "ENOENT") return { kind: "missing" };
-    throw storageFailed("read", path, error);
+    throw storageFailedError("read", path, error);
   }
   const lineEnd = bytes.indexOf(0x0a);
   const version = readFileFormatVersion(path, format, bytes);
@@ -110,7 +110,7 @@ export function setAsideCorruptFile(path: string, isKept = false): string {
     if (isKept) rmSync(aside, { force: true });
     (isKept ? linkSync : renameSync)(path, aside);
   } catch (error) {
-    throw storageFailed("set aside", path, error);
+    throw storageFailedError("set aside", path, error);
   }
   return aside;
 }

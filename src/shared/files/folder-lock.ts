@@ -12,7 +12,7 @@ import {
 import { join } from "node:path";
 import { MeshError } from "../core/mesh-error.ts";
 import { inheritOwner } from "./inherit-owner.ts";
-import { errorCode, storageFailed } from "./storage-error.ts";
+import { errorCode, storageFailedError } from "./storage-error.ts";
 
 /** The process that holds a folder, as JSON in the lock file. */
 interface Holder {
@@ -68,7 +68,7 @@ function create(path: string, own: Holder): boolean {
     return true;
   } catch (error) {
     if (errorCode(error) === "EEXIST") return false;
-    if (!NO_SPACE.includes(errorCode(error))) throw storageFailed("lock", path, error);
+    if (!NO_SPACE.includes(errorCode(error))) throw storageFailedError("lock", path, error);
   }
   try {
     // On a full disk, use a symlink: a target this short is stored in the inode and needs no free block.
@@ -79,7 +79,7 @@ function create(path: string, own: Holder): boolean {
     // Proceed without a lock: without a free inode, no other process can lock the folder or write into it.
     if (NO_SPACE.includes(errorCode(error))) return true;
     if (errorCode(error) === "EEXIST") return false;
-    throw storageFailed("lock", path, error);
+    throw storageFailedError("lock", path, error);
   }
 }
 
@@ -131,7 +131,8 @@ function removeStale(path: string, stale: Holder | undefined): void {
     renameSync(path, aside);
     if (readHolder(aside)?.token !== stale?.token) linkSync(aside, path);
   } catch (error) {
-    if (!["ENOENT", "EEXIST"].includes(errorCode(error))) throw storageFailed("lock", path, error);
+    if (!["ENOENT", "EEXIST"].includes(errorCode(error)))
+      throw storageFailedError("lock", path, error);
   } finally {
     rmSync(aside, { force: true });
   }

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { LaterFormatError } from "../core/later-format.ts";
-import { storageFailed } from "./storage-error.ts";
+import { storageFailedError } from "./storage-error.ts";
 
 /** Every file begins with `MAGIC VERSION`, in all releases, so that `head -1` and older releases identify it. */
 export interface FileFormat {
@@ -16,7 +16,7 @@ export interface FileFormat {
 
 export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
 /** Other replicas' instances. Holds the time of writing, then length-prefixed replication messages. */
-export const PEER_COPIES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
+export const PEER_INSTANCES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
 export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
 /**
  * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies. Version 3 adds rules with
@@ -41,7 +41,7 @@ export const KEY_SET_FILE: FileFormat = { magic: "weir-key-set", version: 1 };
 
 const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
   [/^snapshot$/, SNAPSHOT_FILE],
-  [/^peer-copies$/, PEER_COPIES_FILE],
+  [/^peer-copies$/, PEER_INSTANCES_FILE],
   [/^journal-\d{8}\.log$/, JOURNAL_FILE],
   [/^policies(-last-good)?$/, POLICY_FILE],
   [/^alarms$/, ALARMS_FILE],
@@ -101,7 +101,7 @@ export function assertSupportedStateDir(stateDir: string): void {
   try {
     names = readdirSync(stateDir);
   } catch (error) {
-    throw storageFailed("list", stateDir, error);
+    throw storageFailedError("list", stateDir, error);
   }
   for (const name of names) {
     const format = formatOfServerFile(name);

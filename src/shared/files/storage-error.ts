@@ -14,7 +14,7 @@ const FIXES: Readonly<Record<string, string>> = {
 };
 
 /** An error for operators, such as `cannot write /a/b: the disk is full; free some space`. */
-export function storageFailed(action: string, path: string, cause: unknown): MeshError {
+export function storageFailedError(action: string, path: string, cause: unknown): MeshError {
   const code = errorCode(cause);
   const isUnreadable = action === "read" && code === "EACCES";
   const known = isUnreadable ? "permission denied; run this as the file's owner" : FIXES[code];
@@ -25,7 +25,7 @@ export function storageFailed(action: string, path: string, cause: unknown): Mes
   });
 }
 
-/** @param error from `storageFailed` */
+/** @param error from `storageFailedError` */
 export function isOutOfSpaceError(error: unknown): boolean {
   return (
     error instanceof MeshError && ["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error.cause))

@@ -69,13 +69,13 @@ function badRequest(violations: NonNullable<MeshErrorDetail["violations"]>): Uin
   return BadRequest.encode({ fieldViolations }).finish();
 }
 
-export interface DescribedError {
+export interface DecodedErrorDetails {
   readonly reason: string;
   readonly detail: MeshErrorDetail;
 }
 
 /** Decodes the details of a `google.rpc.Status`. @returns `undefined` if they are malformed or not from Weir. */
-export function decodeErrorDetails(bytes: Uint8Array): DescribedError | undefined {
+export function decodeErrorDetails(bytes: Uint8Array): DecodedErrorDetails | undefined {
   try {
     const found = new Map(
       Status.decode(bytes).details.map(({ typeUrl, value }) => [typeUrl, value]),

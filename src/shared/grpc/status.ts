@@ -59,7 +59,7 @@ const WITHOUT_DETAILS: Readonly<Partial<Record<Code, MeshErrorCode>>> = {
 };
 
 /** The error type of grpc-js's callbacks and `error` events. */
-export interface ServiceFailure {
+export interface GrpcServiceError {
   readonly code: Code;
   readonly details: string;
   readonly metadata: Metadata;
@@ -73,7 +73,7 @@ export function grpcCode(code: MeshErrorCode): Code {
  * Converts an error to a gRPC failure with code, message and machine-readable details. An error that is not a MeshError
  * becomes INTERNAL without its text, which might contain secrets.
  */
-export function toServiceError(error: unknown): ServiceFailure {
+export function toServiceError(error: unknown): GrpcServiceError {
   const known = error instanceof MeshError ? error : unexpected();
   const code = GRPC_CODES[known.code];
   const details = known.message.slice(0, MAX_MESSAGE_CHARACTERS).toWellFormed();
@@ -113,7 +113,7 @@ function isMeshErrorCode(reason: string): reason is MeshErrorCode {
   return Object.hasOwn(GRPC_CODES, reason);
 }
 
-function isServiceFailure(error: unknown): error is ServiceFailure & { metadata?: Metadata } {
+function isServiceFailure(error: unknown): error is GrpcServiceError & { metadata?: Metadata } {
   if (typeof error !== "object" || error === null) return false;
   if (!("code" in error && "details" in error)) return false;
   return typeof error.code === "number" && typeof error.details === "string";

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { checkJsonLimits } from "../core/json-limits.ts";
 import { invalidArgument } from "../core/violations.ts";
-import type { AdminChange } from "./admin-http.ts";
+import type { AdminPostRequest } from "./admin-http.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
 /** The size limit of a POST body. Such a request only names an instance or a policy, in a few hundred bytes. */
@@ -31,7 +31,9 @@ function hostOf(origin: string): string | undefined {
 }
 
 /** @throws MeshError INVALID_ARGUMENT */
-export async function readJsonObjectBody(request: IncomingMessage): Promise<AdminChange["fields"]> {
+export async function readJsonObjectBody(
+  request: IncomingMessage,
+): Promise<AdminPostRequest["fields"]> {
   const pieces: Buffer[] = [];
   let size = 0;
   for await (const piece of request as AsyncIterable<Buffer>) {
@@ -42,7 +44,7 @@ export async function readJsonObjectBody(request: IncomingMessage): Promise<Admi
   if (size > MAX_BODY_BYTES) throw wrongBody(`is longer than ${MAX_BODY_BYTES} bytes`);
   const fields = parsed(Buffer.concat(pieces).toString());
   if (typeof fields === "object" && fields !== null && !Array.isArray(fields)) {
-    return fields as AdminChange["fields"];
+    return fields as AdminPostRequest["fields"];
   }
   throw wrongBody('is not a JSON object, such as {"service": "orders"}');
 }

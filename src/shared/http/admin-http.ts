@@ -21,15 +21,20 @@ export interface AdminRequest {
 }
 
 /** A request that changes something: a POST with a JSON object. */
-export interface AdminChange extends AdminRequest {
+export interface AdminPostRequest extends AdminRequest {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
 /** The handlers of POST requests, by path. A thrown MeshError determines the response's status and text. */
-export type AdminChanges = Readonly<Record<string, (change: AdminChange) => Promise<HttpAnswer>>>;
+export type AdminPostRoutes = Readonly<
+  Record<string, (change: AdminPostRequest) => Promise<HttpAnswer>>
+>;
 
 /** Serves static files, which contain no mesh data and need no token. Returns `undefined` for an unknown path. */
-export type AdminFiles = (path: string, acceptsGzip: boolean) => Promise<HttpAnswer> | undefined;
+export type StaticFileHandler = (
+  path: string,
+  acceptsGzip: boolean,
+) => Promise<HttpAnswer> | undefined;
 
 /** Request handlers by path. An unknown path returns the list of paths. A thrown MeshError sets status and text. */
 export type AdminRoutes = Readonly<
@@ -37,6 +42,6 @@ export type AdminRoutes = Readonly<
 >;
 
 /** Synchronous request handlers by path, whose responses do not depend on the caller. */
-export type PlainRoutes = Readonly<
+export type SyncAdminRoutes = Readonly<
   Record<string, (request: Pick<AdminRequest, "path" | "query">) => HttpAnswer>
 >;

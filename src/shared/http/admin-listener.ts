@@ -1,15 +1,20 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { ANONYMOUS, Authenticator } from "../listener/authenticator.ts";
-import { bearerToken, type Peer, peerOf } from "../listener/credentials.ts";
+import { bearerToken, type ConnectionPeer, identifyPeer } from "../listener/credentials.ts";
 import { type Listener, listen } from "../listener/listen.ts";
 import type { BindOptions } from "../listener/listener.ts";
 import type { ListenerSecurity } from "../listener/listener-security.ts";
 import { isOwnHost } from "../listener/own-host.ts";
-import { portSecurity } from "../listener/port-security.ts";
+import { portTlsOptions } from "../listener/port-security.ts";
 import { readJsonObjectBody, rejectCrossSiteChange } from "./admin-change.ts";
-import type { AdminChanges, AdminFiles, AdminRequest, AdminRoutes } from "./admin-http.ts";
-import { adminServer } from "./admin-server.ts";
+import type {
+  AdminPostRoutes,
+  AdminRequest,
+  AdminRoutes,
+  StaticFileHandler,
+} from "./admin-http.ts";
+import { createAdminServer } from "./admin-server.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 import {
   type AuthenticatedCaller,
@@ -39,14 +44,14 @@ const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready"
  * @param options `security` configures authentication; without it the port serves anyone in plaintext.
  * @throws MeshError LISTEN_FAILED with advice on how to fix it
  */
-export async function startAdmin(
+export async function startAdminPort(
   address: string,
   routes: AdminRoutes,
   { security = {}, changes = {}, files, unreadMs, ...options }: AdminOptions = {},
 ): Promise<Listener> {
   const { tokens } = security;
   const authenticator = new Authenticator(tokens, security);
-  const peers = new WeakMap<Socket, Peer>();
+  const peers = new WeakMap<Socket, ConnectionPeer>();
   const spares = new WeakSet<Socket>();
   const refusalOfConnection = (request: IncomingMessage, response: ServerResponse) => {
     // TLS connections need no Host check: DNS rebinding fails because the certificate is for another name.
@@ -57,13 +62,13 @@ export async function startAdmin(
     // Probes are served even when the port is full, because a failed probe would restart a healthy process.
     return OPEN_PATHS.has(targetOf(request).path) ? undefined : portFullAnswer(MAX_CONNECTIONS);
   };
-  const server = adminServer((request, response) => {
+  const server = createAdminServer((request, response) => {
     const early =
       refusalOfConnection(request, response) ??
       refusalOfMethod(request, changes) ??
       fileFor(request, files);
     if (early !== undefined) return early;
-    const peer = peers.get(request.socket) ?? peerOf(request.socket, security);
+    const peer = peers.get(request.socket) ?? identifyPeer(request.socket, security);
     peers.set(request.socket, peer);
     const token = bearerToken(request.headers.authorization);
     const identity = authenticator.authenticate(peer, token);
@@ -79,7 +84,7 @@ export async function startAdmin(
     if (isFull) spares.add(socket);
     server.accept(socket);
   };
-  const port = { ...PORT, ...options, ...portSecurity(security) };
+  const port = { ...PORT, ...options, ...portTlsOptions(security) };
   const listener = await listen(address, port, accept).catch((error: unknown) => {
     server.close();
     throw error;
@@ -96,11 +101,14 @@ export interface AdminOptions extends BindOptions {
   readonly security?: ListenerSecurity;
   /** The timeout for a client that stops reading its response. Default: 30 s. */
   readonly unreadMs?: number;
-  readonly changes?: AdminChanges;
-  readonly files?: AdminFiles;
+  readonly changes?: AdminPostRoutes;
+  readonly files?: StaticFileHandler;
 }
 
-function refusalOfMethod(request: IncomingMessage, changes: AdminChanges): HttpAnswer | undefined {
+function refusalOfMethod(
+  request: IncomingMessage,
+  changes: AdminPostRoutes,
+): HttpAnswer | undefined {
   if (request.method === "GET" || request.method === "HEAD") return undefined;
   if (request.method === "POST" && Object.hasOwn(changes, targetOf(request).path)) {
     return rejectCrossSiteChange(request);
@@ -110,7 +118,7 @@ function refusalOfMethod(request: IncomingMessage, changes: AdminChanges): HttpA
 
 function fileFor(
   request: IncomingMessage,
-  files: AdminFiles | undefined,
+  files: StaticFileHandler | undefined,
 ): Promise<HttpAnswer> | undefined {
   if (files === undefined || request.method === "POST") return undefined;
   const acceptsGzip = /\bgzip\b/.test(request.headers["accept-encoding"]?.toString() ?? "");
@@ -118,7 +126,7 @@ function fileFor(
 }
 
 /** Returns a route table that holds only the handler for this POST request. */
-function changeRoute(request: IncomingMessage, changes: AdminChanges): AdminRoutes {
+function changeRoute(request: IncomingMessage, changes: AdminPostRoutes): AdminRoutes {
   const { path } = targetOf(request);
   const change = changes[path];
   if (change === undefined) return {};

@@ -2,9 +2,9 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import {
   encodeAnswer,
+  encodeLongListInSteps,
   RESPONSE_PART_BYTES,
   UNREAD_RESPONSE_TIMEOUT_MS,
-  withLongListEncoded,
 } from "./encoded-answer.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 import { createServer } from "./node-http.ts";
@@ -32,7 +32,7 @@ type AnswerTo = (
 ) => HttpAnswer | Promise<HttpAnswer>;
 
 /** Creates an HTTP server for already accepted connections. @param unreadMs the timeout if a client stops reading */
-export function adminServer(
+export function createAdminServer(
   answerTo: AnswerTo,
   unreadMs = UNREAD_RESPONSE_TIMEOUT_MS,
 ): { accept(socket: Socket): void; close(): void } {
@@ -51,7 +51,7 @@ export function adminServer(
     };
     const answer = answerTo(request, response);
     Promise.resolve(answer)
-      .then(withLongListEncoded)
+      .then(encodeLongListInSteps)
       .then(send, () => response.destroy());
   });
   // Node's default error response has no explanation in its body.

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { encodeAnswer, withLongListEncoded } from "./encoded-answer.ts";
+import { encodeAnswer, encodeLongListInSteps } from "./encoded-answer.ts";
 
 const list = Array.from({ length: 1_234 }, (_, i) => ({
   i: BigInt(i),
@@ -10,7 +10,7 @@ const list = Array.from({ length: 1_234 }, (_, i) => ({
 test.each([[list], [{ before: 1, list, after: [2] }]])(
   "encoding a long list in steps gives the same JSON as encoding it at once",
   async (body) => {
-    const inParts = await withLongListEncoded({ status: 200, body });
+    const inParts = await encodeLongListInSteps({ status: 200, body });
     expect(inParts.body).toBeInstanceOf(Buffer);
     const [actual, expected] = [
       encodeAnswer(inParts, false),

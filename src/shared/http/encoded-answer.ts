@@ -45,7 +45,7 @@ function bytesOf(body: unknown): Buffer {
 const MEMBERS_A_TURN = 500;
 
 /** Writes the JSON of a long list over several turns of the event loop. The list is the body, or one of its fields. */
-export async function withLongListEncoded(answer: HttpAnswer): Promise<HttpAnswer> {
+export async function encodeLongListInSteps(answer: HttpAnswer): Promise<HttpAnswer> {
   const { body } = answer;
   if (typeof body !== "object" || body === null || Buffer.isBuffer(body)) return answer;
   const [key, list] = Array.isArray(body)

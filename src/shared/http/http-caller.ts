@@ -1,7 +1,7 @@
 import { MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
 import {
   type Authenticator,
-  type Identity,
+  type CallerIdentity,
   isRevocableIdentity,
   principalOf,
 } from "../listener/authenticator.ts";
@@ -9,7 +9,7 @@ import type { Principal } from "../listener/authorizer.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
 export interface AuthenticatedCaller {
-  readonly identity: Identity;
+  readonly identity: CallerIdentity;
   /** The caller's `address:port`. */
   readonly peer: string;
   readonly authenticator: Authenticator;
@@ -65,7 +65,7 @@ function unlessRevoked(
   });
 }
 
-function revoked({ member }: Identity): HttpAnswer {
+function revoked({ member }: CallerIdentity): HttpAnswer {
   const why =
     member?.whyRefused() ??
     "the token of this request was removed from this program's --token-file: give another one that is in it";

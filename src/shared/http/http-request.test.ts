@@ -3,7 +3,7 @@ import { createServer, type RequestListener } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { sendRequest } from "./http-request.ts";
+import { sendHttpRequest } from "./http-request.ts";
 
 const LIMITS = { timeoutMs: 30_000, maxBodyBytes: 100 };
 
@@ -16,32 +16,37 @@ async function serve(listener: RequestListener): Promise<string> {
 
 test("a redirect is returned and not followed", async () => {
   const url = await serve((_, response) => response.writeHead(302, { location: "/b" }).end("b"));
-  const { status, headers, body } = await sendRequest(url, LIMITS);
+  const { status, headers, body } = await sendHttpRequest(url, LIMITS);
   expect([status, headers.location, String(body)]).toEqual([302, "/b", "b"]);
 });
 
 test.each([
   ["plain", {}, Buffer.from("x".repeat(101))],
   ["compressed", { "content-encoding": "gzip" }, gzipSync("x".repeat(101))],
-])("a %s response body over the size limit fails the request, unless truncation is enabled", async (_, headers, body) => {
-  const url = await serve((_, response) => response.writeHead(200, headers).end(body));
-  await expect(sendRequest(url, LIMITS)).rejects.toThrow("the response has more than 100 bytes");
-  const truncated = await sendRequest(url, { ...LIMITS, truncatesBody: true });
-  expect(String(truncated.body)).toBe("x".repeat(100));
-});
+])(
+  "a %s response body over the size limit fails the request, unless truncation is enabled",
+  async (_, headers, body) => {
+    const url = await serve((_, response) => response.writeHead(200, headers).end(body));
+    await expect(sendHttpRequest(url, LIMITS)).rejects.toThrow(
+      "the response has more than 100 bytes",
+    );
+    const truncated = await sendHttpRequest(url, { ...LIMITS, truncatesBody: true });
+    expect(String(truncated.body)).toBe("x".repeat(100));
+  },
+);
 
 test.each<[string, RequestListener]>([
   ["the headers", () => undefined],
   ["the body", (_, response) => void response.write("a")],
   ["a body without a length", ({ socket }) => void socket.write("HTTP/1.1 200 OK\r\n\r\na")],
 ])("the request timeout applies if the server stalls before the end of %s", async (_, listener) => {
-  const request = sendRequest(await serve(listener), { ...LIMITS, timeoutMs: 50 });
+  const request = sendHttpRequest(await serve(listener), { ...LIMITS, timeoutMs: 50 });
   await expect(request).rejects.toThrow("no response within 50 ms");
 });
 
 test("an HTTP response that ends prematurely fails the request", async () => {
   const url = await serve((_, response) => response.write("a", () => response.destroy()));
-  await expect(sendRequest(url, LIMITS)).rejects.toThrow("aborted");
+  await expect(sendHttpRequest(url, LIMITS)).rejects.toThrow("aborted");
 });
 
 test.each([
@@ -54,20 +59,20 @@ test.each([
   const url = await serve((_, response) =>
     response.writeHead(200, { "content-encoding": coding }).end(body),
   );
-  expect(String((await sendRequest(url, LIMITS)).body)).toBe(text);
+  expect(String((await sendHttpRequest(url, LIMITS)).body)).toBe(text);
 });
 
 test("a DELETE request declares the length of its body", async () => {
   const url = await serve((request, response) => request.pipe(response));
-  expect(String((await sendRequest(url, { ...LIMITS, method: "DELETE", body: "ä" })).body)).toBe(
-    "ä",
-  );
+  expect(
+    String((await sendHttpRequest(url, { ...LIMITS, method: "DELETE", body: "ä" })).body),
+  ).toBe("ä");
 });
 
 test("a 101 Switching Protocols response fails the request at once", async () => {
   const head = "HTTP/1.1 101 Switching\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n";
   const url = await serve(({ socket }) => socket.write(head));
-  await expect(sendRequest(url, LIMITS)).rejects.toThrow("the server switched protocols");
+  await expect(sendHttpRequest(url, LIMITS)).rejects.toThrow("the server switched protocols");
 });
 
 test("a request follows Node's proxy variables, and its errors hide the proxy's password", async () => {
@@ -97,12 +102,12 @@ test("a request follows Node's proxy variables, and its errors hide the proxy's 
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
   const options = { ...LIMITS, usesProxy: true };
 
-  expect(String((await sendRequest(url, options)).body)).toBe("ok");
-  await expect(sendRequest("https://localhost:1/", options)).rejects.toThrow(
+  expect(String((await sendHttpRequest(url, options)).body)).toBe("ok");
+  await expect(sendHttpRequest("https://localhost:1/", options)).rejects.toThrow(
     new Error(`the proxy ${address}: it responded HTTP/1.1 403 No`),
   );
-  await sendRequest(url, LIMITS);
+  await sendHttpRequest(url, LIMITS);
   vi.stubEnv("no_proxy", "example.test 127.0.0.1");
-  await sendRequest(url, options);
+  await sendHttpRequest(url, options);
   expect(tunnels).toEqual([new URL(url).host, "localhost:1"]);
 });

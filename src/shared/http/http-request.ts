@@ -10,7 +10,7 @@ import {
 } from "node:tls";
 import { constants, createBrotliDecompress, createUnzip } from "node:zlib";
 import { withoutBrackets } from "../core/host-port.ts";
-import { serverIdentity } from "../listener/tls-options.ts";
+import { tlsServerNameOptions } from "../listener/tls-options.ts";
 import { connectThroughProxy, nodeProxyFor } from "../network/proxy-tunnel.ts";
 import type { ClientCertificate } from "../tls/certificates.ts";
 import { request as requestInPlaintext } from "./node-http.ts";
@@ -24,7 +24,7 @@ export interface HttpRequest {
   readonly maxBodyBytes: number;
   /** Whether a body over `maxBodyBytes` is truncated. By default, such a body fails the request. */
   readonly truncatesBody?: boolean;
-  /** Applies to `https:` URLs. The default context is `trustContext()`. */
+  /** Applies to `https:` URLs. The default context is `clientSecureContext()`. */
   readonly tls?: {
     readonly secureContext?: SecureContext;
     readonly servername?: string;
@@ -49,7 +49,11 @@ export interface HttpResponse {
 let defaultContext: SecureContext | undefined;
 
 /** A client's TLS context. Without `ca`, it trusts the CAs of Node and of the operating system. */
-export function trustContext({ ca, cert, key }: Partial<ClientCertificate> = {}): SecureContext {
+export function clientSecureContext({
+  ca,
+  cert,
+  key,
+}: Partial<ClientCertificate> = {}): SecureContext {
   const trusted = (): string[] => [...getCACertificates(), ...getCACertificates("system")];
   if (ca || (cert && key))
     return createSecureContext({ ca: ca || trusted(), ...(cert && key && { cert, key }) });
@@ -58,7 +62,7 @@ export function trustContext({ ca, cert, key }: Partial<ClientCertificate> = {})
 }
 
 /** Sends one request and reads its response. It follows no redirect, and rejects only if no complete response arrives. */
-export async function sendRequest(url: string, options: HttpRequest): Promise<HttpResponse> {
+export async function sendHttpRequest(url: string, options: HttpRequest): Promise<HttpResponse> {
   const { timeoutMs, signal } = options;
   signal?.throwIfAborted();
   // Uses a plain timer: that of `AbortSignal.timeout` outlives the request, and `AbortSignal.any` leaks in Node 22.
@@ -87,7 +91,7 @@ async function startRequest(
 ): Promise<IncomingMessage> {
   const { method = "GET", body, agent = false, hostname = withoutBrackets(url.hostname) } = options;
   const tls = url.protocol === "https:" && {
-    secureContext: options.tls?.secureContext ?? trustContext(),
+    secureContext: options.tls?.secureContext ?? clientSecureContext(),
     ...options.tls,
   };
   // biome-ignore lint/style/noProcessEnv: Node's proxy variables apply to the whole process, as they do for `fetch`.
@@ -111,7 +115,9 @@ async function startRequest(
     ...(tunnel
       ? {
           createConnection: () =>
-            tls ? connectTls({ socket: tunnel, ...serverIdentity(hostname), ...tls }) : tunnel,
+            tls
+              ? connectTls({ socket: tunnel, ...tlsServerNameOptions(hostname), ...tls })
+              : tunnel,
         }
       : { agent }),
   });

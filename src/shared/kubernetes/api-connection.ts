@@ -2,12 +2,12 @@ import type { Agent, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
-import { shortened } from "../core/text.ts";
+import { truncateText } from "../core/text.ts";
 import { errorText } from "../network/error-text.ts";
 import { connectThroughProxy } from "../network/proxy-tunnel.ts";
 import type { Clock } from "../timing/clock.ts";
 import type { KubernetesKind } from "./core/object.ts";
-import type { ClusterAccess, Credential } from "./credentials.ts";
+import type { KubernetesAccess, KubernetesCredential } from "./credentials.ts";
 import type { ObjectFilter } from "./kubernetes-api-types.ts";
 
 /** The default idle timeout of a request: half of the API server's own limit. A page takes well under a second. */
@@ -27,7 +27,7 @@ const CODES: Readonly<Record<number, MeshErrorCode>> = {
   429: "LIMIT_REACHED",
 };
 
-export interface ApiRequest {
+export interface KubernetesRequest {
   readonly method?: string;
   /** The request path, including the query string. */
   readonly path: string;
@@ -40,13 +40,13 @@ export interface ApiRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface Page<T> {
+export interface KubernetesListPage<T> {
   readonly items: readonly T[] | null;
   readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
 }
 
 /** The body of an error response, or of a watch's ERROR event. */
-export interface Status {
+export interface KubernetesStatus {
   readonly code?: number | undefined;
   readonly message?: string;
 }
@@ -60,7 +60,7 @@ export function kindCollectionPath(
   return `${group}${scope}/${plural}`;
 }
 
-export function kindQueryPath(
+export function kubernetesQueryPath(
   kind: KubernetesKind,
   { namespace, labelSelector, fieldSelector }: ObjectFilter,
   more: Readonly<Record<string, string | undefined>>,
@@ -72,26 +72,26 @@ export function kindQueryPath(
 }
 
 /** The error for a failure that the server reported. `detail.info.status` is its HTTP status. */
-export function statusError({ code = 500, message = "" }: Status): MeshError {
+export function statusError({ code = 500, message = "" }: KubernetesStatus): MeshError {
   const kind = CODES[code] ?? (code >= 400 && code < 500 ? "INVALID_ARGUMENT" : "UNREACHABLE");
-  const said = shortened(message.trim(), MAX_MESSAGE_CHARACTERS);
+  const said = truncateText(message.trim(), MAX_MESSAGE_CHARACTERS);
   return new MeshError(kind, `Kubernetes responded ${code}: ${said}`, {
     info: { status: String(code) },
   });
 }
 
-export function hasStatus(error: unknown, status: number): boolean {
+export function hasHttpStatus(error: unknown, status: number): boolean {
   return error instanceof MeshError && error.detail.info?.["status"] === String(status);
 }
 
 /** Sends requests to an API server, with current credentials, timeouts, and retries after 401 and 429. */
-export class ApiConnection {
-  readonly #access: ClusterAccess;
+export class KubeApiConnection {
+  readonly #access: KubernetesAccess;
   readonly #clock: Clock;
   readonly #http;
   readonly #agent;
 
-  constructor(access: ClusterAccess, clock: Clock) {
+  constructor(access: KubernetesAccess, clock: Clock) {
     this.#access = access;
     this.#clock = clock;
     this.#http = access.server.startsWith("http:")
@@ -102,7 +102,7 @@ export class ApiConnection {
   }
 
   /** @throws MeshError */
-  async call<T>(request: ApiRequest): Promise<T> {
+  async call<T>(request: KubernetesRequest): Promise<T> {
     const response = await this.open(request);
     try {
       return JSON.parse(await text(response)) as T;
@@ -116,8 +116,11 @@ export class ApiConnection {
     const as = filter.isMetadataOnly ? "PartialObjectMetadataList" : undefined;
     let next: string | undefined;
     do {
-      const path = kindQueryPath(kind, filter, { limit: String(PAGE_OBJECTS), continue: next });
-      const page: Page<T> = await this.call({ path, signal, as });
+      const path = kubernetesQueryPath(kind, filter, {
+        limit: String(PAGE_OBJECTS),
+        continue: next,
+      });
+      const page: KubernetesListPage<T> = await this.call({ path, signal, as });
       // Do not mistake a 200 from a server other than Kubernetes for an empty list.
       if (!page?.metadata?.resourceVersion) throw this.failure("its response is no list");
       yield page;
@@ -126,8 +129,8 @@ export class ApiConnection {
   }
 
   /** Sends a request, and resolves when the headers of a successful response arrive. @throws MeshError */
-  async open(request: ApiRequest): Promise<IncomingMessage> {
-    let refused: Credential | undefined;
+  async open(request: KubernetesRequest): Promise<IncomingMessage> {
+    let refused: KubernetesCredential | undefined;
     for (let retries = 0; ; retries++) {
       const credential = await this.#access.credential(refused);
       const response = await this.#send(request, credential).catch((error: unknown) => {
@@ -158,7 +161,10 @@ export class ApiConnection {
     return new Promise((resolve) => void this.#clock.after(seconds * 1_000, resolve));
   }
 
-  #send(of: ApiRequest, { token, cert, key }: Credential): Promise<IncomingMessage> {
+  #send(
+    of: KubernetesRequest,
+    { token, cert, key }: KubernetesCredential,
+  ): Promise<IncomingMessage> {
     const { method = "GET", path, body, contentType = "application/json", signal } = of;
     const { server, ca, serverName: servername, isUnverified } = this.#access;
     const headers = {
@@ -220,7 +226,7 @@ function throughProxy(agent: Agent, proxy: URL): void {
 
 function messageIn(body: string): string {
   try {
-    return String((JSON.parse(body) as Status).message ?? body);
+    return String((JSON.parse(body) as KubernetesStatus).message ?? body);
   } catch {
     return body;
   }

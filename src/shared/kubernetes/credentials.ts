@@ -15,7 +15,7 @@ const UNATTENDED_TIMEOUT_MS = 120_000;
 /** How many trailing characters of a credential plugin's stderr are kept for the error message. */
 const MAX_SAID_CHARACTERS = 1_000;
 
-export interface Credential {
+export interface KubernetesCredential {
   readonly token?: string | undefined;
   /** The client certificate, as PEM. */
   readonly cert?: string | undefined;
@@ -23,9 +23,11 @@ export interface Credential {
 }
 
 /** Returns the credential for a request. @param refused the credential that the server has just rejected */
-export type CredentialSource = (refused?: Credential) => Credential | Promise<Credential>;
+export type CredentialSource = (
+  refused?: KubernetesCredential,
+) => KubernetesCredential | Promise<KubernetesCredential>;
 
-export interface ClusterAccess {
+export interface KubernetesAccess {
   readonly server: string;
   /** The CA certificates as PEM; `undefined` for the system's CAs. */
   readonly ca?: string | undefined;
@@ -57,7 +59,7 @@ export function readCredentialFile(path: string): string {
 
 /** Gets credentials from an exec plugin, as used by EKS, GKE and AKS. Reruns it after expiry or rejection. */
 export function pluginCredentials(plugin: CredentialPlugin, env: Environment): CredentialSource {
-  let last: Promise<Credential & { readonly expiresAtMs: number }> | undefined;
+  let last: Promise<KubernetesCredential & { readonly expiresAtMs: number }> | undefined;
   return async (refused) => {
     const asked = last;
     const known = await asked?.catch(() => undefined);

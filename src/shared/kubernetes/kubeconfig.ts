@@ -7,9 +7,9 @@ import { joinHostPort } from "../core/host-port.ts";
 import { MeshError } from "../core/mesh-error.ts";
 import { PROXY_PORTS, proxyFromEnvironment } from "../network/proxy-tunnel.ts";
 import {
-  type ClusterAccess,
   type CredentialSource,
   type Environment,
+  type KubernetesAccess,
   pluginCredentials,
   readCredentialFile,
 } from "./credentials.ts";
@@ -49,7 +49,7 @@ const kubeconfigSchema = z.object({
   users: entries,
 });
 
-export interface ClusterChoice {
+export interface KubeconfigSelection {
   /** Default: `KUBECONFIG`, then the pod's own cluster, then `~/.kube/config`. */
   readonly kubeconfig?: string | undefined;
   /** Default: the file's `current-context`. */
@@ -58,7 +58,11 @@ export interface ClusterChoice {
 }
 
 /** @throws MeshError INVALID_ARGUMENT that names the file and the problem. */
-export function clusterAccess({ kubeconfig, context: wanted, env }: ClusterChoice): ClusterAccess {
+export function loadKubernetesAccess({
+  kubeconfig,
+  context: wanted,
+  env,
+}: KubeconfigSelection): KubernetesAccess {
   if (kubeconfig !== undefined) return fromFiles([kubeconfig], wanted, env);
   const { KUBECONFIG: list = "", KUBERNETES_SERVICE_HOST: host = "" } = env;
   if (list === "" && wanted === undefined && host !== "") {
@@ -81,7 +85,7 @@ function fromFiles(
   paths: readonly string[],
   wanted: string | undefined,
   env: Environment,
-): ClusterAccess {
+): KubernetesAccess {
   const files = paths.map((path) => ({ path, ...readKubeconfig(path) }));
   const named = <T>(
     what: "context" | "cluster" | "user",

@@ -1,13 +1,16 @@
-import { ApiConnection, hasStatus, kindCollectionPath } from "./api-connection.ts";
+import { hasHttpStatus, KubeApiConnection, kindCollectionPath } from "./api-connection.ts";
 import type { KubernetesKind, ObjectName } from "./core/object.ts";
-import { type ClusterChoice, clusterAccess } from "./kubeconfig.ts";
+import { type KubeconfigSelection, loadKubernetesAccess } from "./kubeconfig.ts";
 import type { KubernetesApi, ObjectFilter } from "./kubernetes-api-types.ts";
-import { type FollowerDependencies, ObjectFollower } from "./object-follower.ts";
+import { ObjectFollower, type ObjectFollowerDeps } from "./object-follower.ts";
 
 /** Creates a client that connects on first use. @throws MeshError INVALID_ARGUMENT without a usable kubeconfig */
-export function openKubernetes(choice: ClusterChoice, deps: FollowerDependencies): KubernetesApi {
-  const access = clusterAccess(choice);
-  const connection = new ApiConnection(access, deps.clock);
+export function openKubernetes(
+  choice: KubeconfigSelection,
+  deps: ObjectFollowerDeps,
+): KubernetesApi {
+  const access = loadKubernetesAccess(choice);
+  const connection = new KubeApiConnection(access, deps.clock);
   return {
     server: access.server,
     get: <T>(kind: KubernetesKind, name: ObjectName) =>
@@ -69,6 +72,6 @@ function typed({ apiVersion, kind }: KubernetesKind, body: object): object {
 }
 
 function ifMissing(error: unknown): undefined {
-  if (!hasStatus(error, 404)) throw error;
+  if (!hasHttpStatus(error, 404)) throw error;
   return undefined;
 }

@@ -4,11 +4,11 @@ import type { Random } from "../core/random.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../timing/clock.ts";
 import {
-  type ApiConnection,
-  hasStatus,
-  kindQueryPath,
-  type Page,
-  type Status,
+  hasHttpStatus,
+  type KubeApiConnection,
+  type KubernetesListPage,
+  type KubernetesStatus,
+  kubernetesQueryPath,
   statusError,
 } from "./api-connection.ts";
 import { type KubernetesKind, type KubernetesObject, objectKey } from "./core/object.ts";
@@ -21,7 +21,7 @@ const WATCH_SILENCE_MS = (WATCH_S + 5) * 1_000;
 const SHORT_WATCH_MS = 1_000;
 const BACKOFF = { minMs: 100, baseMs: 200, capMs: 5_000 };
 
-export interface FollowerDependencies {
+export interface ObjectFollowerDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -29,7 +29,7 @@ export interface FollowerDependencies {
 
 type WatchEvent<T> =
   | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: T }
-  | { readonly type: "ERROR"; readonly object: Status };
+  | { readonly type: "ERROR"; readonly object: KubernetesStatus };
 
 /**
  * Mirrors the objects of one kind by list and watch. Lists again after a failure, because a server with a restored etcd
@@ -43,7 +43,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   problem: string | undefined = "not listed yet";
   readonly #kind: KubernetesKind;
   readonly #options: FollowOptions<Given, Kept>;
-  readonly #deps: FollowerDependencies & { readonly connection: ApiConnection };
+  readonly #deps: ObjectFollowerDeps & { readonly connection: KubeApiConnection };
   readonly #backoff: Backoff;
   /** The resource version of each object, so that a repeated list reports only changed objects. */
   readonly #versions = new Map<string, string | undefined>();
@@ -55,7 +55,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   constructor(
     kind: KubernetesKind,
     options: FollowOptions<Given, Kept>,
-    deps: FollowerDependencies & { readonly connection: ApiConnection },
+    deps: ObjectFollowerDeps & { readonly connection: KubeApiConnection },
   ) {
     this.#kind = kind;
     this.#options = options;
@@ -110,7 +110,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
 
   async #watch(): Promise<void> {
     const { connection, log } = this.#deps;
-    const path = kindQueryPath(this.#kind, this.#options, {
+    const path = kubernetesQueryPath(this.#kind, this.#options, {
       watch: "true",
       allowWatchBookmarks: "true",
       resourceVersion: this.#version,
@@ -136,21 +136,25 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
 
   /** Whether the server's resource version went backwards, as after an etcd restore that broke no connection. */
   async #isBehind(): Promise<boolean> {
-    const path = kindQueryPath(this.#kind, { namespace: this.#options.namespace }, { limit: "1" });
+    const path = kubernetesQueryPath(
+      this.#kind,
+      { namespace: this.#options.namespace },
+      { limit: "1" },
+    );
     const request = { path, signal: this.#stopped.signal, as: "PartialObjectMetadataList" };
-    const { metadata } = await this.#deps.connection.call<Page<unknown>>(request);
+    const { metadata } = await this.#deps.connection.call<KubernetesListPage<unknown>>(request);
     return Number(metadata.resourceVersion) < Number(this.#version);
   }
 
   #failed(error: unknown): void {
     const { connection, log } = this.#deps;
     const { message } = connection.failure(error);
-    this.isUnknownKind = hasStatus(error, 404);
-    this.isForbidden = hasStatus(error, 403);
+    this.isUnknownKind = hasHttpStatus(error, 404);
+    this.isForbidden = hasHttpStatus(error, 403);
     // Lists the objects again, except after HTTP 429, because a list would add to the overload.
-    if (!hasStatus(error, 429)) this.#version = undefined;
+    if (!hasHttpStatus(error, 429)) this.#version = undefined;
     this.problem = message;
-    if (hasStatus(error, 410) || this.isUnknownKind || this.#reported === message) return;
+    if (hasHttpStatus(error, 410) || this.isUnknownKind || this.#reported === message) return;
     this.#reported = message;
     log.warn(
       { kind: this.#kind.plural, problem: message },

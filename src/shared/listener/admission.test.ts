@@ -3,10 +3,10 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { AdmissionQueue } from "../core/admission-queue.ts";
-import { admitConnection, ProgramAdmission } from "./admission.ts";
+import { AdmissionQueues, admitConnection } from "./admission.ts";
 
 test("the overload of one program does not affect another program in the same process", () => {
-  const [overloaded, other] = [new ProgramAdmission(), new ProgramAdmission()];
+  const [overloaded, other] = [new AdmissionQueues(), new AdmissionQueues()];
   overloaded.streams.countRejection();
   expect([overloaded.isOverloaded, overloaded.hadStreamBacklog]).toEqual([true, true]);
   expect([other.isOverloaded, other.hadStreamBacklog]).toEqual([false, false]);
@@ -25,7 +25,7 @@ async function aServer() {
 test("a listener shrinks its accept backlog during a connection flood, and restores it afterwards", async () => {
   const server = await aServer();
   const listen = vi.spyOn(Reflect.get(server, "_handle"), "listen");
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   const now = vi.spyOn(admission.loop, "nowMs").mockReturnValue(0);
   const overloaded = vi.spyOn(admission.loop, "overloaded");
   admission.limitBacklog([server], 4_096);
@@ -45,7 +45,7 @@ test("a client that disconnects while queued gets no TLS handshake", async () =>
   const hasRoom = () => Reflect.get(socket, "_readableState").ended;
   const begin = vi.fn();
   const queue = new AdmissionQueue(policy, {
-    ...new ProgramAdmission().loop,
+    ...new AdmissionQueues().loop,
     nowMs: () => 0,
     hasRoom,
   });
@@ -56,7 +56,7 @@ test("a client that disconnects while queued gets no TLS handshake", async () =>
 
 test("during a connection flood, only clients that are still connected are admitted", async () => {
   const server = await aServer();
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   const now = vi.spyOn(admission.loop, "nowMs").mockReturnValue(0);
   // Fake timers keep the flood state active, because only a timer ends it.
   vi.useFakeTimers({ toFake: ["setTimeout"] });

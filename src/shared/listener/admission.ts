@@ -1,12 +1,12 @@
 import type { Server, Socket } from "node:net";
 import { setImmediate as endOfTurn } from "node:timers/promises";
 import {
-  type AdmissionLoop,
+  type AdmissionHooks,
   AdmissionQueue,
   type AdmissionStats,
 } from "../core/admission-queue.ts";
-import { BacklogLimit } from "../core/backlog-limit.ts";
-import { Saturation } from "../core/saturation.ts";
+import { AcceptQueueLimiter } from "../core/backlog-limit.ts";
+import { SaturationDetector } from "../core/saturation.ts";
 
 /** How long an overload is reported: longer than the usual interval between two scrapes of the metrics. */
 const REPORTED_MS = 20_000;
@@ -35,12 +35,12 @@ const CONNECTION_LIMITS = {
  * The admission queues and the overload state of one program. All ports of a program share one instance, because they
  * share the event loop. Each queue's per-turn quota is 10 to 20 ms of work.
  */
-export class ProgramAdmission {
+export class AdmissionQueues {
   #overloadedAtMs = Number.NEGATIVE_INFINITY;
   #streamBacklogAtMs = Number.NEGATIVE_INFINITY;
-  readonly #saturation = new Saturation(() => performance.nodeTiming.idleTime);
+  readonly #saturation = new SaturationDetector(() => performance.nodeTiming.idleTime);
   /** The ports whose connections arrive faster than the program accepts them. */
-  readonly #flooded = new Set<BacklogLimit>();
+  readonly #flooded = new Set<AcceptQueueLimiter>();
 
   /** The event loop interface for the admission queues. It also records when a queue was last overloaded. */
   readonly loop = {
@@ -49,10 +49,10 @@ export class ProgramAdmission {
     overloaded: (): void => {
       this.#overloadedAtMs = performance.now();
     },
-  } satisfies AdmissionLoop;
+  } satisfies AdmissionHooks;
 
   /** Like `loop`, but also measures event loop saturation. `nextTurn` runs only under load, so idle proxies pay nothing. */
-  readonly #requestLoop: AdmissionLoop = {
+  readonly #requestLoop: AdmissionHooks = {
     ...this.loop,
     nextTurn: (task) => {
       if (this.#saturation.observe(performance.now())) this.loop.overloaded();
@@ -115,7 +115,7 @@ export class ProgramAdmission {
   limitBacklog(sockets: readonly Server[], fullLength: number): void {
     const after = (delayMs: number, task: () => void): void =>
       void setTimeout(task, delayMs).unref();
-    const limit = new BacklogLimit({ ...this.loop, after }, sockets.length, (length) => {
+    const limit = new AcceptQueueLimiter({ ...this.loop, after }, sockets.length, (length) => {
       if (Number.isFinite(length)) this.#flooded.add(limit);
       else this.#flooded.delete(limit);
       const each = Math.min(fullLength, Math.max(MIN_BACKLOG, Math.ceil(length / sockets.length)));

@@ -1,14 +1,14 @@
 import { parseSpiffeId } from "../core/spiffe-id.ts";
 import type { BearerTokens } from "../tls/bearer-tokens.ts";
 import type { Principal } from "./authorizer.ts";
-import { HOW_TO_JOIN_HINT, type Peer } from "./credentials.ts";
+import { type ConnectionPeer, HOW_TO_JOIN_HINT } from "./credentials.ts";
 import type { ListenerSecurity } from "./listener-security.ts";
-import type { MeshCallers, MeshMember } from "./mesh-callers.ts";
+import type { MeshCallerVerifier, MeshMember } from "./mesh-callers.ts";
 
 /** The maximum delay between a credential's expiry and the end of its streams. */
 const EXPIRY_CHECK_MS = 1_000;
 
-type Caller = Omit<Peer, "address">;
+type Caller = Omit<ConnectionPeer, "address">;
 
 /** The number of revoked streams to end per event loop turn. A shared token may have ten thousand streams. */
 const ENDED_A_TURN = 100;
@@ -16,7 +16,7 @@ const ENDED_A_TURN = 100;
 /** The pause between batches when ending revoked streams, which spreads the clients' reconnects over seconds. */
 const PAUSE_MS = 20;
 
-export interface Identity {
+export interface CallerIdentity {
   readonly name: string;
   /** `undefined` on a port without tokens. */
   readonly token?: string;
@@ -24,19 +24,19 @@ export interface Identity {
   readonly member?: MeshMember;
 }
 
-export function principalOf({ name, member }: Identity, peer: string): Principal {
+export function principalOf({ name, member }: CallerIdentity, peer: string): Principal {
   return member ? { name, peer, holder: member.holder, services: member.services } : { name, peer };
 }
 
-export const ANONYMOUS: Identity = { name: "anonymous" };
+export const ANONYMOUS: CallerIdentity = { name: "anonymous" };
 
-export function isRevocableIdentity({ token, member }: Identity): boolean {
+export function isRevocableIdentity({ token, member }: CallerIdentity): boolean {
   return token !== undefined || member !== undefined;
 }
 
 /** A long-lived activity of an authenticated caller: a stream, a tunnel or a blocking request. */
 export interface RevocableActivity {
-  readonly identity: Identity;
+  readonly identity: CallerIdentity;
   /** Set as soon as the token is removed or reassigned, or the member's credential becomes invalid. */
   isRevoked: boolean;
   /** Ends the activity. Called shortly after `isRevoked` is set. */
@@ -46,7 +46,7 @@ export interface RevocableActivity {
 /** Authenticates the callers of one port, and ends their streams when their credentials become invalid. */
 export class Authenticator {
   readonly #tokens: BearerTokens | undefined;
-  readonly #mesh: MeshCallers | undefined;
+  readonly #mesh: MeshCallerVerifier | undefined;
   readonly #needsCertificate: boolean;
   readonly #grants = new Set<RevocableActivity>();
   #expiryCheck: NodeJS.Timeout | undefined;
@@ -61,7 +61,7 @@ export class Authenticator {
   }
 
   /** Identifies a caller by its token, or else by its certificate. @returns `undefined` to reject the caller */
-  authenticate(peer: Caller, token: string | undefined): Identity | undefined {
+  authenticate(peer: Caller, token: string | undefined): CallerIdentity | undefined {
     const member = this.#memberOf(peer, token);
     if (member !== undefined)
       return typeof member === "string" ? undefined : { name: member.name, member };
@@ -80,7 +80,7 @@ export class Authenticator {
   }
 
   /** Tracks a long-lived activity. Calls `end` if the identity's credential becomes invalid before `release`. */
-  hold(identity: Identity, end: () => void): RevocableActivity {
+  hold(identity: CallerIdentity, end: () => void): RevocableActivity {
     const grant = { identity, isRevoked: false, end };
     if (isRevocableIdentity(identity)) this.#grants.add(grant);
     if (identity.member !== undefined) this.#expiryCheck ??= this.#checkExpiry();
@@ -104,7 +104,10 @@ export class Authenticator {
     return peer.member ?? this.#whyNoStranger(mesh, peer);
   }
 
-  #whyNoStranger(mesh: MeshCallers, { certificateName, isLocal }: Caller): string | undefined {
+  #whyNoStranger(
+    mesh: MeshCallerVerifier,
+    { certificateName, isLocal }: Caller,
+  ): string | undefined {
     if (parseSpiffeId(certificateName ?? "")?.trustDomain === mesh.trustDomain)
       return `only this cluster's CA names the identities of ${mesh.trustDomain}; ${HOW_TO_JOIN_HINT}`;
     const isAllowed = this.#needsCertificate

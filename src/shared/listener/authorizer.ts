@@ -14,7 +14,7 @@ export interface Principal {
 }
 
 /** The action to authorise; docs/tasks/permissions.md describes each verb. */
-export type Verb =
+export type PermissionVerb =
   | "register"
   | "deregister"
   | "drain"
@@ -29,7 +29,12 @@ export type Verb =
 /** Decides what callers may do. `"*"` as `service` means a whole namespace, and as `namespace` all namespaces. */
 export interface Authorizer {
   /** @returns `undefined` if the action is allowed, otherwise the error message for the caller. */
-  refusal(principal: Principal, verb: Verb, namespace: string, service: string): string | undefined;
+  refusal(
+    principal: Principal,
+    verb: PermissionVerb,
+    namespace: string,
+    service: string,
+  ): string | undefined;
   /**
    * Returns why this replica cannot authorise right now, so that the caller tries another replica. Without `principal`,
    * the result applies to most callers.

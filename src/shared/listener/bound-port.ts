@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { addressesOverlap, type HostPort, joinHostPort } from "../core/host-port.ts";
-import { errorParts } from "../network/error-text.ts";
-import type { ProgramAdmission } from "./admission.ts";
+import { errorCodeAndMessage } from "../network/error-text.ts";
+import type { AdmissionQueues } from "./admission.ts";
 import type { BindOptions } from "./listener.ts";
-import { refuseReservedPort, reservePort } from "./port-reservation.ts";
+import { checkPortNotReserved, reservePort } from "./port-reservation.ts";
 
 /** Only Linux spreads connections over the sockets that share a port. */
 export const CAN_SHARE_PORTS = process.platform === "linux";
@@ -22,7 +22,7 @@ interface CrowdOptions {
    * Shortens the accept queues during a flood. Unsuitable for a database's port, where a dropped connection could cause
    * a failover.
    */
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
 }
 
 export interface SocketOptions extends BindOptions {
@@ -46,7 +46,7 @@ interface BoundPort {
   readonly holders: Holder[];
 }
 
-export interface HeldPort extends HostPort {
+export interface AcquiredPort extends HostPort {
   /** Stops passing connections to this listener. */
   release(): void;
   /** Whether `release` would close the sockets, which resets the connections in their accept queues. */
@@ -65,11 +65,11 @@ const PORTS = new Map<string, BoundPort>();
  *
  * @throws Node's error
  */
-export async function holdPort(
+export async function acquirePort(
   address: HostPort,
   options: SocketOptions,
   holder: Holder,
-): Promise<HeldPort> {
+): Promise<AcquiredPort> {
   if (options.takeOver && !CAN_SHARE_PORTS)
     throw new Error("taking over a port needs Linux: stop the running agent first");
   const isShared = options.takeOver || options.inherits;
@@ -147,7 +147,7 @@ async function withFurtherSockets(
   return sockets;
 }
 
-export function isHeldByThisProcess(address: string): boolean {
+export function isBoundByThisProcess(address: string): boolean {
   return [...PORTS.values()].some(({ bound }) =>
     addressesOverlap(joinHostPort(bound.host, bound.port), address),
   );
@@ -184,11 +184,11 @@ async function bind(
       const probe = createServer((socket) => socket.destroy());
       const bound = addressOf(await open(probe, address, false));
       await once(probe.close(), "close");
-      await refuseReservedPort(bound);
+      await checkPortNotReserved(bound);
     }
     return await open(server, address, CAN_SHARE_PORTS);
   } catch (error) {
-    if (!mayMove || errorParts(error).code !== "EADDRINUSE") throw error;
+    if (!mayMove || errorCodeAndMessage(error).code !== "EADDRINUSE") throw error;
     return open(server, { ...address, port: 0 }, CAN_SHARE_PORTS);
   }
 }

@@ -3,7 +3,7 @@ import { type PeerCertificate, TLSSocket } from "node:tls";
 import { isThisMachine } from "../core/loopback.ts";
 import { CONTROL_PLANE_NAME } from "../core/trust.ts";
 import type { ListenerSecurity } from "./listener-security.ts";
-import type { MeshCallers, MeshMember } from "./mesh-callers.ts";
+import type { MeshCallerVerifier, MeshMember } from "./mesh-callers.ts";
 
 const BEARER = /^Bearer +([^ ]+)$/i;
 const BASIC = /^Basic +([A-Za-z0-9+/]+=*)$/i;
@@ -14,7 +14,7 @@ export const BEARER_CHALLENGE = 'Bearer realm="weir"';
 /** For `Proxy-Authenticate`. Clients send the user and password of `http_proxy` as Basic. */
 export const PROXY_CHALLENGE = 'Bearer realm="weir", Basic realm="weir"';
 
-export interface Peer {
+export interface ConnectionPeer {
   /** The peer's `address:port`. */
   readonly address: string;
   /** The name in the peer's verified certificate; `undefined` without such a certificate. */
@@ -27,7 +27,10 @@ export interface Peer {
 }
 
 /** Call once per connection, because reading a certificate is slow. */
-export function peerOf(socket: Socket | TLSSocket, security: ListenerSecurity = {}): Peer {
+export function identifyPeer(
+  socket: Socket | TLSSocket,
+  security: ListenerSecurity = {},
+): ConnectionPeer {
   if (security.mesh !== undefined) return meshPeerOf(socket, security.mesh, security);
   const certificate =
     "authorized" in socket && socket.authorized ? socket.getPeerCertificate() : undefined;
@@ -37,7 +40,11 @@ export function peerOf(socket: Socket | TLSSocket, security: ListenerSecurity = 
   };
 }
 
-function meshPeerOf(socket: Socket, mesh: MeshCallers, { certificates }: ListenerSecurity): Peer {
+function meshPeerOf(
+  socket: Socket,
+  mesh: MeshCallerVerifier,
+  { certificates }: ListenerSecurity,
+): ConnectionPeer {
   const address = `${socket.remoteAddress}:${socket.remotePort}`;
   const isLocal = isThisMachine(socket.remoteAddress ?? "");
   const unnamed = { address, isLocal, certificateName: undefined };

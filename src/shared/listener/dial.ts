@@ -21,11 +21,11 @@ export function dialOptions({ kind, value }: Address, port: number): DialOptions
 }
 
 /** Prevents this process from dialling one of its own forwarding ports, which would loop. */
-export function blockDialing(address: string): void {
+export function blockSelfDial(address: string): void {
   OWN_PORTS.set(address, (OWN_PORTS.get(address) ?? 0) + 1);
 }
 
-export function unblockDialing(address: string): void {
+export function unblockSelfDial(address: string): void {
   const left = (OWN_PORTS.get(address) ?? 0) - 1;
   if (left > 0) OWN_PORTS.set(address, left);
   else OWN_PORTS.delete(address);

@@ -3,11 +3,11 @@ import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { joinHostPort, parseHostPort, portOf } from "../core/host-port.ts";
 import { errorMessage, MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
 import { quoteUntrusted } from "../core/text.ts";
-import { errorParts } from "../network/error-text.ts";
-import { closeIfInReserve } from "../process/open-files.ts";
+import { errorCodeAndMessage } from "../network/error-text.ts";
+import { closeIfLowOnFiles } from "../process/open-files.ts";
 import type { ServerCertificates } from "../tls/certificates.ts";
-import { admitConnection, type ProgramAdmission, waitForEmptyAcceptQueue } from "./admission.ts";
-import { holdPort, type SocketOptions } from "./bound-port.ts";
+import { type AdmissionQueues, admitConnection, waitForEmptyAcceptQueue } from "./admission.ts";
+import { acquirePort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverTlsOptions } from "./tls-options.ts";
 import { detectTls, type TlsDetectionOptions } from "./tls-or-plaintext.ts";
@@ -35,7 +35,7 @@ export interface ListenOptions extends SocketOptions {
   /** Used instead of `certificates` by a port that reads data before the TLS handshake. */
   readonly acceptor?: Acceptor;
   /** Makes new connections and their TLS handshakes wait for admission. Admin ports leave it out, so that they respond during an overload. */
-  readonly admission?: ProgramAdmission;
+  readonly admission?: AdmissionQueues;
   /** The protocols to offer by ALPN, in order of preference. */
   readonly protocols?: readonly string[];
   /** Connections over this limit are accepted briefly, so that clients get an error response. Default: no limit. */
@@ -78,7 +78,7 @@ export async function listen(
   const { admission, maxConnections = Number.POSITIVE_INFINITY } = options;
   let servedCount = 0;
   let acceptedCount = 0;
-  const server = newServer(options, (socket) => {
+  const server = createPortServer(options, (socket) => {
     socket.allowHalfOpen = true;
     // The `close` event is enough, but an unhandled `error` event would end the process.
     socket.on("error", ignore);
@@ -103,9 +103,9 @@ export async function listen(
   const serve = admission
     ? (socket: Socket) => admitConnection(admission.connections, socket, () => open(socket))
     : open;
-  const held = await holdPort(wanted, options, (socket) => {
+  const held = await acquirePort(wanted, options, (socket) => {
     acceptedCount++;
-    if (!options.usesReserve && closeIfInReserve(socket, "accepted")) return;
+    if (!options.usesReserve && closeIfLowOnFiles(socket, "accepted")) return;
     if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
     sockets.add(socket);
     socket.once("close", () => {
@@ -146,7 +146,10 @@ export async function listen(
 }
 
 /** Calls `sweep` at least once a second, as one timer for all connections' timeouts. @returns a stop function */
-export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => void): () => void {
+export function startTimeoutSweep(
+  shortestMs: number,
+  sweep: (elapsedMs: number) => void,
+): () => void {
   const intervalMs = Math.min(1_000, shortestMs);
   // Sweep after sockets are read. Otherwise, after a stall, a connection with an unread request would seem idle.
   const timer = setInterval(() => setImmediate(sweep, intervalMs), intervalMs);
@@ -154,7 +157,7 @@ export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => voi
 }
 
 /** Creates a port's TCP or TLS server. Pass it connections that were accepted elsewhere by emitting `connection`. */
-export function newServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
+export function createPortServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
   const { certificates, protocols = [], tls = {}, alsoPlaintext, admission } = port;
   const enter = port.acceptor?.(accept);
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
@@ -213,7 +216,7 @@ export function listenError(address: string, options: ListenOptions, cause: unkn
     ENOTFOUND: foreign,
     EAFNOSUPPORT: `this machine has no IPv6; choose an IPv4 address, such as 0.0.0.0, with ${flag}`,
   };
-  const why = advice[errorParts(cause).code] ?? errorMessage(cause);
+  const why = advice[errorCodeAndMessage(cause).code] ?? errorMessage(cause);
   return new MeshError(errorCode, `cannot listen on ${address} for ${name}: ${why}`, { cause });
 }
 

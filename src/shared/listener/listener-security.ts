@@ -1,6 +1,6 @@
 import type { BearerTokens } from "../tls/bearer-tokens.ts";
 import type { ServerCertificates } from "../tls/certificates.ts";
-import type { MeshCallers } from "./mesh-callers.ts";
+import type { MeshCallerVerifier } from "./mesh-callers.ts";
 
 /** How a port is protected; without any of these it accepts plaintext from every caller. */
 export interface ListenerSecurity {
@@ -9,5 +9,5 @@ export interface ListenerSecurity {
   /** Callers must present one of these tokens. */
   readonly tokens?: BearerTokens | undefined;
   /** Set for the control plane of an initialised cluster, whose members need no `certificates` or `tokens`. */
-  readonly mesh?: MeshCallers | undefined;
+  readonly mesh?: MeshCallerVerifier | undefined;
 }

@@ -13,7 +13,7 @@ export interface MeshMember {
 }
 
 /** Authenticates callers at the ports of an initialised control plane. */
-export interface MeshCallers {
+export interface MeshCallerVerifier {
   /** This replica's certificate; `clientCa` holds the trusted roots. */
   readonly certificates: ServerCertificates;
   readonly trustDomain: string;

@@ -42,7 +42,7 @@ function bindWithoutListening(bound: HostPort): net.BoundSocket | undefined {
 }
 
 /** @throws an error with the code EADDRINUSE if a suspended listener has this address, or this port on all addresses */
-export async function refuseReservedPort({ host, port }: HostPort): Promise<void> {
+export async function checkPortNotReserved({ host, port }: HostPort): Promise<void> {
   const reserved = await Promise.all(
     [host, "0.0.0.0", "::"].map((one) => isReserved({ host: one, port })),
   );

@@ -12,7 +12,7 @@ type PortSecurity = Pick<ListenOptions, "certificates" | "tls" | "alsoPlaintext"
  * plaintext, for probes and readable errors. If it also has an operator's certificate, that is the default, and mesh
  * members request the mesh certificate by SNI.
  */
-export function portSecurity({ certificates, mesh }: ListenerSecurity): PortSecurity {
+export function portTlsOptions({ certificates, mesh }: ListenerSecurity): PortSecurity {
   if (mesh === undefined) return { certificates };
   if (certificates === undefined)
     return { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext: {} };

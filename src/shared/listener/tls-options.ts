@@ -56,7 +56,7 @@ export function clientTlsOptions({ ca, cert, key }: Partial<ClientCertificate> =
 }
 
 /** Returns TLS options to verify the server as `host`. SNI is omitted for an IP address. Source: RFC 6066, 3. */
-export function serverIdentity(host: string): {
+export function tlsServerNameOptions(host: string): {
   readonly host: string;
   readonly servername?: string;
 } {

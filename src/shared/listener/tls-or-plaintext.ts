@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { peerTimeout } from "../core/peer-timeout.ts";
+import { startPeerTimeout } from "../core/peer-timeout.ts";
 import { systemClock } from "../timing/system-clock.ts";
 
 export interface TlsDetectionOptions {
@@ -49,7 +49,7 @@ export function detectTls(
     if (plaintextAfterMs === undefined) socket.destroy();
     else settle(false);
   };
-  const cancelTimeout = peerTimeout(systemClock, plaintextAfterMs ?? MAX_SILENCE_MS, expire);
+  const cancelTimeout = startPeerTimeout(systemClock, plaintextAfterMs ?? MAX_SILENCE_MS, expire);
   socket.on("data", received).once("close", stop);
 }
 

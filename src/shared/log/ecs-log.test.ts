@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { EcsFlat } from "@elastic/ecs";
 import { describe, expect, test } from "vitest";
 import { repositoryFile } from "../../../test/support/docs/text-fences.ts";
-import { ecsLog } from "./ecs-log.ts";
+import { createEcsLog } from "./ecs-log.ts";
 import type { Log, RequestFields } from "./log.ts";
 
 type Line = Readonly<Record<string, unknown>>;
@@ -30,7 +30,7 @@ const REQUEST: RequestFields = {
 
 function linesOf(use: (log: Log) => void, level = "info"): Line[] {
   const lines: Line[] = [];
-  use(ecsLog(level, "weir-agent", { write: (line) => void lines.push(JSON.parse(line)) }));
+  use(createEcsLog(level, "weir-agent", { write: (line) => void lines.push(JSON.parse(line)) }));
   return lines;
 }
 

@@ -3,7 +3,7 @@ import { ecsFormat } from "@elastic/ecs-pino-format";
 import { type DestinationStream, type Level, pino } from "pino";
 import { withoutPort } from "../core/host-port.ts";
 import type { Log, RequestFields } from "./log.ts";
-import { isSecret, loggedJson } from "./logged-json.ts";
+import { isSecretField, toRedactedJson } from "./logged-json.ts";
 
 const NS_PER_MS = 1_000_000;
 
@@ -11,7 +11,7 @@ const NS_PER_MS = 1_000_000;
 const WAS_ANSWERED: ReadonlySet<string> = new Set(["", "RX"]);
 
 /** Writes Elastic Common Schema fields, and Weir's own fields under `weir`. @param name the program's name */
-export function ecsLog(level: string, name: string, target: DestinationStream): Log {
+export function createEcsLog(level: string, name: string, target: DestinationStream): Log {
   const format = ecsFormat({ serviceName: name, apmIntegration: false });
   const log = pino({ level, ...format }, target);
   const at =
@@ -36,7 +36,7 @@ function ecsFields(fields: object): object {
 /** Prefixes fields with `weir.`, because Elasticsearch rejects lines whose `host` or `service` is not an object. */
 function weirFields(fields: object): object {
   const own = Object.entries(fields).filter(
-    ([key, value]) => !isSecret(key) && value !== undefined && value !== "",
+    ([key, value]) => !isSecretField(key) && value !== undefined && value !== "",
   );
   return Object.fromEntries(own.map(([key, value]) => [`weir.${key}`, plain(value)]));
 }
@@ -44,7 +44,7 @@ function weirFields(fields: object): object {
 /** Serializes objects to JSON, because Elasticsearch rejects a field that is an object in only some lines. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
-  return typeof value === "object" ? loggedJson(value) : value;
+  return typeof value === "object" ? toRedactedJson(value) : value;
 }
 
 /** Returns ECS error fields. The ECS library omits code and causes, so a refused `fetch` would log only "fetch failed". */

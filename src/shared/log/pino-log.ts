@@ -2,10 +2,10 @@ import { type DestinationStream, pino } from "pino";
 import type { Log } from "./log.ts";
 
 /** Writes JSON lines to stderr, so that stdout is free for data. @param name the program's name */
-export function pinoLog(
+export function createPinoLog(
   level: string,
   name: string,
-  target: DestinationStream = standardError(),
+  target: DestinationStream = stderrDestination(),
 ): Log {
   return pino({ level, name, redact: ["token", "*.token", "headers.authorization"] }, target);
 }
@@ -14,7 +14,7 @@ export function pinoLog(
  * Writes synchronously, so that a crash loses no line. A line that cannot be written is dropped, because a full disk or a closed
  * terminal must not end a program that carries traffic.
  */
-export function standardError(): DestinationStream {
+export function stderrDestination(): DestinationStream {
   // After an error, pino's stream would keep all later lines in memory, so a new stream replaces it.
   const open = (): DestinationStream =>
     pino.destination({ fd: 2, sync: true }).on("error", () => {

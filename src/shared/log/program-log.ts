@@ -1,13 +1,13 @@
 import { isatty } from "node:tty";
 import { logLevelOf } from "../core/log-level.ts";
-import { isJournal, journalLog } from "../process/systemd-journal.ts";
+import { createJournalLog, logsToJournal } from "../process/systemd-journal.ts";
 import { isInForeground } from "../process/terminal.ts";
-import { TerminalLines } from "../process/terminal-lines.ts";
+import { TerminalLogBuffer } from "../process/terminal-lines.ts";
 import { systemClock } from "../timing/system-clock.ts";
-import { ecsLog } from "./ecs-log.ts";
+import { createEcsLog } from "./ecs-log.ts";
 import type { Log } from "./log.ts";
-import { pinoLog, standardError } from "./pino-log.ts";
-import { textLog } from "./text-log.ts";
+import { createPinoLog, stderrDestination } from "./pino-log.ts";
+import { createTextLog } from "./text-log.ts";
 
 const STDERR = 2;
 
@@ -20,8 +20,9 @@ export interface ProgramLogOptions {
 }
 
 /** A program's log on standard error: by default short lines at a terminal, otherwise JSON lines. */
-export function programLog(options: ProgramLogOptions): Log {
-  if (isJournal(options.env)) return journalLog((prefixed) => formattedLog(options, prefixed));
+export function createProgramLog(options: ProgramLogOptions): Log {
+  if (logsToJournal(options.env))
+    return createJournalLog((prefixed) => formattedLog(options, prefixed));
   return formattedLog(options, (text) => text);
 }
 
@@ -29,14 +30,14 @@ function formattedLog(
   { env, name, format }: ProgramLogOptions,
   prefixed: (text: string) => string,
 ): Log {
-  const stream = standardError();
+  const stream = stderrDestination();
   const target = { write: (text: string): void => stream.write(prefixed(text)) };
   const level = logLevelOf(env);
-  if (format === "ecs") return ecsLog(level, `weir-${name}`, target);
+  if (format === "ecs") return createEcsLog(level, `weir-${name}`, target);
   const isTerminal = isatty(STDERR);
   if (format === "json" || (format === "auto" && !isTerminal))
-    return pinoLog(level, `weir-${name}`, target);
-  const lines = new TerminalLines({
+    return createPinoLog(level, `weir-${name}`, target);
+  const lines = new TerminalLogBuffer({
     clock: systemClock,
     isInForeground: () => !isTerminal || isInForeground(),
     write: (text) => void process.stderr.write(text),
@@ -45,7 +46,7 @@ function formattedLog(
     if (code !== 0) lines.flush();
   });
   const hasColours = isTerminal && process.stderr.hasColors();
-  return textLog({
+  return createTextLog({
     level: level === "trace" ? "debug" : level,
     name,
     hasColours,

@@ -1,10 +1,18 @@
 import { expect, test } from "vitest";
-import { textLog } from "./text-log.ts";
+import { createTextLog } from "./text-log.ts";
 
-function linesOf(level: string, use: (log: ReturnType<typeof textLog>) => void): string[] {
+function linesOf(level: string, use: (log: ReturnType<typeof createTextLog>) => void): string[] {
   const lines: string[] = [];
   const now = () => new Date(2026, 0, 2, 17, 49, 2);
-  use(textLog({ level, name: "agent", hasColours: false, now, write: (line) => lines.push(line) }));
+  use(
+    createTextLog({
+      level,
+      name: "agent",
+      hasColours: false,
+      now,
+      write: (line) => lines.push(line),
+    }),
+  );
   return lines;
 }
 

@@ -1,6 +1,6 @@
 import { styleText } from "node:util";
 import type { Log } from "./log.ts";
-import { isSecret, loggedJson } from "./logged-json.ts";
+import { isSecretField, toRedactedJson } from "./logged-json.ts";
 
 const LEVELS: readonly string[] = ["debug", "info", "warn", "error"];
 
@@ -20,7 +20,7 @@ export interface TextLogOptions {
 }
 
 /** Creates a log with short lines, such as `17:49:02 agent  WARN the instance is unhealthy  instance=default/a/1`. */
-export function textLog({ level, name, hasColours, now, write }: TextLogOptions): Log {
+export function createTextLog({ level, name, hasColours, now, write }: TextLogOptions): Log {
   const least = LEVELS.indexOf(level);
   const at = (own: keyof Log) => (fields: object, message: string) => {
     if (least < 0 || LEVELS.indexOf(own) < least) return;
@@ -35,7 +35,7 @@ export function textLog({ level, name, hasColours, now, write }: TextLogOptions)
 
 function detailsOf(fields: object): string {
   const pairs = Object.entries(fields).filter(
-    ([key, value]) => !isSecret(key) && value !== undefined && value !== "",
+    ([key, value]) => !isSecretField(key) && value !== undefined && value !== "",
   );
   const texts = pairs.map(([key, value]) =>
     key === "err" ? textOf(value) : `${key}=${textOf(value)}`,
@@ -45,6 +45,6 @@ function detailsOf(fields: object): string {
 
 function textOf(value: unknown): string {
   if (value instanceof Error) return value.message;
-  const text = typeof value === "string" ? value : loggedJson(value);
+  const text = typeof value === "string" ? value : toRedactedJson(value);
   return typeof value === "string" && text.includes(" ") ? JSON.stringify(text) : text;
 }

@@ -33,7 +33,7 @@ export interface Bus {
   request(subject: string, payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
 
   /** Errors that `listener` throws are caught and counted. @returns a function that unsubscribes */
-  onState(listener: (change: BusChange) => void): () => void;
+  onState(listener: (change: BusStateChange) => void): () => void;
 
   /** Flushes pending messages and disconnects, within three seconds. No listener is called afterwards. */
   close(): Promise<void>;
@@ -58,7 +58,7 @@ export interface BusSubscription {
  * their state again. Also sent after a seamless move to another server. `disconnected`: no messages can be
  * sent or received. `problem`: a problem that does not change the connection.
  */
-export type BusChange =
+export type BusStateChange =
   | { readonly kind: "connected"; readonly server: string }
   | { readonly kind: "disconnected"; readonly problem: BusProblem }
   | { readonly kind: "problem"; readonly problem: BusProblem };

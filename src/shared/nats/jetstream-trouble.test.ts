@@ -1,6 +1,6 @@
 import { ErrorCode, NatsError } from "nats";
 import { expect, test } from "vitest";
-import { policyTrouble } from "./jetstream-trouble.ts";
+import { explainJetStreamError } from "./jetstream-trouble.ts";
 import { TimedOutError } from "./within-time.ts";
 
 function apiError(errCode: number, code = 503, description = "no"): NatsError {
@@ -53,7 +53,7 @@ test.each([
   ["a subject is forbidden", denied(), "forbidden", /publishing to \$JS.API.INFO: .*permissions/],
   ["anything else", new Error("odd"), "other", /odd/],
 ] as const)("a JetStream error is classified and explained: %s", (_what, error, kind, says) => {
-  const trouble = policyTrouble(error);
+  const trouble = explainJetStreamError(error);
   expect(trouble.kind).toBe(kind);
   expect(trouble.message).toMatch(says);
 });
@@ -61,6 +61,8 @@ test.each([
 test.each([10002, 10005, 10008, 10009, 10023, 10039, 10047, 10074, 10076, 10077, 10118])(
   "the explanation of JetStream error %d includes the reason that NATS gave",
   (code) => {
-    expect(policyTrouble(apiError(code, 500, "the reason")).message).toContain("the reason");
+    expect(explainJetStreamError(apiError(code, 500, "the reason")).message).toContain(
+      "the reason",
+    );
   },
 );

@@ -1,11 +1,11 @@
 import { type ApiError, ErrorCode, type NatsConnection, NatsError } from "nats";
 import type { BusProblem } from "./bus.ts";
-import { describeForbidden, permissionFix } from "./nats-problem.ts";
+import { describeForbidden, natsPermissionAdvice } from "./nats-problem.ts";
 import type { PolicyProblemKind } from "./policy-store.ts";
 import { TimedOutError } from "./within-time.ts";
 
 /** Why policies in JetStream cannot be changed. */
-export interface PolicyTrouble {
+export interface JetStreamProblem {
   readonly kind: PolicyProblemKind;
   /** The problem, its cause and the fix. */
   readonly message: string;
@@ -24,13 +24,13 @@ const WITHOUT_STORAGE: ReadonlySet<number> = new Set([10002, INSUFFICIENT_RESOUR
 /** Matches other storage errors by their text: no NATS server has room, or the stream's own limit is reached. */
 const SAYS_FULL = /insufficient storage|maximum (bytes|messages) exceeded/;
 
-const NO_JETSTREAM: PolicyTrouble = {
+const NO_JETSTREAM: JetStreamProblem = {
   kind: "no-jetstream",
   message:
     'JetStream is off: add `jetstream { store_dir: "FOLDER" }` to the configuration of the NATS servers, and to the account when accounts are used',
 };
 
-const NO_QUORUM: PolicyTrouble = {
+const NO_QUORUM: JetStreamProblem = {
   kind: "no-quorum",
   message:
     "JetStream does not answer: a majority of its servers must be up and connected, with room on their disks and below max_file_store (`nats server report jetstream`). A new cluster needs all three servers",
@@ -39,7 +39,7 @@ const NO_QUORUM: PolicyTrouble = {
 const ONE_COPY =
   "a single NATS server keeps only one copy: start with --policy-copies 1, or make NATS a cluster of three";
 
-function storageFull(description: string): PolicyTrouble {
+function storageFull(description: string): JetStreamProblem {
   return {
     kind: "storage-full",
     message:
@@ -49,7 +49,7 @@ function storageFull(description: string): PolicyTrouble {
 }
 
 /** Explains an error that JetStream caused while the NATS connection was working. */
-export function policyTrouble(error: unknown): PolicyTrouble {
+export function explainJetStreamError(error: unknown): JetStreamProblem {
   if (error instanceof TimedOutError) return NO_QUORUM;
   if (!(error instanceof NatsError)) return { kind: "other", message: String(error) };
   const { code, api_error: refusal, message } = error;
@@ -67,14 +67,14 @@ export function policyTrouble(error: unknown): PolicyTrouble {
 }
 
 /** Explains a failed request to a stream that is known to exist. "No responders" then means that it has no leader. */
-export function streamTrouble(error: unknown): PolicyTrouble {
+export function explainStreamError(error: unknown): JetStreamProblem {
   const hasNoListener =
     error instanceof NatsError && error.code === ErrorCode.NoResponders && !error.api_error;
-  return hasNoListener ? NO_QUORUM : policyTrouble(error);
+  return hasNoListener ? NO_QUORUM : explainJetStreamError(error);
 }
 
-function refusedBecause({ err_code: number = 0, description }: ApiError): PolicyTrouble {
-  const quoting = ({ kind, message }: PolicyTrouble): PolicyTrouble => ({
+function refusedBecause({ err_code: number = 0, description }: ApiError): JetStreamProblem {
+  const quoting = ({ kind, message }: JetStreamProblem): JetStreamProblem => ({
     kind,
     message: `${message}. NATS reports error ${number}: ${description}`,
   });
@@ -89,7 +89,7 @@ function refusedBecause({ err_code: number = 0, description }: ApiError): Policy
 }
 
 export function isStorageFull(error: unknown): boolean {
-  return policyTrouble(error).kind === "storage-full";
+  return explainJetStreamError(error).kind === "storage-full";
 }
 
 /** Builds NATS's "insufficient resources" error, for a write that the client rejects without sending it. */
@@ -99,9 +99,9 @@ export function natsStorageFullError(description: string): NatsError {
 }
 
 /** Calls `listener` whenever NATS denies this connection access to a subject. */
-export function onForbidden(
+export function onNatsAccessDenied(
   connection: NatsConnection,
-  listener: (trouble: PolicyTrouble, subject: string) => void,
+  listener: (trouble: JetStreamProblem, subject: string) => void,
 ): void {
   const read = async (): Promise<void> => {
     for await (const { permissionContext: at } of connection.status()) {
@@ -114,12 +114,12 @@ export function onForbidden(
   read().catch(() => undefined);
 }
 
-function forbidden(operation: "publish" | "subscribe", subject: string): PolicyTrouble {
-  const fix = permissionFix(operation, subject);
+function forbidden(operation: "publish" | "subscribe", subject: string): JetStreamProblem {
+  const fix = natsPermissionAdvice(operation, subject);
   const action = describeForbidden(operation, subject);
   return { kind: "forbidden", message: `NATS forbids ${action}: ${fix}` };
 }
 
-export function disconnectedTrouble({ message }: Pick<BusProblem, "message">): PolicyTrouble {
+export function disconnectedProblem({ message }: Pick<BusProblem, "message">): JetStreamProblem {
   return { kind: "disconnected", message };
 }

@@ -67,7 +67,7 @@ export async function ensureBucket(
 }
 
 /** The latest value of a key, with its headers, which the key-value API of `nats` does not return. */
-export function lastMessage(
+export function readLatestMessage(
   { streams }: JetStreamManager,
   bucket: string,
   key: string,
@@ -91,7 +91,7 @@ export async function ignoreMissingMessage(
 }
 
 /** The first message whose revision is `from` or higher. Rejects when there is none. */
-export function nextMessage(
+export function readMessageFrom(
   { streams }: JetStreamManager,
   bucket: string,
   from: number,

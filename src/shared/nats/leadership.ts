@@ -1,5 +1,5 @@
 /** Leader election, for jobs that only one replica may do. */
-export interface Leadership {
+export interface LeaderElection {
   /**
    * Returns this replica's term number while it leads, else `undefined`. Each write carries the term, and receivers
    * reject older terms. This stops a former leader that was paused between checking its term and writing.
@@ -7,14 +7,14 @@ export interface Leadership {
   term(): number | undefined;
   /** The id of the leader known to this replica; `""` if there is none. */
   readonly leader: string;
-  /** See `LeaseCell.lacksQuorum`. */
+  /** See `LeaderLeaseStore.lacksQuorum`. */
   readonly lacksQuorum?: boolean;
   /** Resigns, so that another replica can lead without waiting for the term to expire. */
   close(): Promise<void>;
 }
 
 /** Stores one value in a replicated store, with a revision that grows with each write. */
-export interface LeaseCell {
+export interface LeaderLeaseStore {
   /** Reads the lease; `undefined` if never written. @throws LaterFormatError, or Error if the store does not respond */
   read(): Promise<{ readonly revision: number; readonly value: string } | undefined>;
   /**

@@ -1,14 +1,19 @@
 import { headers, type JetStreamClient, type JetStreamManager, type NatsConnection } from "nats";
 import { LaterFormatError } from "../core/later-format.ts";
-import { type PolicyTrouble, policyTrouble } from "./jetstream-trouble.ts";
-import { ensureBucket, ignoreRevisionConflict, isMissingStream, lastMessage } from "./kv-bucket.ts";
-import type { LeaseCell } from "./leadership.ts";
+import { explainJetStreamError, type JetStreamProblem } from "./jetstream-trouble.ts";
+import {
+  ensureBucket,
+  ignoreRevisionConflict,
+  isMissingStream,
+  readLatestMessage,
+} from "./kv-bucket.ts";
+import type { LeaderLeaseStore } from "./leadership.ts";
 import { dialNats, type NatsDialOptions } from "./nats-dial.ts";
 import { NatsLink } from "./nats-link.ts";
 import { describeForbidden } from "./nats-problem.ts";
 import { serversToDial } from "./nats-settings.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
-import { withinTime } from "./within-time.ts";
+import { withNatsTimeout } from "./within-time.ts";
 
 /** The request timeout. It is far below a third of any sensible lease, so a slow response costs only one renewal. */
 const ANSWER_WITHIN_MS = 1_500;
@@ -28,7 +33,7 @@ interface Streams {
   create(): Promise<void>;
 }
 
-export interface LeaseCellOptions extends NatsDialOptions {
+export interface LeaseStoreOptions extends NatsDialOptions {
   /** The bucket's name. It must not be the policy bucket, because lease renewals would fill that bucket's history. */
   readonly bucket: string;
   /** The key of the lease. Each job has its own lease. */
@@ -37,20 +42,20 @@ export interface LeaseCellOptions extends NatsDialOptions {
   readonly replicas: 1 | 3;
 }
 
-export interface NatsLeaseCell extends LeaseCell {
+export interface NatsLeaseStore extends LeaderLeaseStore {
   /** Set while JetStream has no storage for a new value. */
-  storageTrouble(): PolicyTrouble | undefined;
+  storageTrouble(): JetStreamProblem | undefined;
 }
 
 /**
  * Stores a leader's lease in a JetStream key-value bucket. Reads and writes go to the stream's leader, so a partitioned
  * server cannot serve them. @throws MeshError INVALID_ARGUMENT for a bad URL
  */
-export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
+export function createNatsLeaseStore(options: LeaseStoreOptions): NatsLeaseStore {
   const { clock, random } = options;
   let streams: Streams | undefined;
   let problem = "there is no connection to NATS yet";
-  let refused: { readonly trouble: PolicyTrouble; readonly revision: number } | undefined;
+  let refused: { readonly trouble: JetStreamProblem; readonly revision: number } | undefined;
   const quorum = new QuorumWatch();
   const link = new NatsLink({
     servers: serversToDial(options),
@@ -59,7 +64,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
     random,
     events: {
       async ready(connection) {
-        streams = await withinTime(
+        streams = await withNatsTimeout(
           openBucket(connection, options, quorum),
           2 * ANSWER_WITHIN_MS,
           clock,
@@ -84,7 +89,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   link.start();
   const ask = <T>(question: (streams: Streams) => Promise<T>): Promise<T> => {
     if (streams === undefined) return Promise.reject(new Error(problem));
-    const answer = withinTime(
+    const answer = withNatsTimeout(
       question(streams),
       2 * ANSWER_WITHIN_MS,
       clock,
@@ -107,7 +112,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
         if (revision !== undefined) refused = undefined;
         return revision;
       } catch (error) {
-        const trouble = policyTrouble(error);
+        const trouble = explainJetStreamError(error);
         if (trouble.kind !== "storage-full") throw error;
         refused = { trouble, revision: previousSeq };
         throw new Error(trouble.message, { cause: error });
@@ -121,7 +126,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
 
 async function openBucket(
   connection: NatsConnection,
-  options: LeaseCellOptions,
+  options: LeaseStoreOptions,
   quorum: QuorumWatch,
 ): Promise<Streams> {
   const client = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
@@ -137,7 +142,7 @@ async function openBucket(
 export async function ensureLeaseBucket(
   connection: NatsConnection,
   manager: JetStreamManager,
-  { bucket, replicas, clock }: Pick<LeaseCellOptions, "bucket" | "replicas" | "clock">,
+  { bucket, replicas, clock }: Pick<LeaseStoreOptions, "bucket" | "replicas" | "clock">,
 ): Promise<void> {
   // Revisions serve as leader terms. They start at the Unix time, so that a recreated bucket has higher terms.
   const isTooOld = /^2\.\d\./.test(connection.info?.version ?? "");
@@ -148,9 +153,9 @@ export async function ensureLeaseBucket(
 /** @throws LaterFormatError */
 async function readCell(
   { manager, create }: Streams,
-  { bucket, job }: LeaseCellOptions,
-): ReturnType<LeaseCell["read"]> {
-  const message = await lastMessage(manager, bucket, job).catch(async (error: unknown) => {
+  { bucket, job }: LeaseStoreOptions,
+): ReturnType<LeaderLeaseStore["read"]> {
+  const message = await readLatestMessage(manager, bucket, job).catch(async (error: unknown) => {
     if (!isMissingStream(error)) throw error;
     await create();
     return undefined;
@@ -166,7 +171,7 @@ async function readCell(
 
 async function writeCell(
   client: JetStreamClient,
-  { bucket, job }: LeaseCellOptions,
+  { bucket, job }: LeaseStoreOptions,
   value: string,
   previous: number,
 ): Promise<number> {

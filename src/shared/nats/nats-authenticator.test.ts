@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { nkeys } from "nats";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
-import { authenticatorFor } from "./nats-authenticator.ts";
-import { parseServers } from "./nats-settings.ts";
+import { natsAuthenticatorFor } from "./nats-authenticator.ts";
+import { parseNatsServers } from "./nats-settings.ts";
 
 function answer(content: string, kind: "credsFile" | "nkeyFile" | "tokenFile"): unknown {
   const path = join(scratchFolder(), "secret");
   writeFileSync(path, content);
   const settings = { servers: ["bus"], [kind]: path };
-  const [server] = parseServers(settings);
+  const [server] = parseNatsServers(settings);
   if (server === undefined) throw new Error("no server");
-  return authenticatorFor(settings, server)?.("nonce");
+  return natsAuthenticatorFor(settings, server)?.("nonce");
 }
 
 test("a NATS creds file authenticates with its JWT and a signature by its seed", () => {

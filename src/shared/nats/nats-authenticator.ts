@@ -20,7 +20,7 @@ export class NatsSecretError extends Error {
  * Returns the authenticator for `server`. Reads the files on each call, so that changes apply at the next connect.
  * @throws NatsSecretError
  */
-export function authenticatorFor(
+export function natsAuthenticatorFor(
   settings: NatsSettings,
   server: NatsServer,
 ): Authenticator | undefined {

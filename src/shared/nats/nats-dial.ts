@@ -2,11 +2,11 @@ import type { ConnectionOptions } from "node:tls";
 import { connect, type NatsConnection } from "nats";
 import { joinHostPort } from "../core/host-port.ts";
 import type { Random } from "../core/random.ts";
-import { clientTlsOptions, serverIdentity } from "../listener/tls-options.ts";
+import { clientTlsOptions, tlsServerNameOptions } from "../listener/tls-options.ts";
 import type { Clock } from "../timing/clock.ts";
 import type { ClientCertificates } from "../tls/certificates.ts";
-import { authenticatorFor } from "./nats-authenticator.ts";
-import { findServer } from "./nats-greeting.ts";
+import { natsAuthenticatorFor } from "./nats-authenticator.ts";
+import { findNatsServerAddress } from "./nats-greeting.ts";
 import type { NatsServer, NatsSettings } from "./nats-settings.ts";
 
 /** A server that is silent for this long is frozen or behind a firewall, and the next one is tried. */
@@ -39,10 +39,10 @@ export async function dialNats(
   options: NatsDialOptions,
 ): Promise<NatsConnection> {
   const timeout = options.dialTimeoutMs ?? DIAL_TIMEOUT_MS;
-  const authenticator = authenticatorFor(options, server);
+  const authenticator = natsAuthenticatorFor(options, server);
   const { certificates, clock, random } = options;
   const greeting = { clock, random, tls: () => tlsOptions(server, certificates) };
-  const { address, hasTls, isTlsFirst } = await findServer(server, timeout, greeting);
+  const { address, hasTls, isTlsFirst } = await findNatsServerAddress(server, timeout, greeting);
   // If TLS is configured, a server without TLS is rejected, so that an attacker cannot strip TLS. Otherwise TLS is used
   // if the server offers it, which is the NATS client's default.
   const usesTls = certificates !== undefined || server.isTls || hasTls;
@@ -57,7 +57,7 @@ export async function dialNats(
     reconnect: false,
     maxReconnectAttempts: 0,
     ignoreClusterUpdates: true,
-    // `findServer` has already resolved the host name.
+    // `findNatsServerAddress` has already resolved the host name.
     resolve: false,
     noEcho: true,
     noAsyncTraces: true,
@@ -71,5 +71,5 @@ function tlsOptions(
   certificates: ClientCertificates | undefined,
 ): ConnectionOptions {
   // Without `host`, the client would verify the certificate against "localhost" when dialling an IP address.
-  return { ...serverIdentity(server.host), ...clientTlsOptions(certificates?.current()) };
+  return { ...tlsServerNameOptions(server.host), ...clientTlsOptions(certificates?.current()) };
 }

@@ -2,12 +2,12 @@ import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { joinHostPort } from "../core/host-port.ts";
-import { peerTimeout } from "../core/peer-timeout.ts";
+import { startPeerTimeout } from "../core/peer-timeout.ts";
 import type { Random } from "../core/random.ts";
 import { dial } from "../listener/dial.ts";
 import type { Clock } from "../timing/clock.ts";
 import { shuffled } from "./shuffled.ts";
-import { TimedOutError, withinTime } from "./within-time.ts";
+import { TimedOutError, withNatsTimeout } from "./within-time.ts";
 
 /** The size limit of a NATS greeting. It usually has 500 bytes, or a few thousand with the URLs of a large cluster. */
 const MAX_GREETING_BYTES = 64 * 1024;
@@ -19,7 +19,7 @@ export class NotNatsError extends Error {
   override readonly name = "NotNatsError";
 }
 
-export interface Greeting {
+export interface NatsGreeting {
   /** The host's IP address that responded. */
   readonly address: string;
   /** The server offers or requires TLS. */
@@ -28,7 +28,7 @@ export interface Greeting {
   readonly isTlsFirst: boolean;
 }
 
-export interface GreetingOptions {
+export interface NatsGreetingOptions {
   readonly clock: Clock;
   readonly random: Random;
   /** Returns the TLS options for a server that requires the handshake before its greeting. */
@@ -41,13 +41,18 @@ export interface GreetingOptions {
  * @param timeoutMs the timeout for resolving the name, and again for each address
  * @throws the failure of the last address
  */
-export async function findServer(
+export async function findNatsServerAddress(
   { host, port }: { readonly host: string; readonly port: number },
   timeoutMs: number,
-  options: GreetingOptions,
-): Promise<Greeting> {
+  options: NatsGreetingOptions,
+): Promise<NatsGreeting> {
   const { clock, random } = options;
-  const addresses = await withinTime(addressesOf(host), timeoutMs, clock, "resolving its name");
+  const addresses = await withNatsTimeout(
+    addressesOf(host),
+    timeoutMs,
+    clock,
+    "resolving its name",
+  );
   let last: unknown;
   for (const address of shuffled(addresses, random)) {
     try {
@@ -72,7 +77,7 @@ function greet(
   address: string,
   port: number,
   timeoutMs: number,
-  { clock, tls }: GreetingOptions,
+  { clock, tls }: NatsGreetingOptions,
 ): Promise<{ readonly line: string; readonly isTlsFirst: boolean }> {
   return new Promise((resolve, reject) => {
     const plain = dial(joinHostPort(address, port));
@@ -108,7 +113,7 @@ function greet(
         if (--openCount === 0) fail(error);
       });
     });
-    const cancelTimeout = peerTimeout(clock, timeoutMs, () => {
+    const cancelTimeout = startPeerTimeout(clock, timeoutMs, () => {
       const how = plain.connecting
         ? "it does not answer: check the network and firewalls"
         : "it accepts connections but sends nothing: is it overloaded or frozen?";

@@ -6,7 +6,7 @@ import type { BusProblem } from "./bus.ts";
 import { explainNatsError } from "./nats-problem.ts";
 import type { NatsServer } from "./nats-settings.ts";
 import { shuffled } from "./shuffled.ts";
-import { TimedOutError, withinTime } from "./within-time.ts";
+import { TimedOutError, withNatsTimeout } from "./within-time.ts";
 
 /**
  * The backoff between connection attempts, with full jitter. The cap is low because replicas diverge while they are
@@ -166,7 +166,7 @@ export class NatsLink {
 
   async #leave(connection: NatsConnection): Promise<void> {
     try {
-      await withinTime(connection.drain(), DRAIN_LIMIT_MS, this.#options.clock, "draining");
+      await withNatsTimeout(connection.drain(), DRAIN_LIMIT_MS, this.#options.clock, "draining");
     } catch {
       abandon(connection);
     }

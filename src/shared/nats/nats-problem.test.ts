@@ -1,7 +1,7 @@
 import { ErrorCode, NatsError } from "nats";
 import { expect, test } from "vitest";
 import { MeshError } from "../core/mesh-error.ts";
-import { explainNatsError, permissionFix } from "./nats-problem.ts";
+import { explainNatsError, natsPermissionAdvice } from "./nats-problem.ts";
 
 const at = "nats://bus:4222";
 
@@ -40,8 +40,8 @@ test("a NATS client error is explained by its underlying cause", () => {
 });
 
 test("the advice for a NATS permission error allows all subjects of the cluster", () => {
-  expect(permissionFix("publish", "weir.prod.v1.0.delta.abc")).toContain(
+  expect(natsPermissionAdvice("publish", "weir.prod.v1.0.delta.abc")).toContain(
     `permissions { publish: { allow: ["weir.prod.>"] } }`,
   );
-  expect(permissionFix("subscribe", "x.y")).toContain(`subscribe: { allow: ["x.y"] }`);
+  expect(natsPermissionAdvice("subscribe", "x.y")).toContain(`subscribe: { allow: ["x.y"] }`);
 });

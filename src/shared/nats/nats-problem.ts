@@ -86,7 +86,7 @@ export function describeForbidden(operation: "publish" | "subscribe", subject: s
   return `${operation === "publish" ? "publishing" : "subscribing"} to ${subject}`;
 }
 
-export function permissionFix(operation: "publish" | "subscribe", subject: string): string {
+export function natsPermissionAdvice(operation: "publish" | "subscribe", subject: string): string {
   const tokens = subject.split(".");
   const wide = tokens.length > 2 ? `${tokens.slice(0, 2).join(".")}.>` : subject;
   return (

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseServers } from "./nats-settings.ts";
+import { parseNatsServers } from "./nats-settings.ts";
 
 test.each([
   ["nats://bus", { url: "nats://bus:4222", host: "bus", port: 4222, isTls: false }],
@@ -8,7 +8,7 @@ test.each([
   ["nats://me:a%2Fb@bus", { url: "nats://bus:4222", user: "me", password: "a/b" }],
   ["nats://t0ken@bus/", { url: "nats://bus:4222", token: "t0ken", user: undefined }],
 ])("the NATS server URL %s is parsed", (text, server) => {
-  expect(parseServers({ servers: [text] })).toEqual([expect.objectContaining(server)]);
+  expect(parseNatsServers({ servers: [text] })).toEqual([expect.objectContaining(server)]);
 });
 
 test.each([
@@ -20,8 +20,8 @@ test.each([
   ["nats://bus/path", /has more than a port at its end/],
   ["nats://me:%zz@bus", /contains a stray % before the @/],
 ])("the NATS server URL %j is rejected without revealing its secrets", (text, message) => {
-  expect(() => parseServers({ servers: [text] })).toThrow(message);
-  expect(() => parseServers({ servers: [text] })).not.toThrow(/secret|%zz@/);
+  expect(() => parseNatsServers({ servers: [text] })).toThrow(message);
+  expect(() => parseNatsServers({ servers: [text] })).not.toThrow(/secret|%zz@/);
 });
 
 test.each([
@@ -31,5 +31,5 @@ test.each([
   [{ servers: ["bus"], credsFile: "c", tokenFile: "t" }, /credsFile and tokenFile are given/],
   [{ servers: ["nats://me:x@bus"], nkeyFile: "n" }, /contains a user and nkeyFile is given/],
 ])("contradictory NATS settings are rejected: %j", (settings, message) => {
-  expect(() => parseServers(settings)).toThrow(message);
+  expect(() => parseNatsServers(settings)).toThrow(message);
 });

@@ -9,7 +9,7 @@ export interface NatsSettings {
   /** All servers of the cluster as `nats://HOST:PORT`, `tls://HOST:PORT` or `HOST:PORT`; the order is random. */
   readonly servers: readonly string[];
   /** Returns the current servers in order of preference. If set, replaces `servers` at each connection attempt. */
-  readonly live?: (() => LiveServers) | undefined;
+  readonly live?: (() => CurrentNatsServers) | undefined;
   /** A `.creds` file of a user of a NATS account. */
   readonly credsFile?: string | undefined;
   /** A file with the seed of an nkey, `SU...`. */
@@ -20,7 +20,7 @@ export interface NatsSettings {
   readonly tokenFile?: string | undefined;
 }
 
-export interface LiveServers {
+export interface CurrentNatsServers {
   readonly servers: readonly string[];
   /** The number of servers that keep a copy of a new bucket. */
   readonly replicas: 1 | 3;
@@ -40,7 +40,7 @@ export interface NatsServer {
 }
 
 /** Allows at most one kind of credentials. @throws MeshError INVALID_ARGUMENT, which never quotes a URL's secret */
-export function parseServers(settings: NatsSettings): readonly NatsServer[] {
+export function parseNatsServers(settings: NatsSettings): readonly NatsServer[] {
   const { servers, credsFile, nkeyFile, user, passwordFile, tokenFile } = settings;
   if (servers.length === 0) throw invalid("no NATS server is named: give at least one URL");
   if ((user === undefined) !== (passwordFile === undefined)) {
@@ -62,12 +62,12 @@ export function parseServers(settings: NatsSettings): readonly NatsServer[] {
   return parsed;
 }
 
-/** @throws MeshError as `parseServers` does */
+/** @throws MeshError as `parseNatsServers` does */
 export function serversToDial(
   settings: NatsSettings,
 ): readonly NatsServer[] | (() => readonly NatsServer[]) {
   const { live } = settings;
-  return live === undefined ? parseServers(settings) : () => live().servers.map(parseServer);
+  return live === undefined ? parseNatsServers(settings) : () => live().servers.map(parseServer);
 }
 
 function parseServer(text: string): NatsServer {

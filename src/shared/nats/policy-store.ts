@@ -13,7 +13,7 @@ export type PolicyProblemKind =
   | "other";
 
 /** The replication state of a cluster's policy store, as of the last check. */
-export interface PolicyCopies {
+export interface PolicyReplication {
   readonly wanted: number;
   /** The number of copies that are up to date, including the leader's copy. */
   readonly current: number;
@@ -31,7 +31,7 @@ export interface PolicyStoreState {
   /** Set when there is a problem. */
   readonly problemKind?: PolicyProblemKind;
   /** Set when other servers store the policies, and their state is known. */
-  readonly copies?: PolicyCopies;
+  readonly copies?: PolicyReplication;
   /** A limitation of this kind of store that writers should know; `""` when there is none. */
   readonly note: string;
 }

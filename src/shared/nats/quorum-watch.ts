@@ -1,4 +1,4 @@
-import { policyTrouble } from "./jetstream-trouble.ts";
+import { explainJetStreamError } from "./jetstream-trouble.ts";
 
 /** Infers from JetStream requests whether the NATS servers have a quorum. Even an error response proves a quorum. */
 export class QuorumWatch {
@@ -22,7 +22,7 @@ export class QuorumWatch {
       [this.#isMissing, this.#isDenied] = [false, false];
       return response;
     } catch (error) {
-      const { kind } = policyTrouble(error);
+      const { kind } = explainJetStreamError(error);
       this.#isMissing = kind === "no-quorum" || (isToStream && kind === "no-jetstream");
       throw error;
     }

@@ -1,4 +1,4 @@
-import { peerTimeout } from "../core/peer-timeout.ts";
+import { startPeerTimeout } from "../core/peer-timeout.ts";
 import type { Clock } from "../timing/clock.ts";
 
 export class TimedOutError extends Error {
@@ -10,14 +10,14 @@ export class TimedOutError extends Error {
  * is closed.
  * @throws TimedOutError
  */
-export function withinTime<T>(
+export function withNatsTimeout<T>(
   work: Promise<T>,
   limitMs: number,
   clock: Clock,
   what: string,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = peerTimeout(clock, limitMs, () => {
+    const cancel = startPeerTimeout(clock, limitMs, () => {
       reject(new TimedOutError(`${what} took longer than ${limitMs} ms`));
     });
     work.then(resolve, reject).finally(cancel);

@@ -2,12 +2,15 @@ import { explainFileShortage } from "../process/open-files.ts";
 import { explainPortShortage } from "./port-shortage.ts";
 
 export function errorText(error: unknown): string {
-  const { code, message } = errorParts(error);
+  const { code, message } = errorCodeAndMessage(error);
   return code === "" ? message : `${message} (${code})`;
 }
 
 /** Returns an error's code and message. The code is `""` if the error has none. */
-export function errorParts(error: unknown): { readonly code: string; readonly message: string } {
+export function errorCodeAndMessage(error: unknown): {
+  readonly code: string;
+  readonly message: string;
+} {
   if (!(error instanceof Error)) return { code: "", message: String(error) };
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // When all addresses of a name fail, the first error is reported.
@@ -24,7 +27,7 @@ export function classifyConnectError(error: unknown): "connect-failed" | "no-soc
 /** Describes a local shortage of file descriptors or ports that caused a connect error; `undefined` for other errors. */
 export function explainSocketShortage(
   error: unknown,
-  code = errorParts(error).code,
+  code = errorCodeAndMessage(error).code,
 ): string | undefined {
   return explainFileShortage(code) ?? explainPortShortage(error);
 }

@@ -135,19 +135,19 @@ export class HostLookup {
 }
 
 /** One instance for the whole process, because it limits the use of the process-wide thread pool. */
-export const sharedLookup = new HostLookup({
+export const sharedHostLookup = new HostLookup({
   resolve: (host) => lookup(host, { all: true }),
   nowMs: () => performance.now(),
 });
 
-export const { lookup: lookupHost } = sharedLookup;
+export const { lookup: lookupHost } = sharedHostLookup;
 
 /**
  * Whether any socket is connected to an address that `host` no longer resolves to. Returns false if the host has no
  * address, for example while the name server is down, because only the open connections still work then.
  */
 export function hasHostAddressChanged(host: string, sockets: Iterable<Socket>): boolean {
-  const addresses = sharedLookup.known(host).map(({ address }) => withoutZone(address));
+  const addresses = sharedHostLookup.known(host).map(({ address }) => withoutZone(address));
   if (addresses.length === 0) return false;
   for (const { remoteAddress, destroyed } of sockets) {
     if (destroyed || remoteAddress === undefined) continue;
@@ -164,6 +164,6 @@ function withoutZone(address: string): string {
 /** The process-wide host lookup as a NameResolver, for callers that choose among a host's addresses themselves. */
 export const systemNameResolver: NameResolver = {
   async addresses(host) {
-    return (await sharedLookup.addresses(host)).map(({ address }) => address);
+    return (await sharedHostLookup.addresses(host)).map(({ address }) => address);
   },
 };

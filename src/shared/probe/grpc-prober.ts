@@ -9,7 +9,7 @@ import {
 import { joinHostPort } from "../core/host-port.ts";
 import { lookupHost } from "../network/host-lookup.ts";
 import type { GrpcProbeTarget, Prober } from "./prober.ts";
-import { type ProbeCallbacks, settleProbe } from "./settle-probe.ts";
+import { type ProbeCallbacks, runProbeWithTimeout } from "./settle-probe.ts";
 
 /** A compression flag and the message's length. Source: gRPC over HTTP/2. */
 const FRAME_HEADER_BYTES = 5;
@@ -23,7 +23,7 @@ const MAX_ANSWER_BYTES = 4_096;
  */
 export const grpcProber: Prober<GrpcProbeTarget> = {
   probe(target, timeoutMs, signal) {
-    return settleProbe(timeoutMs, signal, (probe) => {
+    return runProbeWithTimeout(timeoutMs, signal, (probe) => {
       const address = joinHostPort(target.host, target.port);
       const session = connect(`http://${address}`, { lookup: lookupHost });
       session.on("error", probe.fail);

@@ -4,12 +4,12 @@ import { isHealthyStatus } from "../core/status-ranges.ts";
 import { request } from "../http/node-http.ts";
 import { lookupHost } from "../network/host-lookup.ts";
 import type { HttpProbeTarget, Prober } from "./prober.ts";
-import { settleProbe } from "./settle-probe.ts";
+import { runProbeWithTimeout } from "./settle-probe.ts";
 
 /** Sends one request on a new connection and reads only the status. */
 export const httpProber: Prober<HttpProbeTarget> = {
   probe(target, timeoutMs, signal) {
-    return settleProbe(timeoutMs, signal, ({ settle, fail }) => {
+    return runProbeWithTimeout(timeoutMs, signal, ({ settle, fail }) => {
       const { host, port, path, authority, method = "GET", tls } = target;
       const given = Object.entries(target.headers ?? {}).map(([name, values]) => [
         name,

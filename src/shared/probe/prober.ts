@@ -68,7 +68,7 @@ export interface Prober<Target extends ProbeTarget = ProbeTarget> {
 }
 
 /** Probes an application with a TCP connection through its agent. Has the same contract as `Prober.probe`. */
-export type TunnelProber = (
+export type ViaAgentProber = (
   target: AttemptTarget,
   timeoutMs: number,
   signal: AbortSignal,

@@ -1,4 +1,4 @@
-import { peerTimeout } from "../core/peer-timeout.ts";
+import { startPeerTimeout } from "../core/peer-timeout.ts";
 import { explainSocketShortage } from "../network/error-text.ts";
 import { systemClock } from "../timing/system-clock.ts";
 import type { ProbeResult } from "./prober.ts";
@@ -11,7 +11,7 @@ export interface ProbeCallbacks {
 }
 
 /** @param start begins the probe, and returns a function that closes its connection, called once at the end */
-export function settleProbe(
+export function runProbeWithTimeout(
   timeoutMs: number,
   signal: AbortSignal,
   start: (probe: ProbeCallbacks) => () => void,
@@ -33,7 +33,7 @@ export function settleProbe(
       else settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
     };
     const onAbort = (): void => settle(false, "the probe was cancelled");
-    const cancelTimeout = peerTimeout(systemClock, timeoutMs, () =>
+    const cancelTimeout = startPeerTimeout(systemClock, timeoutMs, () =>
       settle(false, `no answer within ${timeoutMs} ms`),
     );
     signal.addEventListener("abort", onAbort);

@@ -1,11 +1,11 @@
 import { connect } from "node:net";
 import { dialOptions } from "../listener/dial.ts";
 import type { Prober, TcpProbeTarget } from "./prober.ts";
-import { settleProbe } from "./settle-probe.ts";
+import { runProbeWithTimeout } from "./settle-probe.ts";
 
 export const tcpProber: Prober<TcpProbeTarget> = {
   probe(target, timeoutMs, signal) {
-    return settleProbe(timeoutMs, signal, ({ settle, fail }) => {
+    return runProbeWithTimeout(timeoutMs, signal, ({ settle, fail }) => {
       const socket = connect(dialOptions({ kind: "hostname", value: target.host }, target.port));
       socket.on("error", fail);
       socket.on("connect", () => settle(true, "connection accepted"));

@@ -30,7 +30,7 @@ export function announceAgent(admin: string): () => void {
 }
 
 /** Lists the announced admin addresses for which `isOwn` is true, because any process can announce any address. */
-export async function announcedAgents(isOwn: (ip: string) => boolean): Promise<string[]> {
+export async function listAnnouncedAgents(isOwn: (ip: string) => boolean): Promise<string[]> {
   const table = await readFile("/proc/net/unix", "latin1").catch(() => "");
   const addresses = Array.from(table.matchAll(ANNOUNCEMENT), ([, address = ""]) => address);
   const own = [...new Set(addresses)].filter((address) => {

@@ -31,7 +31,7 @@ export function reserveOpenFiles(log: Log): void {
  * lowest free descriptor, so the highest ones are reserved, and open files need not be counted.
  * @returns whether the connection was closed
  */
-export function closeIfInReserve(
+export function closeIfLowOnFiles(
   socket: Socket & { readonly _handle?: { readonly fd?: number } | null },
   kind: keyof typeof RESERVE,
 ): boolean {

@@ -1,7 +1,7 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { ProgramAdmission } from "../listener/admission.ts";
+import type { AdmissionQueues } from "../listener/admission.ts";
 
 interface HeapLimits {
   /** The total size of V8's young generation, which consists of two semi-spaces. */
@@ -41,7 +41,7 @@ export function keepHeapSmall(): void {
  * Limits a proxy's heap, which a burst of short connections would otherwise grow by 150 MB. V8 reads
  * `--max-semi-space-size` only at startup, so the growth factor is adjusted after each collection instead.
  */
-export function limitHeapGrowth(admission: ProgramAdmission): void {
+export function limitHeapGrowth(admission: AdmissionQueues): void {
   let flags = "";
   const update = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");

@@ -7,20 +7,20 @@ const PRIORITIES = { debug: 7, info: 6, warn: 4, error: 3 } as const;
 type Level = keyof typeof PRIORITIES;
 
 /** Whether standard error goes to the journal. A process with redirected output also inherits JOURNAL_STREAM. */
-export function isJournal(env: Readonly<Record<string, string | undefined>>): boolean {
+export function logsToJournal(env: Readonly<Record<string, string | undefined>>): boolean {
   if (!env["JOURNAL_STREAM"]) return false;
   const { dev, ino } = fstatSync(2, { bigint: true });
   return env["JOURNAL_STREAM"] === `${dev}:${ino}`;
 }
 
-export function journalText(level: Level, text: string): string {
+export function withJournalPriority(level: Level, text: string): string {
   return text.replace(/[^\n]+/g, `<${PRIORITIES[level]}>$&`);
 }
 
 /** Adds journal priorities to a log. @param open creates a synchronous log that passes its output through `prefixed` */
-export function journalLog(open: (prefixed: (text: string) => string) => Log): Log {
+export function createJournalLog(open: (prefixed: (text: string) => string) => Log): Log {
   let current: Level = "info";
-  const log = open((text) => journalText(current, text));
+  const log = open((text) => withJournalPriority(current, text));
   const at =
     (level: Level) =>
     (fields: object, message: string): void => {

@@ -1,11 +1,11 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { TerminalLines } from "./terminal-lines.ts";
+import { TerminalLogBuffer } from "./terminal-lines.ts";
 
 const clock = new FakeClock();
 let isInForeground: boolean;
 let written: string;
-let lines: TerminalLines;
+let lines: TerminalLogBuffer;
 
 beforeEach(() => {
   isInForeground = true;
@@ -13,7 +13,7 @@ beforeEach(() => {
   const write = (text: string): void => {
     written += text;
   };
-  lines = new TerminalLines({ clock, isInForeground: () => isInForeground, write });
+  lines = new TerminalLogBuffer({ clock, isInForeground: () => isInForeground, write });
 });
 
 test("log lines are written immediately while the program is in the foreground", () => {

@@ -6,7 +6,7 @@ const MAX_HELD = 100;
 /** How often to check for a return to the foreground. Short enough to seem immediate after `fg`. */
 const POLL_MS = 500;
 
-export interface TerminalLinesOptions {
+export interface TerminalBufferOptions {
   readonly clock: Clock;
   readonly isInForeground: () => boolean;
   readonly write: (text: string) => void;
@@ -16,13 +16,13 @@ export interface TerminalLinesOptions {
  * Log lines for a shared terminal. A program in the background (`weir agent &`) would write into the output
  * of other commands, so it holds its latest lines back until it is in the foreground again.
  */
-export class TerminalLines {
-  readonly #options: TerminalLinesOptions;
+export class TerminalLogBuffer {
+  readonly #options: TerminalBufferOptions;
   #held: string[] = [];
   #droppedCount = 0;
   #isWaiting = false;
 
-  constructor(options: TerminalLinesOptions) {
+  constructor(options: TerminalBufferOptions) {
     this.#options = options;
   }
 

@@ -3,9 +3,9 @@ import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import type { Random } from "../core/random.ts";
 import {
-  LEAVE_WITHIN_MS,
   REBALANCE_WINDOW_MS,
   STREAM_AGE_MS,
+  STREAM_MOVE_TIMEOUT_MS,
   StreamTurnover,
 } from "./stream-turnover.ts";
 
@@ -62,8 +62,8 @@ test("a stream that ignores the request to move is ended by the replica", () => 
   if (stays === undefined || leaves === undefined) throw new Error("two streams were opened");
   expect(asked(streams)).toHaveLength(2);
   turnover.closed(leaves);
-  advance(clock, LEAVE_WITHIN_MS);
-  expect(stays.endedAtMs).toBe(STREAM_AGE_MS / 2 + LEAVE_WITHIN_MS);
+  advance(clock, STREAM_MOVE_TIMEOUT_MS);
+  expect(stays.endedAtMs).toBe(STREAM_AGE_MS / 2 + STREAM_MOVE_TIMEOUT_MS);
   expect(leaves.endedAtMs).toBeUndefined();
 });
 

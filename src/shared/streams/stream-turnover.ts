@@ -12,7 +12,7 @@ export const STREAM_AGE_MS = 45 * 60_000;
 export const REBALANCE_WINDOW_MS = 10_000;
 
 /** How long a stream may stay open after its agent was asked to move. The replica then ends the stream. */
-export const LEAVE_WITHIN_MS = 5_000;
+export const STREAM_MOVE_TIMEOUT_MS = 5_000;
 
 /** The slowest rate at which streams move, so that a few streams do not take all of `REBALANCE_WINDOW_MS`. */
 const MOVES_PER_SECOND = 100;
@@ -51,7 +51,7 @@ interface TrackedStream {
   isAsked: boolean;
 }
 
-export interface TurnoverOptions {
+export interface StreamTurnoverOptions {
   readonly clock: Clock;
   readonly random: Random;
   /** The mean lifetime of a stream, randomized by ±50 %. Default: `STREAM_AGE_MS`. */
@@ -65,14 +65,14 @@ export interface TurnoverOptions {
  * streams are not moved: their clients pick the replica themselves, and each disconnect would delay drains.
  */
 export class StreamTurnover {
-  readonly #options: TurnoverOptions;
+  readonly #options: StreamTurnoverOptions;
   readonly #stays = new Map<MovableStream, TrackedStream>();
   readonly #counts = { watch: 0, attach: 0, xds: 0 };
   /** How often each client was drained since this replica was partitioned; `undefined` without a partition. */
   #visits: Map<string, number> | undefined;
   #cancelSweep: () => void;
 
-  constructor(options: TurnoverOptions) {
+  constructor(options: StreamTurnoverOptions) {
     this.#options = options;
     this.#cancelSweep = this.#scheduleSweep();
   }
@@ -233,7 +233,7 @@ export class StreamTurnover {
         stream.end();
       } else if (hasElsewhere) {
         stay.isAsked = true;
-        stay.dueAtMs = nowMs + LEAVE_WITHIN_MS;
+        stay.dueAtMs = nowMs + STREAM_MOVE_TIMEOUT_MS;
         this.#sentAway(stay);
         stream.drain(0, stay.reason, stay.moveTo);
       } else this.#restart(stay);

@@ -10,4 +10,4 @@ export interface BearerTokens {
 }
 
 /** The token that a client presents; read for each call. @throws MeshError when its file cannot be used. */
-export type TokenSource = () => string | undefined;
+export type TokenGetter = () => string | undefined;

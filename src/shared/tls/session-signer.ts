@@ -12,7 +12,7 @@ const CHARACTERS = 16;
  * @param keyFile holds a secret that all agents share.
  * @throws MeshError INVALID_ARGUMENT if the file is unreadable or empty.
  */
-export function sessionSigner(keyFile: string | undefined): (text: string) => string {
+export function createSessionSigner(keyFile: string | undefined): (text: string) => string {
   const key = keyFile === undefined ? DEFAULT_SIGNING_KEY : readSecretFile(keyFile).trim();
   return (text) => createHmac("sha256", key).update(text).digest("base64url").slice(0, CHARACTERS);
 }

@@ -5,7 +5,7 @@ import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { FILE_POLL_MS } from "./reloading-files.ts";
-import { TokenFiles, tokenSource } from "./token-files.ts";
+import { createTokenGetter, TokenFiles } from "./token-files.ts";
 
 const OLD = "old-0123456789abcdef";
 const NEW = "new-0123456789abcdef";
@@ -44,7 +44,11 @@ test("a token file with only a comment revokes all tokens, whereas an empty file
 test("a client sends the first token that its token file currently contains", () => {
   const tokenFile = join(scratchFolder(), "token");
   writeFileSync(tokenFile, `agent:${OLD}\n`);
-  const source = tokenSource({ tokenFile, token: "of-a-variable-0123" }, new FakeClock(), quietLog);
+  const source = createTokenGetter(
+    { tokenFile, token: "of-a-variable-0123" },
+    new FakeClock(),
+    quietLog,
+  );
   expect(source()).toBe(OLD);
   writeFileSync(tokenFile, `${NEW}\n${OLD}\n`);
   expect(source()).toBe(NEW);
@@ -52,9 +56,9 @@ test("a client sends the first token that its token file currently contains", ()
 
 test("a client without a token file sends the token from the environment, if any", () => {
   const clock = new FakeClock();
-  expect(tokenSource({ token: NEW }, clock, quietLog)()).toBe(NEW);
-  expect(tokenSource({}, clock, quietLog)()).toBeUndefined();
-  expect(() => tokenSource({ tokenFile: "/nowhere/token" }, clock, quietLog)).toThrow(
+  expect(createTokenGetter({ token: NEW }, clock, quietLog)()).toBe(NEW);
+  expect(createTokenGetter({}, clock, quietLog)()).toBeUndefined();
+  expect(() => createTokenGetter({ tokenFile: "/nowhere/token" }, clock, quietLog)).toThrow(
     "cannot use /nowhere/token: there is no such file",
   );
 });

@@ -1,6 +1,6 @@
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../timing/clock.ts";
-import type { BearerTokens, TokenSource } from "./bearer-tokens.ts";
+import type { BearerTokens, TokenGetter } from "./bearer-tokens.ts";
 import { readSecretFile } from "./file-error.ts";
 import { ReloadingFiles } from "./reloading-files.ts";
 import { type NamedToken, parseTokens, TokenList } from "./token-list.ts";
@@ -53,7 +53,7 @@ export class TokenFiles implements BearerTokens {
 }
 
 /** Supplies a client's token from the token file (checked at each call), or else from the environment. */
-export function tokenSource(settings: TokenSettings, clock: Clock, log: Log): TokenSource {
+export function createTokenGetter(settings: TokenSettings, clock: Clock, log: Log): TokenGetter {
   const { tokenFile, token } = settings;
   if (tokenFile === undefined && token === undefined) return () => undefined;
   const files = new ReloadingFiles({

@@ -8,8 +8,8 @@ import {
 import type {
   ContentVersion,
   Endpoint,
+  EndpointRemoval,
   EndpointState,
-  Removal,
   RemovalReason,
 } from "../core/endpoint.ts";
 import type { InstanceId, RegistrationId } from "../core/names.ts";
@@ -123,7 +123,7 @@ export function removalToWire({
   registrationId,
   reason,
   contentVersion,
-}: Removal): RemovalMessage {
+}: EndpointRemoval): RemovalMessage {
   return {
     id,
     registrationId,
@@ -137,7 +137,7 @@ export function removalFromWire({
   registrationId,
   reason,
   contentVersion,
-}: RemovalMessage): Removal {
+}: RemovalMessage): EndpointRemoval {
   return {
     id: id as InstanceId,
     registrationId: registrationId as RegistrationId,

@@ -78,7 +78,7 @@ export function instanceFromWire(
 }
 
 /** Converts an instance without validation, because a Weir server validated it at registration. */
-export function instanceUnchecked(message: InstanceMessage): Instance {
+export function uncheckedInstance(message: InstanceMessage): Instance {
   const instance = claimedInstance(message);
   const { registeredBy } = message;
   return registeredBy ? { ...instance, registeredBy: sharedText(registeredBy) } : instance;
@@ -129,7 +129,7 @@ export function encodeInstance(instance: Instance): Uint8Array {
 
 /** Reads bytes that this program or an earlier version of it wrote. */
 export function decodeInstance(bytes: Uint8Array): Instance {
-  return instanceUnchecked(InstanceMessage.decode(bytes));
+  return uncheckedInstance(InstanceMessage.decode(bytes));
 }
 
 /** Maps missing and unknown values to healthy, so that only an explicit report stops an instance's traffic. */
@@ -161,7 +161,7 @@ export function defaultsFromWire(
 }
 
 /** Converts service defaults from a server or file without validation, so an unknown policy is not an error. */
-export function defaultsUnchecked(
+export function uncheckedDefaults(
   message: ServiceDefaultsMessage | undefined,
 ): ServiceDefaults | undefined {
   return message && { protocol: protocolFromWire(message.protocol), policy: message.policy };
@@ -178,7 +178,7 @@ export function encodeDefaults(defaults: ServiceDefaults | undefined): Uint8Arra
 }
 
 export function decodeDefaults(bytes: Uint8Array): ServiceDefaults | undefined {
-  return bytes.length === 0 ? undefined : defaultsUnchecked(ServiceDefaultsMessage.decode(bytes));
+  return bytes.length === 0 ? undefined : uncheckedDefaults(ServiceDefaultsMessage.decode(bytes));
 }
 
 function isIp(text: string): boolean {

@@ -1,8 +1,13 @@
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
-import { addLatencies, bucketsSince, type Latencies, recordLatency } from "./latency-histogram.ts";
+import {
+  addLatencies,
+  bucketsSince,
+  type LatencyHistogram,
+  recordLatency,
+} from "./latency-histogram.ts";
 
 /** Completed attempts by outcome. The latencies exclude cancelled attempts. */
-export interface AttemptCounts extends Latencies {
+export interface AttemptCounts extends LatencyHistogram {
   readonly succeeded: number;
   /** The attempts in `succeeded` that received a 4xx status. */
   readonly clientErrors: number;

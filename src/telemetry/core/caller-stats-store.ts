@@ -1,6 +1,6 @@
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { BoundedTable } from "./bounded-table.ts";
-import { type CallerTraffic, type InboundTraffic, MAX_CALLERS } from "./traffic-report.ts";
+import { type CallerTraffic, type InboundTraffic, MAX_TRACKED_CALLERS } from "./traffic-report.ts";
 
 /** How long an idle caller is remembered: long enough to include a weekly job. */
 const FORGET_AFTER_MS = 8 * 24 * 3_600_000;
@@ -89,8 +89,8 @@ function recordCaller(entry: Entry, caller: CallerTraffic, nowMs: number): void 
 
 function newEntry(): Entry {
   return {
-    identified: new BoundedTable(MAX_CALLERS, "evict"),
-    anonymous: new BoundedTable(MAX_CALLERS, "evict"),
-    openPorts: new BoundedTable(MAX_CALLERS, "evict"),
+    identified: new BoundedTable(MAX_TRACKED_CALLERS, "evict"),
+    anonymous: new BoundedTable(MAX_TRACKED_CALLERS, "evict"),
+    openPorts: new BoundedTable(MAX_TRACKED_CALLERS, "evict"),
   };
 }

@@ -31,7 +31,7 @@ export interface ConnectionCounts {
   readonly closed: Readonly<Record<CloseReason, number>>;
 }
 
-export function byCloseReason(
+export function countsByCloseReason(
   countOf: (reason: CloseReason) => number,
 ): Record<CloseReason, number> {
   const counts: Partial<Record<CloseReason, number>> = {};
@@ -44,7 +44,7 @@ export const NO_CONNECTIONS: ConnectionCounts = {
   opened: 0,
   sentBytes: 0,
   receivedBytes: 0,
-  closed: byCloseReason(() => 0),
+  closed: countsByCloseReason(() => 0),
 };
 
 export function combineConnections(
@@ -57,7 +57,7 @@ export function combineConnections(
     opened: combine(a.opened, b.opened),
     sentBytes: combine(a.sentBytes, b.sentBytes),
     receivedBytes: combine(a.receivedBytes, b.receivedBytes),
-    closed: byCloseReason((reason) => combine(a.closed[reason], b.closed[reason])),
+    closed: countsByCloseReason((reason) => combine(a.closed[reason], b.closed[reason])),
   };
 }
 

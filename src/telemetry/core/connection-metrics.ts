@@ -1,10 +1,10 @@
-import type { MetricsText } from "../../shared/core/metrics-text.ts";
+import type { MetricsBuilder } from "../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { CLOSE_REASONS, type ConnectionCounts } from "./connection-counts.ts";
 
 /** @param prefix `weir_agent` for one agent, `weir_service` for the agents of a replica */
-export function connectionMetrics(
-  text: MetricsText,
+export function writeConnectionMetrics(
+  text: MetricsBuilder,
   prefix: string,
   services: readonly (readonly [ServiceKey, ConnectionCounts | undefined])[],
 ): void {

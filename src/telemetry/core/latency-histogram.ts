@@ -13,19 +13,19 @@ export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
   (_, i) => SMALLEST_BOUND_MS * 2 ** (i / BOUNDS_PER_DOUBLING),
 );
 
-export const LATENCY_BUCKETS = BOUND_COUNT + 1;
+export const LATENCY_BUCKET_COUNT = BOUND_COUNT + 1;
 
 /** The ratio from the centre of a half bucket to its bounds. It limits a quantile's error to 9.1 %. */
 const QUARTER_BUCKET = 2 ** (1 / (4 * BOUNDS_PER_DOUBLING));
 
 /** A latency histogram at double resolution: each published bucket has two halves. See `toWholeBuckets`. */
-export interface Latencies {
+export interface LatencyHistogram {
   /** Counts by half bucket. Empty buckets at the end may be missing. */
   readonly latency: readonly number[];
   readonly latencySumMs: number;
 }
 
-export interface LatencySum extends Latencies {
+export interface LatencySum extends LatencyHistogram {
   readonly latency: number[];
   latencySumMs: number;
 }
@@ -38,7 +38,7 @@ export function recordLatency(sum: LatencySum, latencyMs: number): void {
   sum.latencySumMs += latencyMs;
 }
 
-export function addLatencies(sum: LatencySum, more: Latencies): void {
+export function addLatencies(sum: LatencySum, more: LatencyHistogram): void {
   sum.latencySumMs += more.latencySumMs;
   addBuckets(sum.latency, more.latency);
 }
@@ -62,7 +62,7 @@ export interface Percentiles {
 }
 
 /** A percentile beyond the last bucket bound is infinite. */
-export function percentilesOf(histogram: Latencies): Percentiles {
+export function percentilesOf(histogram: LatencyHistogram): Percentiles {
   const { latency, latencyLower } = toWholeBuckets(histogram.latency);
   return {
     p50Ms: quantileOf(latency, latencyLower, 0.5),
@@ -105,7 +105,7 @@ export function halfBucketsOf(
   lowerCounts: ArrayLike<number> = [],
 ): number[] {
   const halves = [counts[0] ?? 0];
-  for (let i = 1; i < Math.min(counts.length, LATENCY_BUCKETS); i++) {
+  for (let i = 1; i < Math.min(counts.length, LATENCY_BUCKET_COUNT); i++) {
     const lower = Math.min(lowerCounts[i] ?? 0, counts[i] ?? 0);
     halves.push(lower, (counts[i] ?? 0) - lower);
   }

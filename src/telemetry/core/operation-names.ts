@@ -13,7 +13,7 @@ const MAX_SEEN_ONCE = 1_000;
 /** The statuses that mean a service does not know the path or method, as is typical of a vulnerability scan. */
 const UNKNOWN_TO_SERVICE: ReadonlySet<string> = new Set(["404", "405", "UNIMPLEMENTED"]);
 
-export class OperationNames {
+export class OperationNameLimiter {
   /** The admitted names, and whether each was used since the last `forgetIdle`. */
   readonly #admitted = new Map<string, { isUsed: boolean }>();
   /** The names seen only once. Stored as hashes, because a sliced string would keep all request headers in memory. */

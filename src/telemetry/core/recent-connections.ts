@@ -35,7 +35,7 @@ interface Slice {
 
 const newSlice = (): Slice => ({ counts: NO_CONNECTIONS });
 
-export class RecentConnections {
+export class RecentConnectionStats {
   readonly #sinceMs: number;
   readonly #open: ReportedGauge;
   readonly #seconds = new SlidingWindow({ ...STATS_WINDOW, newSlice });

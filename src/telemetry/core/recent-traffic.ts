@@ -4,7 +4,7 @@ import { addLatencies, type Percentiles, percentilesOf } from "./latency-histogr
 import {
   type BrokenConnections,
   type ConnectionStats,
-  RecentConnections,
+  RecentConnectionStats,
 } from "./recent-connections.ts";
 import {
   addResult,
@@ -67,12 +67,12 @@ export interface CurrentTrafficFigures {
   readonly connections: ConnectionStats | undefined;
 }
 
-export class RecentTraffic {
+export class RecentTrafficStats {
   readonly #sinceMs: number;
   readonly #attempts = new SlidingWindow(ATTEMPTS);
   #firstAttemptAtMs: number | undefined;
   #requests: SlidingWindow<RequestSum> | undefined;
-  #connections: RecentConnections | undefined;
+  #connections: RecentConnectionStats | undefined;
   readonly #results: SlidingWindow<ResultCount[]> | undefined;
 
   /**
@@ -98,7 +98,7 @@ export class RecentTraffic {
   }
 
   addConnections(counts: ConnectionCounts, nowMs: number): void {
-    this.#connections ??= new RecentConnections(nowMs, this.#results !== undefined);
+    this.#connections ??= new RecentConnectionStats(nowMs, this.#results !== undefined);
     this.#connections.add(counts, nowMs);
   }
 

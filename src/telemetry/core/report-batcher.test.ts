@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { aTrafficReport, equalLatencies } from "../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { NO_CONNECTIONS } from "./connection-counts.ts";
-import { ReportBatcher, reportSecondsFor } from "./report-batcher.ts";
-import { partsBySecond } from "./report-parts.ts";
+import { ReportBatcher, reportIntervalSeconds } from "./report-batcher.ts";
+import { splitReportBySecond } from "./report-parts.ts";
 import type { OutboundTraffic } from "./traffic-report.ts";
 import { TrafficStore } from "./traffic-store.ts";
 import { TrafficTally } from "./traffic-tally.ts";
-import { UnreportedTraffic } from "./unreported-traffic.ts";
+import { UnreportedTrafficFinder } from "./unreported-traffic.ts";
 
 const connections = { ...NO_CONNECTIONS, open: 2, sentBytes: 100 };
 const endpoints = [{ succeeded: 7, failed: 1, inFlight: 2, connections, ...equalLatencies(8, 4) }];
@@ -20,7 +20,7 @@ function aBatcher(seconds: number): ReportBatcher {
 }
 
 test("a replica asks for less frequent traffic reports only if it has many agents", () => {
-  expect([0, 400, 401, 1_000, 20_000].map(reportSecondsFor)).toEqual([1, 1, 2, 3, 3]);
+  expect([0, 400, 401, 1_000, 20_000].map(reportIntervalSeconds)).toEqual([1, 1, 2, 3, 3]);
 });
 
 test("batched reports produce the same statistics as reports sent every second", () => {
@@ -39,7 +39,8 @@ test("batched reports produce the same statistics as reports sent every second",
 
 test("splitting a report into seconds loses no counts to rounding", () => {
   const tally = new TrafficTally();
-  for (const part of partsBySecond({ ...(REPORT as OutboundTraffic), seconds: 3 })) tally.add(part);
+  for (const part of splitReportBySecond({ ...(REPORT as OutboundTraffic), seconds: 3 }))
+    tally.add(part);
   expect(tally.take()).toEqual([REPORT]);
 });
 
@@ -61,7 +62,7 @@ test("a report of traffic that used route rules is sent without batching", () =>
 });
 
 test("a request that both the instance and the caller report counts once, even if the caller's report is late", () => {
-  const unreported = new UnreportedTraffic();
+  const unreported = new UnreportedTrafficFinder();
   unreported.add(aTrafficReport({ endpoints, isServed: true, seconds: 3 }), 0);
   expect(unreported.take(4_000)).toEqual([]);
   unreported.add({ ...REPORT, seconds: 3 }, 4_500);

@@ -18,12 +18,12 @@ const ROUTED_FOR_MS = 60_000;
 const MAX_ROUTED = 10_000;
 
 /** Clamps a report interval that another process has sent. Older releases send 0. */
-export function validReportSeconds(seconds: number): number {
+export function clampReportSeconds(seconds: number): number {
   return Math.min(Math.max(1, seconds), MAX_REPORT_SECONDS);
 }
 
-export function reportSecondsFor(agentCount: number): number {
-  return validReportSeconds(Math.ceil(agentCount / REPORTS_PER_SECOND));
+export function reportIntervalSeconds(agentCount: number): number {
+  return clampReportSeconds(Math.ceil(agentCount / REPORTS_PER_SECOND));
 }
 
 /**
@@ -38,7 +38,7 @@ export class ReportBatcher {
 
   /** The new interval applies from the next batch. */
   setSeconds(seconds: number): void {
-    this.#seconds = validReportSeconds(seconds);
+    this.#seconds = clampReportSeconds(seconds);
   }
 
   /** Takes the reports of one second, from any of the agent's processes. Returns the reports to send now. */

@@ -1,9 +1,9 @@
 import { combineConnections } from "./connection-counts.ts";
-import type { Latencies } from "./latency-histogram.ts";
+import type { LatencyHistogram } from "./latency-histogram.ts";
 import type { OutboundTraffic } from "./traffic-report.ts";
 
 /** Splits a report into one part per second. The parts have integer counts that add up to the report's counts. */
-export function partsBySecond(report: OutboundTraffic): OutboundTraffic[] {
+export function splitReportBySecond(report: OutboundTraffic): OutboundTraffic[] {
   return Array.from({ length: report.seconds }, (_, index) => partOf(report, index));
 }
 
@@ -12,7 +12,7 @@ function partOf(report: OutboundTraffic, index: number): OutboundTraffic {
   // A smaller count never gets a larger part, so a second without requests gets no latencies either.
   const part = (count: number): number => Math.floor((count + seconds - 1 - index) / seconds);
   const share = (count: number): number => part(count) / Math.max(1, count);
-  const times = ({ latency, latencySumMs }: Latencies, count: number): Latencies => ({
+  const times = ({ latency, latencySumMs }: LatencyHistogram, count: number): LatencyHistogram => ({
     latency: latency.map(part),
     latencySumMs: latencySumMs * share(count),
   });

@@ -1,6 +1,6 @@
 import { emptyOutcomeCounts, type RequestResult } from "../../shared/core/request-outcome.ts";
 import { recordLatency } from "./latency-histogram.ts";
-import { OperationNames } from "./operation-names.ts";
+import { OperationNameLimiter } from "./operation-names.ts";
 import { RequestRows } from "./request-rows.ts";
 import type { RequestCount } from "./traffic-report.ts";
 
@@ -12,13 +12,13 @@ export class RequestCounter {
   /** The counts by outcome since the process started. */
   readonly totals = emptyOutcomeCounts();
   /** `#names` and `#rows` are created on demand, because most services of a large mesh are never called. */
-  #names: OperationNames | undefined;
+  #names: OperationNameLimiter | undefined;
   #rows: RequestRows | undefined;
   #reportCount = 0;
 
   /** @param endpoint the endpoint of the last attempt; `""` if there was no attempt */
   add(operation: string, endpoint: string, result: RequestResult, latencyMs: number): void {
-    this.#names ??= new OperationNames();
+    this.#names ??= new OperationNameLimiter();
     this.#rows ??= new RequestRows();
     this.totals[result.outcome] += 1;
     const row = this.#rows.rowOf(this.#names.admit(operation, result), endpoint, result);

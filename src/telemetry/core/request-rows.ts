@@ -1,9 +1,9 @@
 import { OTHER_OPERATION } from "../../shared/core/operation.ts";
 import {
-  isAnswered,
-  NO_INSTANCE,
+  NO_INSTANCE_RESULT,
   RESULT_OF_ATTEMPT,
   type RequestResult,
+  wasHandledByService,
 } from "../../shared/core/request-outcome.ts";
 import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import { addLatencies, type LatencySum } from "./latency-histogram.ts";
@@ -47,7 +47,7 @@ export class RequestRows {
 }
 
 /** Estimates requests from attempts, for a report that does not count requests. */
-export function requestsOfAttempts(
+export function requestsFromAttempts(
   endpoints: readonly EndpointTraffic[],
   unavailable: number = 0,
 ): RequestCount[] {
@@ -65,19 +65,19 @@ export function requestsOfAttempts(
       { ...at, ...RESULT_OF_ATTEMPT.cancelled, count: cancelled },
     ];
   });
-  rows.push({ ...none, ...NO_INSTANCE, count: unavailable });
+  rows.push({ ...none, ...NO_INSTANCE_RESULT, count: unavailable });
   return rows.filter(({ count }) => count > 0);
 }
 
-export function hasNoInstanceResult(traffic: ServiceTraffic): boolean {
-  return traffic.requests.some(({ cause }) => cause === NO_INSTANCE.cause);
+export function hasNoInstanceFailure(traffic: ServiceTraffic): boolean {
+  return traffic.requests.some(({ cause }) => cause === NO_INSTANCE_RESULT.cause);
 }
 
 /** Converts request rows to attempt counts. The latencies cover only successful requests. */
-export function countsOfRequests(rows: readonly RequestCount[]): AttemptCounts {
+export function attemptsFromRequests(rows: readonly RequestCount[]): AttemptCounts {
   const counts = new AttemptCounter();
   for (const row of rows) {
-    if (isAnswered(row.outcome)) counts.succeeded += row.count;
+    if (wasHandledByService(row.outcome)) counts.succeeded += row.count;
     else counts[row.outcome === "abandoned" ? "cancelled" : "failed"] += row.count;
     addLatencies(counts, row);
   }

@@ -1,29 +1,29 @@
 import { expect, test } from "vitest";
 import { aTrafficReport } from "../../../test/support/telemetry/traffic-reports.ts";
-import { resultOfCall } from "../../proxy/core/outcome.ts";
+import { resultOfGrpcCode } from "../../proxy/core/outcome.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import { type RequestResult, SUCCESS } from "../../shared/core/request-outcome.ts";
+import { type RequestResult, SUCCESS_RESULT } from "../../shared/core/request-outcome.ts";
 import { RequestCounter } from "./request-counter.ts";
 import { RequestRows } from "./request-rows.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { TrafficStore } from "./traffic-store.ts";
-import { UnreportedTraffic } from "./unreported-traffic.ts";
+import { UnreportedTrafficFinder } from "./unreported-traffic.ts";
 
 const KEY = serviceKey("default", "orders");
-const INTERNAL = resultOfCall(13);
+const INTERNAL = resultOfGrpcCode(13);
 const REFUSED: RequestResult = { outcome: "refused", cause: "access" };
 function report(...rows: [operation: string, RequestResult, count: number][]): ServiceTraffic {
   const counter = new RequestCounter();
   for (const [operation, result, count] of rows)
     for (let i = 0; i < count; i++)
-      counter.add(operation, "a", result, result === SUCCESS ? 100 : 1);
+      counter.add(operation, "a", result, result === SUCCESS_RESULT ? 100 : 1);
   return aTrafficReport({ requests: counter.take() });
 }
 
 test("fast failures do not lower a service's latency percentiles", () => {
   const statsStore = new TrafficStore();
   statsStore.record(
-    report(["Get", SUCCESS, 6], ["Put", SUCCESS, 1], ["Put", INTERNAL, 13]),
+    report(["Get", SUCCESS_RESULT, 6], ["Put", SUCCESS_RESULT, 1], ["Put", INTERNAL, 13]),
     "all",
     5_000,
   );
@@ -52,7 +52,7 @@ test("a failing service counts as recovered after a success, but not after a pau
   statsStore.record(report(["Put", INTERNAL, 5]), "all", 0);
   expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 100_000)?.count).toBe(5);
   expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 131_000)).toBeUndefined();
-  statsStore.record(report(["Put", SUCCESS, 1]), "all", 10_000);
+  statsStore.record(report(["Put", SUCCESS_RESULT, 1]), "all", 10_000);
   expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 10_000)).toBeUndefined();
 });
 
@@ -72,11 +72,11 @@ test("requests beyond a report's row limit are still counted, but without operat
 });
 
 test("the traffic of callers without an agent is what instances served minus what agents reported", () => {
-  const unreported = new UnreportedTraffic();
+  const unreported = new UnreportedTrafficFinder();
   // One request that succeeded on a retry, and two rejected requests.
-  const sent = report(["Get", SUCCESS, 1], ["Get", REFUSED, 2]);
+  const sent = report(["Get", SUCCESS_RESULT, 1], ["Get", REFUSED, 2]);
   unreported.add(aTrafficReport({ ...sent, endpoints: [{ succeeded: 1, failed: 3 }] }), 0);
-  const served = report(["Get", SUCCESS, 4], ["Get", INTERNAL, 1], ["Get", REFUSED, 2]);
+  const served = report(["Get", SUCCESS_RESULT, 4], ["Get", INTERNAL, 1], ["Get", REFUSED, 2]);
   unreported.add(
     aTrafficReport({ ...served, endpoints: [{ succeeded: 4, failed: 1 }], isServed: true }),
     0,

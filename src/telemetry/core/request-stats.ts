@@ -1,7 +1,7 @@
 import {
   emptyOutcomeCounts,
-  isAnswered,
   type RequestResult,
+  wasHandledByService,
 } from "../../shared/core/request-outcome.ts";
 import {
   addLatencies,
@@ -42,7 +42,7 @@ export function requestStatsOf(sums: readonly RequestSum[], seconds: number): Re
   const results = mergedResults(sums.flatMap((sum) => sum.results));
   const times: LatencySum = { latency: [], latencySumMs: 0 };
   for (const sum of sums) addLatencies(times, sum);
-  const all = totalCount(results);
+  const all = totalResultCount(results);
   const shares = emptyOutcomeCounts();
   for (const { outcome, count } of results) shares[outcome] += count / all;
   const causes = results.filter(({ outcome }) => outcome !== "success").sort(worstFirst);
@@ -69,7 +69,7 @@ export function unansweredShare(
   return Math.min(1, serverErrorShare + refusedShare + abandonedShare + noResponseShare);
 }
 
-export function totalCount(results: readonly ResultCount[]): number {
+export function totalResultCount(results: readonly ResultCount[]): number {
   return results.reduce((sum, { count }) => sum + count, 0);
 }
 
@@ -87,5 +87,8 @@ export function mergedResults(results: readonly ResultCount[]): ResultCount[] {
 }
 
 function worstFirst(a: ResultCount, b: ResultCount): number {
-  return Number(isAnswered(a.outcome)) - Number(isAnswered(b.outcome)) || b.count - a.count;
+  return (
+    Number(wasHandledByService(a.outcome)) - Number(wasHandledByService(b.outcome)) ||
+    b.count - a.count
+  );
 }

@@ -1,10 +1,10 @@
-import type { MetricsText } from "../../shared/core/metrics-text.ts";
+import type { MetricsBuilder } from "../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { RouteTraffic } from "./traffic-report.ts";
 
 /** @param prefix `weir_agent_route` for one agent, `weir_route` for the agents of a replica */
-export function routeMetrics(
-  text: MetricsText,
+export function writeRouteMetrics(
+  text: MetricsBuilder,
   prefix: string,
   routes: Iterable<readonly [ServiceKey, RouteTraffic]>,
 ): void {

@@ -4,7 +4,7 @@ import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RouteTraffic } from "./traffic-report.ts";
 
 /** The limit on pairs of rule and backend per service, as agents send the names. Fits 1,000 rules × 4 backends. */
-export const MAX_ROUTES = 4_000;
+export const MAX_ROUTE_ROWS = 4_000;
 
 /** A rule without requests for this long is forgotten, with its metric series. */
 const FORGET_AFTER_MS = 600_000;
@@ -17,7 +17,7 @@ export interface RouteTrafficStats extends Pick<RouteTraffic, "rule" | "backend"
   readonly meanMs: number;
 }
 
-export function routeName({ rule, backend }: RouteTraffic): string {
+export function routeRowKey({ rule, backend }: RouteTraffic): string {
   return `${rule} ${backend}`;
 }
 
@@ -39,12 +39,12 @@ interface Entry {
 }
 
 export class RouteStatsStore {
-  readonly #entries = new BoundedTable<Entry>(MAX_ROUTES);
+  readonly #entries = new BoundedTable<Entry>(MAX_ROUTE_ROWS);
 
   /** @param isOwn whether this replica's agents reported the traffic */
   record(routes: readonly RouteTraffic[], isOwn: boolean, nowMs: number): void {
     for (const route of routes) {
-      const entry = this.#entries.use(routeName(route), () => newEntry(route, nowMs), nowMs);
+      const entry = this.#entries.use(routeRowKey(route), () => newEntry(route, nowMs), nowMs);
       if (entry === undefined) continue;
       addRouteCounts(entry.recent.current(nowMs), route);
       if (isOwn) addRouteCounts(entry.total, route);

@@ -7,15 +7,15 @@ import type {
 import { AttemptCounter } from "./attempt-counter.ts";
 import { BoundedTable } from "./bounded-table.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
-import { OperationNames } from "./operation-names.ts";
+import { OperationNameLimiter } from "./operation-names.ts";
 import type { BrokenConnections } from "./recent-connections.ts";
-import { type CurrentTrafficFigures, RecentTraffic } from "./recent-traffic.ts";
-import { countsOfRequests } from "./request-rows.ts";
-import { type RequestStats, totalCount, unansweredShare } from "./request-stats.ts";
+import { type CurrentTrafficFigures, RecentTrafficStats } from "./recent-traffic.ts";
+import { attemptsFromRequests } from "./request-rows.ts";
+import { type RequestStats, totalResultCount, unansweredShare } from "./request-stats.ts";
 import { RouteStatsStore } from "./route-stats-store.ts";
 import {
-  MAX_CALLERS,
-  MAX_ENDPOINTS,
+  MAX_TRACKED_CALLERS,
+  MAX_TRACKED_ENDPOINTS,
   type OutboundTraffic,
   type RequestCount,
 } from "./traffic-report.ts";
@@ -43,7 +43,7 @@ export interface OperationStats {
 }
 
 /** A summary of the requests in the last two minutes that ended with one of the queried outcomes. */
-export interface BadRequests {
+export interface FailedRequestSummary {
   readonly count: number;
   /** The total number of requests that ended in the last two minutes. */
   readonly ended: number;
@@ -52,7 +52,7 @@ export interface BadRequests {
 }
 
 interface Caller {
-  readonly recent: RecentTraffic;
+  readonly recent: RecentTrafficStats;
   isEncrypted: boolean;
 }
 
@@ -66,22 +66,22 @@ export class ServiceTrafficStats {
   readonly coarse = new TrafficSeries(10_000, 361);
   heardAtMs: number;
   readonly #sinceMs: number;
-  readonly #all: RecentTraffic;
-  readonly #endpoints = new BoundedTable<RecentTraffic>(MAX_ENDPOINTS);
-  readonly #callers = new BoundedTable<Caller>(MAX_CALLERS);
-  readonly #names = new OperationNames();
-  readonly #operations = new Map<string, RecentTraffic>();
+  readonly #all: RecentTrafficStats;
+  readonly #endpoints = new BoundedTable<RecentTrafficStats>(MAX_TRACKED_ENDPOINTS);
+  readonly #callers = new BoundedTable<Caller>(MAX_TRACKED_CALLERS);
+  readonly #names = new OperationNameLimiter();
+  readonly #operations = new Map<string, RecentTrafficStats>();
   readonly #lastAtMs: Partial<OutcomeCounts> = {};
   #namesFreedAtMs: number;
 
-  readonly #newPart = (): RecentTraffic => new RecentTraffic(this.#sinceMs);
+  readonly #newPart = (): RecentTrafficStats => new RecentTrafficStats(this.#sinceMs);
   readonly #newCaller = (): Caller => ({ recent: this.#newPart(), isEncrypted: false });
 
   constructor(nowMs: number) {
     this.heardAtMs = nowMs;
     this.#namesFreedAtMs = nowMs;
     this.#sinceMs = nowMs - REPORT_MS;
-    this.#all = new RecentTraffic(this.#sinceMs, true);
+    this.#all = new RecentTrafficStats(this.#sinceMs, true);
   }
 
   record(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
@@ -98,7 +98,7 @@ export class ServiceTrafficStats {
       caller?.recent.addRequests(row, nowMs);
       if (exported !== "none") this.totals.addRequests(operation, row);
     }
-    const requests = countsOfRequests(traffic.requests);
+    const requests = attemptsFromRequests(traffic.requests);
     this.fine.add(requests, nowMs);
     this.coarse.add(requests, nowMs);
     this.routes.record(traffic.routes, exported === "all", nowMs);
@@ -149,18 +149,24 @@ export class ServiceTrafficStats {
    * @returns `undefined` if there are none, or if the service has recovered. A pause in traffic is not a recovery,
    * because a rarely called service may fail every time.
    */
-  badRequests(outcomes: readonly RequestOutcome[], nowMs: number): BadRequests | undefined {
+  badRequests(
+    outcomes: readonly RequestOutcome[],
+    nowMs: number,
+  ): FailedRequestSummary | undefined {
     const badAtMs = Math.max(
       ...outcomes.map((one) => this.#lastAtMs[one] ?? Number.NEGATIVE_INFINITY),
     );
     const lastAtMs = Math.max(...Object.values(this.#lastAtMs));
     if (lastAtMs > badAtMs && nowMs - badAtMs > STILL_FAILS_MS) return undefined;
-    const badOf = (operation: string, recent: RecentTraffic): BadRequests | undefined => {
+    const badOf = (
+      operation: string,
+      recent: RecentTrafficStats,
+    ): FailedRequestSummary | undefined => {
       const results = recent.lastMinutes(nowMs);
       const bad = results.filter(({ outcome }) => outcomes.includes(outcome));
       const [first] = bad.sort((a, b) => b.count - a.count);
       const worst = first && { outcome: first.outcome, cause: first.cause, operation };
-      return worst && { count: totalCount(bad), ended: totalCount(results), worst };
+      return worst && { count: totalResultCount(bad), ended: totalResultCount(results), worst };
     };
     const all = badOf("", this.#all);
     const [worst = all] = [...this.#operations]
@@ -188,7 +194,7 @@ export class ServiceTrafficStats {
   /** @returns the sum over all instances */
   #addAttempts(
     traffic: OutboundTraffic,
-    caller: RecentTraffic | undefined,
+    caller: RecentTrafficStats | undefined,
     nowMs: number,
   ): AttemptCounter {
     const sum = new AttemptCounter();
@@ -210,7 +216,7 @@ export class ServiceTrafficStats {
   /** @returns the sum over all instances */
   #addConnections(
     traffic: OutboundTraffic,
-    caller: RecentTraffic | undefined,
+    caller: RecentTrafficStats | undefined,
     nowMs: number,
   ): ConnectionCounts | undefined {
     let sum: ConnectionCounts | undefined;
@@ -231,7 +237,7 @@ export class ServiceTrafficStats {
     if (row.endpoint !== "")
       this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
     if (operation === "") return;
-    const recent = this.#operations.get(operation) ?? new RecentTraffic(this.#sinceMs, true);
+    const recent = this.#operations.get(operation) ?? new RecentTrafficStats(this.#sinceMs, true);
     this.#operations.set(operation, recent);
     recent.addRequests(row, nowMs);
   }

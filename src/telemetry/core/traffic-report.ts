@@ -1,10 +1,10 @@
 import type { RequestResult } from "../../shared/core/request-outcome.ts";
 import type { AttemptCounts } from "./attempt-counter.ts";
 import type { ConnectionCounts } from "./connection-counts.ts";
-import type { Latencies } from "./latency-histogram.ts";
+import type { LatencyHistogram } from "./latency-histogram.ts";
 
 /** A count of requests with the same result. Retries are not counted, and only successes have latencies. */
-export interface RequestCount extends RequestResult, Latencies {
+export interface RequestCount extends RequestResult, LatencyHistogram {
   /** The operation name; `""` if it is unknown. */
   readonly operation: string;
   /** The endpoint of the last attempt; `""` if there was no attempt. */
@@ -44,10 +44,10 @@ export interface RouteTraffic {
 }
 
 /** The maximum number of endpoints tracked per service. No service is larger in practice. */
-export const MAX_ENDPOINTS = 10_000;
+export const MAX_TRACKED_ENDPOINTS = 10_000;
 
 /** The maximum number of callers, and of open ports, tracked per service. */
-export const MAX_CALLERS = 1_000;
+export const MAX_TRACKED_CALLERS = 1_000;
 
 interface CommonTraffic {
   readonly namespace: string;

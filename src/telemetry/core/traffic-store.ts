@@ -1,9 +1,9 @@
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
-import { partsBySecond } from "./report-parts.ts";
+import { splitReportBySecond } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
-import { UnknownServices } from "./unknown-services.ts";
+import { UnknownServiceTracker } from "./unknown-services.ts";
 
 /** A service's statistics expire after this long without traffic. Its metrics remain. */
 const HISTORY_MS = 3_610_000;
@@ -14,7 +14,7 @@ const MAX_RETENTION_MS = 600_000;
 export class TrafficStore {
   /** The callers that inbound listeners have seen. Callers are kept much longer than the traffic statistics. */
   readonly callers = new CallerStatsStore();
-  readonly unknown = new UnknownServices();
+  readonly unknown = new UnknownServiceTracker();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
   /** The parts of multi-second reports that are still to be recorded, by upcoming second. */
   readonly #upcoming: (readonly [ServiceTraffic, MetricsExportScope])[][] = [];
@@ -26,7 +26,7 @@ export class TrafficStore {
       return;
     }
     if (traffic.seconds > 1) {
-      for (const [second, part] of partsBySecond(traffic).entries()) {
+      for (const [second, part] of splitReportBySecond(traffic).entries()) {
         this.#upcoming[second] ??= [];
         this.#upcoming[second].push([part, exported]);
       }

@@ -5,16 +5,16 @@ import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts"
 import { RequestRows } from "./request-rows.ts";
 import {
   addRouteCounts,
-  MAX_ROUTES,
+  MAX_ROUTE_ROWS,
   newRouteSum,
   type RouteSum,
-  routeName,
+  routeRowKey,
 } from "./route-stats-store.ts";
 import {
   type EndpointTraffic,
   type InboundTraffic,
-  MAX_CALLERS,
-  MAX_ENDPOINTS,
+  MAX_TRACKED_CALLERS,
+  MAX_TRACKED_ENDPOINTS,
   type OutboundTraffic,
   type ServiceTraffic,
 } from "./traffic-report.ts";
@@ -48,11 +48,11 @@ export class TrafficTally {
 class ServiceSum {
   readonly #first: ServiceTraffic;
   readonly #requests = new RequestRows();
-  readonly #endpoints = new BoundedTable<EndpointSum>(MAX_ENDPOINTS);
+  readonly #endpoints = new BoundedTable<EndpointSum>(MAX_TRACKED_ENDPOINTS);
   readonly #outbound = { retries: 0, unavailable: 0, isEncrypted: true, hadInstances: false };
-  readonly #routes = new BoundedTable<RouteSum>(MAX_ROUTES);
-  readonly #callers = new BoundedTable<CallerSum>(MAX_CALLERS);
-  readonly #openPorts = new BoundedTable<string>(MAX_CALLERS);
+  readonly #routes = new BoundedTable<RouteSum>(MAX_ROUTE_ROWS);
+  readonly #callers = new BoundedTable<CallerSum>(MAX_TRACKED_CALLERS);
+  readonly #openPorts = new BoundedTable<string>(MAX_TRACKED_CALLERS);
 
   constructor(first: ServiceTraffic) {
     this.#first = first;
@@ -80,7 +80,7 @@ class ServiceSum {
     this.#outbound.isEncrypted &&= traffic.isEncrypted;
     this.#outbound.hadInstances ||= traffic.hadInstances;
     for (const route of traffic.routes) {
-      const sum = this.#routes.use(routeName(route), () => newRouteSum(route));
+      const sum = this.#routes.use(routeRowKey(route), () => newRouteSum(route));
       if (sum !== undefined) addRouteCounts(sum, route);
     }
   }

@@ -11,10 +11,10 @@ const MAX_NAMES = 20;
 const FORGET_AFTER_MS = 600_000;
 
 /** The label under which all names beyond the limit are counted. */
-export const OTHER_NAMES = "(other)";
+export const OTHER_SERVICES_LABEL = "(other)";
 
-export interface UnknownCalls {
-  readonly name: ServiceKey | typeof OTHER_NAMES;
+export interface UnknownServiceCalls {
+  readonly name: ServiceKey | typeof OTHER_SERVICES_LABEL;
   /** The calls that this replica's agents have reported, for its metrics. */
   readonly total: number;
   /** The calls in the whole mesh during the last two minutes. */
@@ -29,7 +29,7 @@ class Row {
   readonly recent = new SlidingWindow({ ...ALARM_WINDOW, newSlice: () => ({ count: 0 }) });
 }
 
-export class UnknownServices {
+export class UnknownServiceTracker {
   readonly #named = new BoundedTable<Row>(MAX_NAMES);
   readonly #other = new Row();
 
@@ -50,10 +50,10 @@ export class UnknownServices {
     if (parts.length === 2 && parts.every(isName)) row.source = traffic.source;
   }
 
-  calls(nowMs: number): UnknownCalls[] {
-    return [...this.#named.entries(), [OTHER_NAMES, this.#other] as const].map(
+  calls(nowMs: number): UnknownServiceCalls[] {
+    return [...this.#named.entries(), [OTHER_SERVICES_LABEL, this.#other] as const].map(
       ([name, { total, source, recent }]) => ({
-        name: name as UnknownCalls["name"],
+        name: name as UnknownServiceCalls["name"],
         total,
         recentCount: recent.slices(nowMs).reduce((sum, { count }) => sum + count, 0),
         source,

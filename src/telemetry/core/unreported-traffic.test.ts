@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { aTrafficReport } from "../../../test/support/telemetry/traffic-reports.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
-import { UnreportedTraffic } from "./unreported-traffic.ts";
+import { UnreportedTrafficFinder } from "./unreported-traffic.ts";
 
 type Report = readonly [second: number, side: "served" | "sent", counts: Partial<EndpointTraffic>];
 
 function unreportedOf(reports: readonly Report[]): AttemptCounter {
-  const traffic = new UnreportedTraffic();
+  const traffic = new UnreportedTrafficFinder();
   const sum = new AttemptCounter();
   for (let second = 0; second < 30; second++) {
     for (const [, side, counts] of reports.filter(([at]) => at === second)) {

@@ -1,6 +1,6 @@
-import { isAnswered } from "../../shared/core/request-outcome.ts";
+import { wasHandledByService } from "../../shared/core/request-outcome.ts";
 import { scaleCounts } from "./request-rows.ts";
-import { totalCount } from "./request-stats.ts";
+import { totalResultCount } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW } from "./stats-windows.ts";
 import {
@@ -46,7 +46,7 @@ interface Unmatched {
  * Finds the traffic of callers that send no reports, by subtracting callers' reports from instances' reports of about
  * the same time. A request that both sides report is therefore counted once.
  */
-export class UnreportedTraffic {
+export class UnreportedTrafficFinder {
   /** The callers' reports by service, oldest first. */
   readonly #sent = new Map<string, ReceivedTrafficReport[]>();
   #served: ReceivedTrafficReport[] = [];
@@ -143,14 +143,16 @@ function countsOf({ succeeded, failed, cancelled, inFlight }: EndpointTraffic): 
 
 /** Adds rejected requests to an instance's failures: the application never saw them, but callers count them as failed. */
 function withRefusals(served: EndpointTraffic, rows: readonly RequestCount[]): EndpointTraffic {
-  const refused = totalCount(rows.filter(({ outcome }) => outcome === "refused"));
+  const refused = totalResultCount(rows.filter(({ outcome }) => outcome === "refused"));
   return { ...served, failed: served.failed + refused };
 }
 
 /** Splits the unreported requests over the instance's rows in proportion, as their operations are unknown. */
 function restOf(rows: readonly RequestCount[], all: Unmatched, left: Unmatched): RequestCount[] {
   return (["succeeded", "others"] as const).flatMap((kind) => {
-    const own = rows.filter(({ outcome }) => isAnswered(outcome) === (kind === "succeeded"));
+    const own = rows.filter(
+      ({ outcome }) => wasHandledByService(outcome) === (kind === "succeeded"),
+    );
     const share = left[kind] / Math.max(1, all[kind]);
     const counts = scaleCounts(
       own.map(({ count }) => count),

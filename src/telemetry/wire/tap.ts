@@ -1,7 +1,12 @@
 import type * as wire from "../../gen/weir/v1/tap.ts";
 import { LATENCY_BOUNDS_MS } from "../core/latency-histogram.ts";
-import type { TapAnswer, TapBatch, TappedTraffic, TapQuestion } from "../core/tap/tap.ts";
-import { detailsOf, type TappedRequest } from "../core/tap/tapped-requests.ts";
+import type {
+  AgentTapRequest,
+  AgentTapResponse,
+  TapBatch,
+  TappedTraffic,
+} from "../core/tap/tap.ts";
+import { type TappedRequest, tappedDetailsOf } from "../core/tap/tapped-requests.ts";
 import type { AttemptCounters, ServiceCounters } from "../core/tap/traffic-counters.ts";
 
 /** Longer paths are truncated, so that a batch always fits into one bus message. */
@@ -14,23 +19,23 @@ const MAX_UINT32 = 0xffff_ffff;
 
 type WireTapped = Pick<wire.TapResponse, keyof TappedTraffic>;
 
-export function batchToWire(batch: TapBatch): wire.TapResponse {
+export function tapBatchToWire(batch: TapBatch): wire.TapResponse {
   return { ...tappedToWire(batch), agentIds: [...batch.agentIds], gaps: [...batch.gaps] };
 }
 
-export function batchFromWire(message: wire.TapResponse): TapBatch {
+export function tapBatchFromWire(message: wire.TapResponse): TapBatch {
   return { ...tappedFromWire(message), agentIds: message.agentIds, gaps: message.gaps };
 }
 
-export function questionToWire({ number, query, limit }: TapQuestion): wire.TapQuestion {
+export function tapRequestToWire({ number, query, limit }: AgentTapRequest): wire.TapQuestion {
   return { number, request: query, limit };
 }
 
-export function answerToWire(answer: TapAnswer): wire.TapAnswer {
+export function tapResponseToWire(answer: AgentTapResponse): wire.TapAnswer {
   return { ...tappedToWire(answer), number: answer.number, problem: answer.problem };
 }
 
-export function answerFromWire(message: wire.TapAnswer): TapAnswer {
+export function tapResponseFromWire(message: wire.TapAnswer): AgentTapResponse {
   return { ...tappedFromWire(message), number: message.number, problem: text(message.problem) };
 }
 
@@ -77,7 +82,7 @@ function requestFromWire(message: wire.TappedRequest): TappedRequest {
     attempts,
     isFailed,
     agent,
-    ...detailsOf(message),
+    ...tappedDetailsOf(message),
     atMs: finite(message.atMs),
     direction: message.direction === "in" ? "in" : "out",
     method: text(message.method),

@@ -7,10 +7,10 @@ import {
 } from "../../gen/weir/v1/traffic.ts";
 import { MAX_OPERATION_LENGTH, OTHER_OPERATION } from "../../shared/core/operation.ts";
 import { outcomeFromWire, outcomeToWire } from "../../shared/wire/request-outcome.ts";
-import { byCloseReason, type ConnectionCounts } from "../core/connection-counts.ts";
-import { halfBucketsOf, LATENCY_BUCKETS, toWholeBuckets } from "../core/latency-histogram.ts";
-import { validReportSeconds } from "../core/report-batcher.ts";
-import { requestsOfAttempts } from "../core/request-rows.ts";
+import { type ConnectionCounts, countsByCloseReason } from "../core/connection-counts.ts";
+import { halfBucketsOf, LATENCY_BUCKET_COUNT, toWholeBuckets } from "../core/latency-histogram.ts";
+import { clampReportSeconds } from "../core/report-batcher.ts";
+import { requestsFromAttempts } from "../core/request-rows.ts";
 import {
   EMPTY_INBOUND,
   EMPTY_OUTBOUND,
@@ -79,7 +79,7 @@ function outboundFromWire(message: ServiceMessage): OutboundTraffic {
     isServed: false,
     namespace: message.namespace,
     service: message.service,
-    seconds: validReportSeconds(message.seconds),
+    seconds: clampReportSeconds(message.seconds),
     endpoints,
     requests: requestsIn(message, endpoints),
     source: message.source,
@@ -97,7 +97,7 @@ function inboundFromWire(message: ServiceMessage): InboundTraffic {
     isServed: true,
     namespace: message.namespace,
     service: message.service,
-    seconds: validReportSeconds(message.seconds),
+    seconds: clampReportSeconds(message.seconds),
     endpoints,
     requests: requestsIn(message, endpoints),
     callers: message.callers,
@@ -140,7 +140,7 @@ function connectionsFromWire(message: ConnectionTraffic): ConnectionCounts {
     opened: message.opened,
     sentBytes: Number(message.sentBytes),
     receivedBytes: Number(message.receivedBytes),
-    closed: byCloseReason((reason) => message.closed.get(reason) ?? 0),
+    closed: countsByCloseReason((reason) => message.closed.get(reason) ?? 0),
   };
 }
 
@@ -149,7 +149,7 @@ function requestsIn(
   message: ServiceMessage,
   endpoints: readonly EndpointTraffic[],
 ): RequestCount[] {
-  if (!message.countsRequests) return requestsOfAttempts(endpoints, message.unavailable);
+  if (!message.countsRequests) return requestsFromAttempts(endpoints, message.unavailable);
   return message.requests.filter(({ count }) => count > 0).map(requestsFromWire);
 }
 
@@ -165,7 +165,7 @@ function requestsFromWire(row: RequestMessage): RequestCount {
     outcome: outcomeFromWire(row.outcome),
     cause: fits(row.cause, MAX_CAUSE_LENGTH) ? row.cause : "",
     count: row.count,
-    latency: row.latency.slice(0, 2 * LATENCY_BUCKETS - 1),
+    latency: row.latency.slice(0, 2 * LATENCY_BUCKET_COUNT - 1),
     latencySumMs: row.latencySumMs >= 0 ? row.latencySumMs : 0,
   };
 }

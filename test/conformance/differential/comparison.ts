@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Stage } from "../../e2e/harness/stage.ts";
 
 /** One probe with the responses of the real server and of Weir, without fields that vary between runs. */
-export interface Comparison {
+export interface ProbeComparison {
   /** The probe's name as used in docs/reference/registry-differences.md, such as `consul/filter/not-in`. */
   readonly probe: string;
   readonly real: unknown;
@@ -10,7 +10,7 @@ export interface Comparison {
 }
 
 /** Starts a real server and Weir, and sends both the same requests. */
-export type Differential = (stage: Stage) => Promise<Comparison[]>;
+export type DifferentialTest = (stage: Stage) => Promise<ProbeComparison[]>;
 
 /** Describes the first difference between two values, or returns `undefined` if they are equal. */
 export function differenceIn(real: unknown, weir: unknown, path = ""): string | undefined {

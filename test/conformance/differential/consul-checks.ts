@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { ConsulTestClient, Prober } from "./consul-side.ts";
+import type { ConsulComparer, ConsulTestClient } from "./consul-side.ts";
 
 const STATUSES = [200, 204, 299, 304, 400, 404, 429, 500, 503];
 
@@ -21,7 +21,7 @@ function statusFor({ url = "", method, headers }: IncomingMessage): number {
 }
 
 /** Compares the health checks that the registries run, against one test server with a path per case. */
-export async function healthCheckProbes({ write, read, prepare }: Prober): Promise<void> {
+export async function healthCheckProbes({ write, read, prepare }: ConsulComparer): Promise<void> {
   const server = createServer((request, response) => {
     const location = request.url === "/loop" ? "/loop" : (request.url ?? "").replace("/to", "");
     response.writeHead(statusFor(request), { location }).end();

@@ -1,4 +1,4 @@
-import type { Prober } from "./consul-side.ts";
+import type { ConsulComparer } from "./consul-side.ts";
 
 const check = (Status: string) => ({ TTL: "10m", Status });
 
@@ -52,7 +52,7 @@ const QUESTIONS = {
   SRV: ["web.service", "_web._tcp.service", "_web._v1.service", "portless.service", "down.service"],
 } as const;
 
-export async function dnsProbes({ read, prepare }: Prober): Promise<void> {
+export async function dnsProbes({ read, prepare }: ConsulComparer): Promise<void> {
   for (const service of SERVICES) await prepare((side) => side.register(service));
   for (const type of ["A", "AAAA", "SRV"] as const) {
     for (const name of QUESTIONS[type])
@@ -72,7 +72,7 @@ const WRITES = [
 
 const READS = ["catalog services -tags", "maint"];
 
-export async function commandProbes({ read, write }: Prober): Promise<void> {
+export async function commandProbes({ read, write }: ConsulComparer): Promise<void> {
   for (const line of WRITES) {
     await write(`command/${line}`, (side) => side.command(...line.split(" ")));
     for (const query of READS)

@@ -1,5 +1,5 @@
 /** Probes written from Consul's API reference: developer.hashicorp.com/consul/api-docs. */
-import type { ConsulTestClient, Prober } from "./consul-side.ts";
+import type { ConsulComparer, ConsulTestClient } from "./consul-side.ts";
 
 const TTL = { TTL: "10m" };
 const PASSING = { ...TTL, Status: "passing" };
@@ -56,7 +56,7 @@ const EDGES: Readonly<Record<string, object>> = {
   sidecar: { Connect: { SidecarService: {} } },
 };
 
-export async function registrationProbes({ write, read, prepare }: Prober): Promise<void> {
+export async function registrationProbes({ write, read, prepare }: ConsulComparer): Promise<void> {
   for (const [label, fields] of Object.entries(SERVICES)) {
     const name = encodeURIComponent(fields.Name ?? label);
     await write(`register/${label}`, (side) => side.register({ Name: label, ...fields }));
@@ -208,7 +208,7 @@ const FILTERS: Readonly<Record<string, readonly string[]>> = {
   "catalog/nodes": ["Address == `127.0.0.1`", "Node == other"],
 };
 
-export async function queryProbes({ read, write, prepare }: Prober): Promise<void> {
+export async function queryProbes({ read, write, prepare }: ConsulComparer): Promise<void> {
   for (const service of FLEET) await prepare((side) => side.register(service));
   await read("fleet", (side) => side.get("health/service/db"));
   for (const query of QUERIES) await read(query, (side) => side.get(query, "Datacenter"));
@@ -252,7 +252,7 @@ async function runBlockingQuery(
   return { lengths, moved: Math.sign(indexOf(await next) - indexOf(first)) };
 }
 
-export async function catalogProbes({ write, read }: Prober): Promise<void> {
+export async function catalogProbes({ write, read }: ConsulComparer): Promise<void> {
   const node = {
     Node: "legacy",
     Address: "10.0.0.9",

@@ -1,12 +1,12 @@
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import type { ConsulTestClient, Prober } from "./consul-side.ts";
+import type { ConsulComparer, ConsulTestClient } from "./consul-side.ts";
 
 const SEEDS = [1, 2, 3, 4];
 const STEPS = 40;
 const NAMES = ["web", "db"];
 
 /** Applies seeded random changes, and compares all listings after each change. */
-export async function sequenceProbes({ read, prepare }: Prober): Promise<void> {
+export async function sequenceProbes({ read, prepare }: ConsulComparer): Promise<void> {
   for (const seed of SEEDS) {
     const next = changes(seededRandom(seed));
     for (let step = 0; step < STEPS; step++) {

@@ -5,7 +5,7 @@ import { type Answer, decode, encode, type RecordType } from "dns-packet";
 
 type Ask = (side: ConsulTestClient) => Promise<unknown>;
 
-export interface Prober {
+export interface ConsulComparer {
   /** Sends the request to both servers once, and records the responses. */
   write(name: string, ask: Ask): Promise<void>;
   /** Repeats the request until both servers' responses are equal or a timeout passes, and records them. */

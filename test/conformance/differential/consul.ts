@@ -1,26 +1,26 @@
 import { isDeepStrictEqual } from "node:util";
-import { condaProgram } from "../../e2e/harness/conda-program.ts";
+import { installCondaProgram } from "../../e2e/harness/conda-program.ts";
 import { startControlPlane } from "../../e2e/harness/control-plane.ts";
 import type { Stage } from "../../e2e/harness/stage.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Comparison } from "./comparison.ts";
+import type { ProbeComparison } from "./comparison.ts";
 import { healthCheckProbes } from "./consul-checks.ts";
 import { commandProbes, dnsProbes } from "./consul-clients.ts";
 import { catalogProbes, queryProbes, registrationProbes } from "./consul-reference.ts";
 import { sequenceProbes } from "./consul-sequences.ts";
-import { ConsulTestClient, type Prober } from "./consul-side.ts";
+import { type ConsulComparer, ConsulTestClient } from "./consul-side.ts";
 
 /** The time to wait for a real Consul agent, which updates its catalog shortly after responding. */
 const SYNC_MS = 1_500;
 
-export async function compareWithConsul(stage: Stage): Promise<Comparison[]> {
-  const program = await condaProgram("consul", "1.7.3");
+export async function compareWithConsul(stage: Stage): Promise<ProbeComparison[]> {
+  const program = await installCondaProgram("consul", "1.7.3");
   const [real, weir] = [await startConsul(stage, program), await startWeir(stage, program)];
-  const all: Comparison[] = [];
+  const all: ProbeComparison[] = [];
   const both = (ask: (side: ConsulTestClient) => Promise<unknown>) =>
     Promise.all([ask(real), ask(weir)]);
-  const prober: Prober = {
+  const prober: ConsulComparer = {
     async write(name, ask) {
       const [theirs, ours] = await both(ask);
       all.push({ probe: `consul/${name}`, real: theirs, weir: ours });

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
-import { buildRunOutcome, type Run } from "../../e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../../e2e/harness/scale.ts";
 import { Stage } from "../../e2e/harness/stage.ts";
-import { type Comparison, type Differential, differenceIn } from "./comparison.ts";
+import { type DifferentialTest, differenceIn, type ProbeComparison } from "./comparison.ts";
 import { compareWithConsul } from "./consul.ts";
 import { compareWithEureka } from "./eureka.ts";
 
-const SYSTEMS: Readonly<Record<string, Differential>> = {
+const SYSTEMS: Readonly<Record<string, DifferentialTest>> = {
   consul: compareWithConsul,
   eureka: compareWithEureka,
 };
@@ -19,11 +19,11 @@ const MAX_DOCUMENTED_SHARE = 0.05;
 export function runDifferential(
   only: string | undefined,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   const systems = Object.entries(SYSTEMS).filter(([name]) => (only ?? name) === name);
   if (systems.length === 0) throw new Error(`--only takes ${Object.keys(SYSTEMS).join(" or ")}`);
   return Stage.run(say, async (stage) => {
-    const all: Comparison[] = [];
+    const all: ProbeComparison[] = [];
     for (const [name, compare] of systems) {
       stage.note(`comparing with ${name}`);
       all.push(...(await compare(stage)));

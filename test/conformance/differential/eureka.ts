@@ -4,7 +4,7 @@ import { startEureka } from "../../e2e/harness/eureka-server.ts";
 import type { Stage } from "../../e2e/harness/stage.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { freePort } from "../../support/harness/free-port.ts";
-import type { Comparison } from "./comparison.ts";
+import type { ProbeComparison } from "./comparison.ts";
 
 /** `METHOD path`, and the fields of an instance for a registration. */
 type Request = readonly [line: string, fields?: object];
@@ -75,7 +75,7 @@ const INSTANCES: Readonly<
   "odd-host": { hostName: "Dev_Laptop" },
 };
 
-export async function compareWithEureka(stage: Stage): Promise<Comparison[]> {
+export async function compareWithEureka(stage: Stage): Promise<ProbeComparison[]> {
   const address = `127.0.0.1:${await freePort()}`;
   await startControlPlane(stage, {
     settleAfter: "0s",
@@ -83,7 +83,7 @@ export async function compareWithEureka(stage: Stage): Promise<Comparison[]> {
     name: "eureka-side",
   });
   const urls = [await startEureka(stage), `http://${address}/eureka`];
-  const all: Comparison[] = [];
+  const all: ProbeComparison[] = [];
   const probe: Probe = async (name, ...requests) => {
     const [real, weir] = await Promise.all(
       urls.map(async (url) => {

@@ -3,10 +3,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Agent, request } from "undici";
 
 /** The delay before a failed list or write request is retried. */
-export const RETRY_MS = 250;
+export const API_RETRY_MS = 250;
 
 /** An administrator's connection settings for the Kubernetes API server. */
-export interface ApiAccess {
+export interface KubernetesApiAccess {
   readonly url: string;
   readonly token: string;
   /** The CA certificate as PEM. */
@@ -14,7 +14,7 @@ export interface ApiAccess {
 }
 
 /** The metadata that the harness reads. */
-export interface ApiObject {
+export interface TestKubernetesObject {
   readonly metadata: {
     readonly name: string;
     readonly namespace: string;
@@ -26,7 +26,7 @@ export interface ApiObject {
 }
 
 /** A response with a status of 400 or more. */
-export class ApiError extends Error {
+export class KubernetesApiError extends Error {
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -36,16 +36,16 @@ export class ApiError extends Error {
 }
 
 /** The harness's Kubernetes API client. It shares no code with Weir's client, so it is an independent check. */
-export class Api {
-  readonly #access: ApiAccess;
+export class TestKubernetesApi {
+  readonly #access: KubernetesApiAccess;
   readonly #dispatcher: Agent;
 
-  constructor(access: ApiAccess) {
+  constructor(access: KubernetesApiAccess) {
     this.#access = access;
     this.#dispatcher = new Agent({ connect: { ca: access.ca }, bodyTimeout: 0 });
   }
 
-  /** A `PATCH` is a JSON merge patch. @throws ApiError */
+  /** A `PATCH` is a JSON merge patch. @throws KubernetesApiError */
   async call<T>(method: string, path: string, body?: unknown): Promise<T> {
     const content = await (await this.#send(method, path, body)).text();
     return (content.startsWith("{") ? JSON.parse(content) : content) as T;
@@ -55,7 +55,7 @@ export class Api {
    * Watches a collection until `signal` aborts, also across restarts of the API server.
    * @returns a live map of the objects, keyed by `NAMESPACE/NAME`
    */
-  follow<T extends ApiObject>(
+  follow<T extends TestKubernetesObject>(
     path: string,
     onChange: (object: T, isDeleted: boolean) => void,
     signal?: AbortSignal,
@@ -68,7 +68,7 @@ export class Api {
       onChange(object, isDeleted);
     };
     const once = async (): Promise<void> => {
-      const list = await this.call<ApiObject & { items: T[] }>("GET", path);
+      const list = await this.call<TestKubernetesObject & { items: T[] }>("GET", path);
       const listed = new Set(list.items.map(({ metadata }) => metadata.uid));
       for (const old of objects.values()) if (!listed.has(old.metadata.uid)) change(old, true);
       for (const object of list.items) change(object, false);
@@ -87,7 +87,7 @@ export class Api {
           if (signal?.aborted !== true && line !== said) process.stderr.write(line);
           said = line;
         });
-        await delay(RETRY_MS);
+        await delay(API_RETRY_MS);
       }
     })();
     return objects;
@@ -103,6 +103,9 @@ export class Api {
       signal: signal ?? null,
     });
     if (response.statusCode < 400) return response.body;
-    throw new ApiError(response.statusCode, `${method} ${path}: ${await response.body.text()}`);
+    throw new KubernetesApiError(
+      response.statusCode,
+      `${method} ${path}: ${await response.body.text()}`,
+    );
   }
 }

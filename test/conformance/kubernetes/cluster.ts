@@ -6,12 +6,16 @@ import { fileURLToPath } from "node:url";
 import type { Program, Stage } from "../../e2e/harness/stage.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { Api, type ApiAccess } from "./api.ts";
-import { builtInImages, type Image } from "./images.ts";
-import { containerFiles, type KubeletSettings, type RunningContainer } from "./kubelet/files.ts";
+import { type KubernetesApiAccess, TestKubernetesApi } from "./api.ts";
+import { builtInImages, type FakeImage } from "./images.ts";
+import {
+  containerFilePaths,
+  type KubeletSettings,
+  type RunningContainer,
+} from "./kubelet/files.ts";
 import { API_SERVICE_IP, isInTestNamespaces, NODE_IP, SERVICE_RANGE } from "./network.ts";
-import { RealNode } from "./node/real-node.ts";
-import { kubernetesPrograms } from "./programs.ts";
+import { RealKubernetesNode } from "./node/real-node.ts";
+import { installKubernetes } from "./programs.ts";
 
 const KUBELET = fileURLToPath(new URL("kubelet/main.ts", import.meta.url));
 
@@ -21,25 +25,25 @@ const API_PORT = 6443;
 /** An API server needs 3 s to start on an idle machine, and a minute on an overloaded machine. */
 const START_TIMEOUT_MS = 180_000;
 
-export interface ClusterOptions {
+export interface KubernetesOptions {
   /** What the fake kubelet runs, by image name without path or tag. Other images run nothing but report ready. */
-  readonly images?: Readonly<Record<string, Image>>;
+  readonly images?: Readonly<Record<string, FakeImage>>;
   /** Starts only etcd and the API server. The scenario must write pod statuses and EndpointSlices itself. */
   readonly isBare?: boolean;
   /** Uses a real kubelet instead of the fake kubelet, with the images that `node/images.sh` builds. */
   readonly hasRealNode?: boolean;
 }
 
-export interface ContainerName {
+export interface ContainerRef {
   readonly namespace: string;
   readonly pod: string;
   readonly container: string;
 }
 
 /** A real Kubernetes control plane with one real node or two fake nodes. Stops when the stage closes. */
-export class Cluster {
-  readonly api: Api;
-  readonly access: ApiAccess;
+export class KubernetesCluster {
+  readonly api: TestKubernetesApi;
+  readonly access: KubernetesApiAccess;
   /** Path of an administrator's kubeconfig. */
   readonly kubeconfig: string;
   /** The environment for programs that call `kubectl` or read `KUBECONFIG`. */
@@ -50,7 +54,7 @@ export class Cluster {
   readonly #ca: TestCa;
   readonly #apiFlags: readonly string[];
   #apiServer: Program | undefined;
-  #node: RealNode | undefined;
+  #node: RealKubernetesNode | undefined;
 
   private constructor(stage: Stage, programs: string) {
     this.#stage = stage;
@@ -59,7 +63,7 @@ export class Cluster {
     mkdirSync(this.#folder);
     this.#ca = new TestCa(this.#folder);
     this.access = { url: `https://${NODE_IP}:${API_PORT}`, token: randomUUID(), ca: this.#ca.pem };
-    this.api = new Api(this.access);
+    this.api = new TestKubernetesApi(this.access);
     this.kubeconfig = this.writeKubeconfig("admin", this.access.token);
     const path = `${programs}:${process.env["PATH"]}`;
     this.env = { PATH: path, HOME: this.#folder, KUBECONFIG: this.kubeconfig };
@@ -86,10 +90,10 @@ export class Cluster {
   }
 
   /** Must be called from a scenario that `runInNamespaces` started. */
-  static async start(stage: Stage, options: ClusterOptions = {}): Promise<Cluster> {
+  static async start(stage: Stage, options: KubernetesOptions = {}): Promise<KubernetesCluster> {
     if (!isInTestNamespaces())
       throw new Error("a cluster starts only in a scenario of runInNamespaces");
-    const cluster = new Cluster(stage, await kubernetesPrograms());
+    const cluster = new KubernetesCluster(stage, await installKubernetes());
     const data = join(cluster.#folder, "etcd");
     cluster.#launch("etcd", flags({ "data-dir": data, "unsafe-no-fsync": true }));
     await cluster.startApiServer();
@@ -148,19 +152,19 @@ export class Cluster {
   }
 
   /** Runs a command in a container, like `kubectl exec`. @returns stdout */
-  exec(name: ContainerName, command: readonly string[]): Promise<string> {
+  exec(name: ContainerRef, command: readonly string[]): Promise<string> {
     const { namespace, pod, container } = name;
     if (this.#node === undefined) return this.#run([...this.#running(name).within, ...command]);
     return this.kubectl(["exec", "-n", namespace, pod, "-c", container, "--", ...command]);
   }
 
   /** Returns a container's logs across all its restarts. */
-  logs(name: ContainerName): string {
-    return readFileSync(containerFiles(this.#stage.directory, name).log, "utf8");
+  logs(name: ContainerRef): string {
+    return readFileSync(containerFilePaths(this.#stage.directory, name).log, "utf8");
   }
 
   /** Returns the pid of the container's first process. */
-  pid(name: ContainerName): number {
+  pid(name: ContainerRef): number {
     return this.#node?.pid(name.pod) ?? this.#running(name).pid;
   }
 
@@ -172,15 +176,15 @@ export class Cluster {
   }
 
   async #startNode(): Promise<void> {
-    this.#node = new RealNode(this.#stage, this.#programs, this.kubeconfig);
+    this.#node = new RealKubernetesNode(this.#stage, this.#programs, this.kubeconfig);
     await this.#node.packImages();
     this.#node.boot();
     await this.apply(this.#node.volumes());
     await this.#until("/api/v1/nodes/node");
   }
 
-  #running(name: ContainerName): RunningContainer {
-    const { running } = containerFiles(this.#stage.directory, name);
+  #running(name: ContainerRef): RunningContainer {
+    const { running } = containerFilePaths(this.#stage.directory, name);
     return JSON.parse(readFileSync(running, "utf8")) as RunningContainer;
   }
 
@@ -204,7 +208,7 @@ export class Cluster {
     );
   }
 
-  async #startStandIn(images: Readonly<Record<string, Image>>): Promise<void> {
+  async #startStandIn(images: Readonly<Record<string, FakeImage>>): Promise<void> {
     const settings: KubeletSettings = {
       access: this.access,
       folder: this.#stage.directory,

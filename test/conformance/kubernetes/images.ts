@@ -9,7 +9,7 @@ const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const NODE = { "/usr/local/bin/node": process.execPath };
 
 /** A fake container image. Every container also mounts this machine's `/usr` read-only. */
-export interface Image {
+export interface FakeImage {
   readonly entrypoint: readonly string[];
   /** The default arguments, used if the container has neither `command` nor `args`. */
   readonly cmd?: readonly string[];
@@ -21,31 +21,31 @@ export interface Image {
 }
 
 /** The path of the NATS server that the chart ships. */
-export function natsProgram(): string {
+export function natsServerPath(): string {
   const path = findNatsServer();
   if (path === undefined) throw new Error("install nats-server: node scripts/setup.mjs --test");
   return path;
 }
 
 /** Returns an image that contains a single executable. */
-export function programImage(path: string): Image {
+export function programImage(path: string): FakeImage {
   const inside = `/usr/local/bin/${basename(path)}`;
   return { entrypoint: [inside], files: { [inside]: path } };
 }
 
 /** Returns an image that runs a script with Node. The script may import any file of this repository. */
-export function scriptImage(url: URL): Image {
+export function scriptImage(url: URL): FakeImage {
   const script = join("/repository", fileURLToPath(url).slice(ROOT.length));
   return { entrypoint: ["node", script], files: { ...NODE, "/repository": ROOT }, user: 1000 };
 }
 
 /** Returns the `nats` image and the `weir` image, which has the same layout as the Dockerfile's. */
-export function builtInImages(folder: string): Record<string, Image> {
+export function builtInImages(folder: string): Record<string, FakeImage> {
   const main = "/opt/weir/dist/apps/cli/main.js";
   const command = join(folder, "weir-command");
   writeFileSync(command, `#!/bin/sh\nexec node ${main} "$@"\n`, { mode: 0o755 });
   return {
-    nats: programImage(natsProgram()),
+    nats: programImage(natsServerPath()),
     weir: {
       entrypoint: ["node", "--disable-sigusr1", main],
       cmd: ["server"],

@@ -1,12 +1,14 @@
 /** The entry point that `runInNamespaces` starts. Takes MODULE EXPORT OPTIONS, and writes the result to fd 3. */
 import { writeFileSync } from "node:fs";
 import { inspect } from "node:util";
-import type { Outcome } from "./inside.ts";
+import type { ValueOrError } from "./inside.ts";
 import { createNodeNetwork } from "./network.ts";
 
 type Scenario = (options: unknown, say: (line: string) => void) => Promise<unknown>;
 
-async function outcome([url = "", name = "", options = "{}"]: string[]): Promise<Outcome<unknown>> {
+async function outcome([url = "", name = "", options = "{}"]: string[]): Promise<
+  ValueOrError<unknown>
+> {
   try {
     createNodeNetwork();
     const scenario = ((await import(url)) as Record<string, Scenario>)[name];

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { kubernetesPrograms } from "./programs.ts";
+import { installKubernetes } from "./programs.ts";
 
 const ENTRY = fileURLToPath(new URL("inside-main.ts", import.meta.url));
 
@@ -13,7 +13,7 @@ const UNSHARE = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-
 const INIT = ["sh", "-c", '"$@"; exit $?', "init"];
 
 /** The result or error that the scenario's process reports. */
-export type Outcome<T> = { readonly value: T } | { readonly error: string };
+export type ValueOrError<T> = { readonly value: T } | { readonly error: string };
 
 /**
  * Calls a module's export, `(options, say) => Promise<T>`, in a process with its own network, mount and PID namespaces,
@@ -27,7 +27,7 @@ export async function runInNamespaces<T>(
 ): Promise<T> {
   if (process.getuid?.() !== 0) throw new Error("the test cluster needs root, for its namespaces");
   // Download the programs first, because the namespace cannot reach a package registry.
-  await kubernetesPrograms();
+  await installKubernetes();
   const call = [process.execPath, ENTRY, moduleUrl, exportName, JSON.stringify(options ?? {})];
   const child = spawn("setpriv", ["--pdeathsig", "KILL", "unshare", ...UNSHARE, ...INIT, ...call], {
     stdio: ["ignore", "ignore", "pipe", "pipe"],
@@ -36,7 +36,7 @@ export async function runInNamespaces<T>(
   child.stderr?.setEncoding("utf8").on("data", (lines: string) => say(lines.trimEnd()));
   const reported = await text(child.stdio[3] as Readable);
   if (reported === "") throw new Error(`${exportName} ended without a result`);
-  const outcome = JSON.parse(reported) as Outcome<T>;
+  const outcome = JSON.parse(reported) as ValueOrError<T>;
   if ("error" in outcome) throw new Error(outcome.error);
   return outcome.value;
 }

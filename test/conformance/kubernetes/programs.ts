@@ -45,7 +45,7 @@ export async function fetchContainerRuntime(): Promise<void> {
  * Returns the folder of Kubernetes binaries: `KUBERNETES_PROGRAMS`, or else a cached conda-forge install.
  * @throws Error with installation instructions
  */
-export async function kubernetesPrograms(): Promise<string> {
+export async function installKubernetes(): Promise<string> {
   const given = process.env["KUBERNETES_PROGRAMS"];
   const prefix = join(tmpdir(), `weir-kubernetes-${VERSION}-${userInfo().uid}`);
   const folder = given ?? join(prefix, "bin");

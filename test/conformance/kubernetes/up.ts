@@ -6,9 +6,9 @@ import { existsSync, mkdirSync, readlinkSync, rmSync, writeFileSync } from "node
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { buildRunOutcome, type Run } from "../../e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../../e2e/harness/scale.ts";
 import { Stage } from "../../e2e/harness/stage.ts";
-import { Cluster } from "./cluster.ts";
+import { KubernetesCluster } from "./cluster.ts";
 import { programImage, scriptImage } from "./images.ts";
 import { runInNamespaces } from "./inside.ts";
 
@@ -18,14 +18,17 @@ interface Options {
 }
 
 /** Runs in the cluster's namespaces. */
-export function serve({ enter, images }: Options, say: (line: string) => void): Promise<Run> {
+export function serve(
+  { enter, images }: Options,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   const pairs = images.map((pair) => {
     const [name = "", path = ""] = pair.split("=");
     const isScript = /\.m?[jt]s$/.test(path);
     return [name, isScript ? scriptImage(pathToFileURL(path)) : programImage(resolve(path))];
   });
   return Stage.run(say, async (stage) => {
-    const cluster = await Cluster.start(stage, { images: Object.fromEntries(pairs) });
+    const cluster = await KubernetesCluster.start(stage, { images: Object.fromEntries(pairs) });
     const env = Object.entries(cluster.env).map(([name, value]) => `${name}='${value}'`);
     // Process ids differ outside the PID namespace, so the script finds a process by its network namespace.
     const inode = readlinkSync("/proc/self/ns/net").replace(/\D/g, "");

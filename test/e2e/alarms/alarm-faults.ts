@@ -7,7 +7,7 @@ import type { AlarmMesh, StandaloneServer } from "./alarm-mesh.ts";
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
 /** A fault to inject into a mesh, and the single alert that must report it. */
-export interface Fault {
+export interface AlarmFault {
   readonly name: string;
   /** The alert's name in packaging/prometheus/alerts.yml. */
   readonly alert: string;
@@ -17,7 +17,7 @@ export interface Fault {
   repair(): Promise<void> | void;
 }
 
-export function serviceFaults({ orders }: AlarmMesh): Fault[] {
+export function serviceAlarmFaults({ orders }: AlarmMesh): AlarmFault[] {
   return [
     {
       name: "every request fails",
@@ -44,7 +44,10 @@ export function serviceFaults({ orders }: AlarmMesh): Fault[] {
 }
 
 /** Returns faults of the control plane's clients: agents and instances. */
-export async function clientFaults(stage: Stage, { replicas, mesh }: AlarmMesh): Promise<Fault[]> {
+export async function clientAlarmFaults(
+  stage: Stage,
+  { replicas, mesh }: AlarmMesh,
+): Promise<AlarmFault[]> {
   const [controlPlane = ""] = replicas.map(({ address }) => address);
   const config = { subscribe: ["news"] };
   const agent = await startAgent(stage, { id: "web", controlPlane, config });
@@ -76,7 +79,7 @@ export async function clientFaults(stage: Stage, { replicas, mesh }: AlarmMesh):
 }
 
 /** Returns faults of the replicas and of NATS. */
-export function clusterFaults({ replicas, nats, permit, time }: AlarmMesh): Fault[] {
+export function clusterAlarmFaults({ replicas, nats, permit, time }: AlarmMesh): AlarmFault[] {
   const [first, ...others] = nats;
   const last = replicas.at(-2);
   return [
@@ -119,7 +122,7 @@ export function clusterFaults({ replicas, nats, permit, time }: AlarmMesh): Faul
 }
 
 /** Returns faults of a standalone server. */
-export function standaloneFaults({ certify, disk, change }: StandaloneServer): Fault[] {
+export function standaloneAlarmFaults({ certify, disk, change }: StandaloneServer): AlarmFault[] {
   return [
     {
       name: "a certificate ends in five days",

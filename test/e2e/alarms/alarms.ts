@@ -1,12 +1,12 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import {
-  clientFaults,
-  clusterFaults,
-  type Fault,
-  serviceFaults,
-  standaloneFaults,
+  type AlarmFault,
+  clientAlarmFaults,
+  clusterAlarmFaults,
+  serviceAlarmFaults,
+  standaloneAlarmFaults,
 } from "./alarm-faults.ts";
 import { startAlarmMesh, startStandaloneServer } from "./alarm-mesh.ts";
 import { type AlertTracker, trackPrometheusAlerts, trackWeirAlarms } from "./alert-trackers.ts";
@@ -23,7 +23,10 @@ const QUIET_MS = 90_000;
  * Injects real faults one at a time. For each, waits until the shipped Prometheus alert and Weir's own alarm fire and
  * then resolve. No other alert may fire.
  */
-export function runAlarmsTest({ alarms: scale }: Scale, say: (line: string) => void): Promise<Run> {
+export function runAlarmsTest(
+  { alarms: scale }: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const weir = await trackWeirAlarms(stage);
     const mesh = await startAlarmMesh(stage, weir.path);
@@ -36,10 +39,10 @@ export function runAlarmsTest({ alarms: scale }: Scale, say: (line: string) => v
       ...(lone === undefined ? [] : [scrapeOf(lone.adminAddress)]),
     ]);
     const faults = [
-      ...serviceFaults(mesh),
-      ...(scale.isSmall ? [] : await clientFaults(stage, mesh)),
-      ...(scale.isSmall ? [] : clusterFaults(mesh)),
-      ...(lone === undefined ? [] : standaloneFaults(lone)),
+      ...serviceAlarmFaults(mesh),
+      ...(scale.isSmall ? [] : await clientAlarmFaults(stage, mesh)),
+      ...(scale.isSmall ? [] : clusterAlarmFaults(mesh)),
+      ...(lone === undefined ? [] : standaloneAlarmFaults(lone)),
     ];
     const told = { prometheus, weir };
     await waitUntilNoAlerts(told);
@@ -67,7 +70,7 @@ interface AlertSources {
 }
 
 interface Trial {
-  readonly fault: Fault;
+  readonly fault: AlarmFault;
   readonly firedMs: readonly number[];
   readonly hasResolved: boolean;
   /** The unexpected alerts that also fired. */
@@ -87,7 +90,7 @@ async function waitUntilNoAlerts({ prometheus, weir }: AlertSources): Promise<vo
   weir.take();
 }
 
-async function runFaultTrial(stage: Stage, fault: Fault, told: AlertSources): Promise<Trial> {
+async function runFaultTrial(stage: Stage, fault: AlarmFault, told: AlertSources): Promise<Trial> {
   const { name, alert, rule } = fault;
   const atMs = performance.now();
   await fault.make();
@@ -119,7 +122,7 @@ async function runFaultTrial(stage: Stage, fault: Fault, told: AlertSources): Pr
   return { fault, firedMs, hasResolved, others };
 }
 
-function runOfTrials(trials: readonly Trial[]): Run {
+function runOfTrials(trials: readonly Trial[]): RunOutcome {
   const isQuick = ({ firedMs }: Trial): boolean => firedMs.every((ms) => ms <= FIRES_WITHIN_MS);
   const figures = {
     made: trials.length,

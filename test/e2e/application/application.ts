@@ -1,13 +1,19 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Network } from "../cluster/network.ts";
-import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { SimulatedNetwork } from "../cluster/network.ts";
+import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import { type SpawnedProgram, Stage } from "../harness/stage.ts";
-import { Caller, CLIENTS, type Client, speaksHttp } from "./callers.ts";
-import { type Container, runInContainer } from "./containers.ts";
+import { type AppClientProgram, CLIENT_PROGRAMS, RunningClient, speaksHttp } from "./callers.ts";
+import { runInContainer, type SimulatedContainer } from "./containers.ts";
 import { findFailingMethod } from "./failing-method.ts";
-import { type Mesh, SERVICES, type Service, startMesh, WAIT_TIMEOUT_MS } from "./mesh.ts";
+import {
+  APP_SERVICES,
+  type ApplicationMesh,
+  type AppServiceName,
+  startApplicationMesh,
+  WAIT_TIMEOUT_MS,
+} from "./mesh.ts";
 
-const SERVICE_NAMES = Object.keys(SERVICES) as Service[];
+const SERVICE_NAMES = Object.keys(APP_SERVICES) as AppServiceName[];
 
 /** The number of callers that start at once. More would starve the running programs of CPU time. */
 const GROUP = 3;
@@ -16,8 +22,8 @@ const GROUP = 3;
 const COMPANY_PROXY = ["http_proxy=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9"];
 
 interface Instance {
-  readonly service: Service;
-  readonly container: Container;
+  readonly service: AppServiceName;
+  readonly container: SimulatedContainer;
   readonly agent: SpawnedProgram;
 }
 
@@ -25,15 +31,15 @@ interface Instance {
  * Runs an application with unchanged addresses through a rolling deploy, in a strict mesh on three hosts: first without
  * privileges, and then with `--capture`. Needs root to create the hosts.
  */
-export function runApplicationTest(say: (line: string) => void): Promise<Run> {
-  const whyNot = Network.whyNot();
+export function runApplicationTest(say: (line: string) => void): Promise<RunOutcome> {
+  const whyNot = SimulatedNetwork.whyNot();
   if (whyNot !== undefined) throw new Error(whyNot);
   return Stage.run(say, async (stage) => {
-    const mesh = await startMesh(stage);
+    const mesh = await startApplicationMesh(stage);
     const rounds = [new Round(mesh, "plain"), new Round(mesh, "capture")];
     for (const round of rounds) await round.run();
     const callers = rounds.flatMap((round) => round.callers);
-    const sum = (count: (caller: Caller) => number): number =>
+    const sum = (count: (caller: RunningClient) => number): number =>
       callers.reduce((total, caller) => total + count(caller), 0);
     const answered = callers.filter(({ answers }) => answers.length > 0);
     const figures = {
@@ -57,16 +63,16 @@ export function runApplicationTest(say: (line: string) => void): Promise<Run> {
 
 /** One full run of the application, with or without traffic capture. */
 class Round {
-  readonly callers: Caller[] = [];
-  readonly unbalanced: Client[] = [];
+  readonly callers: RunningClient[] = [];
+  readonly unbalanced: AppClientProgram[] = [];
   readonly shortfalls: string[] = [];
   clicks = 0;
-  readonly #mesh: Mesh;
+  readonly #mesh: ApplicationMesh;
   readonly #mode: "plain" | "capture";
   readonly #flags: readonly string[];
   readonly #instances = new Set<Instance>();
 
-  constructor(mesh: Mesh, mode: "plain" | "capture") {
+  constructor(mesh: ApplicationMesh, mode: "plain" | "capture") {
     this.#mesh = mesh;
     this.#mode = mode;
     this.#flags = mode === "capture" ? ["--capture"] : [];
@@ -83,7 +89,7 @@ class Round {
       );
     }
     this.#note("two instances of each service run");
-    const callers = await this.#startCallers(CLIENTS, "", []);
+    const callers = await this.#startCallers(CLIENT_PROGRAMS, "", []);
     await this.#checkBalance(callers);
     if (this.#mode === "plain") await this.#findFailingMethod();
     await this.#callDirectly(callers.filter(({ client }) => speaksHttp(client)));
@@ -92,7 +98,7 @@ class Round {
     await Promise.all(callers.map((caller) => caller.stop()));
     if (this.#mode === "capture") {
       const others = await this.#startCallers(
-        CLIENTS.filter(speaksHttp),
+        CLIENT_PROGRAMS.filter(speaksHttp),
         "-proxied",
         COMPANY_PROXY,
       );
@@ -111,8 +117,8 @@ class Round {
       this.shortfalls.push(`the dashboard's first operation is ${row}`);
   }
 
-  async #startInstance(service: Service, suffix: string, place: number): Promise<Instance> {
-    const { port, protocol, command } = SERVICES[service];
+  async #startInstance(service: AppServiceName, suffix: string, place: number): Promise<Instance> {
+    const { port, protocol, command } = APP_SERVICES[service];
     const name = `${service}-${this.#mode}-${suffix}`;
     const container = await this.#mesh.containers.create(name, place);
     const agent = await this.#mesh.agent(container, service, [
@@ -151,22 +157,22 @@ class Round {
   }
 
   async #startCallers(
-    clients: readonly Client[],
+    clients: readonly AppClientProgram[],
     suffix: string,
     variables: readonly string[],
-  ): Promise<Caller[]> {
-    const start = async (client: Client, place: number): Promise<Caller> => {
+  ): Promise<RunningClient[]> {
+    const start = async (client: AppClientProgram, place: number): Promise<RunningClient> => {
       const { name, calls, command } = client;
       const container = await this.#mesh.containers.create(`${name}-${this.#mode}${suffix}`, place);
       const own = speaksHttp(client) ? ["--service", name, "--port", "8080"] : [];
-      const upstream = ["--upstream", `${calls}:${SERVICES[calls].port}`];
+      const upstream = ["--upstream", `${calls}:${APP_SERVICES[calls].port}`];
       const args = [...this.#flags, ...own, ...upstream, "--", ...command];
       const agent = await this.#mesh.agent(container, name, args, variables);
-      const caller = new Caller(client, container, agent);
+      const caller = new RunningClient(client, container, agent);
       await caller.nextCall();
       return caller;
     };
-    const callers: Caller[] = [];
+    const callers: RunningClient[] = [];
     for (let first = 0; first < clients.length; first += GROUP)
       callers.push(...(await Promise.all(clients.slice(first, first + GROUP).map(start))));
     this.callers.push(...callers);
@@ -174,8 +180,8 @@ class Round {
     return callers;
   }
 
-  async #checkBalance(callers: readonly Caller[]): Promise<void> {
-    const check = async (caller: Caller): Promise<void> => {
+  async #checkBalance(callers: readonly RunningClient[]): Promise<void> {
+    const check = async (caller: RunningClient): Promise<void> => {
       const own = [...this.#instances].filter(({ service }) => service === caller.client.calls);
       const problem = await caller.imbalance(own.map(({ container }) => container.name));
       if (problem === undefined) return;
@@ -189,13 +195,15 @@ class Round {
    * Connects to each instance from another host, without an agent. In capture mode the connection must be refused. In
    * plain mode it must succeed, which shows that `bypassed` would detect calls that avoid the mesh.
    */
-  async #callDirectly(listening: readonly Caller[]): Promise<void> {
+  async #callDirectly(listening: readonly RunningClient[]): Promise<void> {
     const strangers = [
       await this.#mesh.containers.create(`stranger-${this.#mode}-a`, 0),
       await this.#mesh.containers.create(`stranger-${this.#mode}-b`, 1),
     ] as const;
     const ports = [
-      ...[...this.#instances].map((one) => [one.container, SERVICES[one.service].port] as const),
+      ...[...this.#instances].map(
+        (one) => [one.container, APP_SERVICES[one.service].port] as const,
+      ),
       ...listening.map(({ container }) => [container, 8080] as const),
     ];
     for (const [{ name, ip, host }, port] of ports) {
@@ -208,12 +216,12 @@ class Round {
       for (const service of SERVICE_NAMES) await this.#bypass(strangers[0], service);
   }
 
-  async #bypass(container: Container, service: Service): Promise<void> {
-    const client = CLIENTS.findLast(({ calls }) => calls === service) as Client;
+  async #bypass(container: SimulatedContainer, service: AppServiceName): Promise<void> {
+    const client = CLIENT_PROGRAMS.findLast(({ calls }) => calls === service) as AppClientProgram;
     // `timeout` forwards the stop signal to the program's children.
     const command = [...container.within(), "timeout", "1h", ...client.command];
     const program = this.#mesh.stage.spawnCommand(`${client.name}-without-agent`, command);
-    const caller = new Caller(client, container, program);
+    const caller = new RunningClient(client, container, program);
     await caller.nextCall();
     await caller.stop();
     if (caller.bypassed !== caller.requests)

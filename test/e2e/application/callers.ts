@@ -1,13 +1,13 @@
 import { createInterface } from "node:readline";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { SpawnedProgram } from "../harness/stage.ts";
-import { type Container, runInContainer } from "./containers.ts";
-import { type Service, WAIT_TIMEOUT_MS } from "./mesh.ts";
+import { runInContainer, type SimulatedContainer } from "./containers.ts";
+import { type AppServiceName, WAIT_TIMEOUT_MS } from "./mesh.ts";
 
 /** A client program that is unaware of Weir. */
-export interface Client {
+export interface AppClientProgram {
   readonly name: string;
-  readonly calls: Service;
+  readonly calls: AppServiceName;
   readonly command: readonly string[];
 }
 
@@ -18,7 +18,7 @@ const JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "Caller"];
  * Each client calls twice a second, and prints `call: METHOD STATUS INSTANCE PEER`. PEER is the address that the
  * instance saw. HTTP and gRPC clients keep one connection, and also listen on 0.0.0.0:8080.
  */
-export const CLIENTS: readonly Client[] = [
+export const CLIENT_PROGRAMS: readonly AppClientProgram[] = [
   { name: "grpc-go", calls: "orders", command: ["caller"] },
   { name: "grpc-java", calls: "orders", command: [...JAVA, "grpc"] },
   { name: "grpcio", calls: "orders", command: ["python3", "programs/caller.py", "grpc"] },
@@ -31,7 +31,8 @@ export const CLIENTS: readonly Client[] = [
 ];
 
 /** Whether the client uses HTTP or gRPC. Such clients keep one connection, and listen on port 8080. */
-export const speaksHttp = ({ calls }: Client): boolean => calls === "orders" || calls === "catalog";
+export const speaksHttp = ({ calls }: AppClientProgram): boolean =>
+  calls === "orders" || calls === "catalog";
 
 /** Matches an instance's response. `Cancel` always fails, so its error counts as a valid response. */
 const ANSWER = /^(?:Get OK|Cancel INTERNAL|GET 200|query OK) (\S+) ([\d.]+)$/;
@@ -43,9 +44,9 @@ const BALANCE_CALLS = 300;
 const TO_AGENT = "dst 127.0.0.1:15001 or dst 127.128.0.0/9";
 
 /** A running client and the outcomes of its calls. */
-export class Caller {
-  readonly client: Client;
-  readonly container: Container;
+export class RunningClient {
+  readonly client: AppClientProgram;
+  readonly container: SimulatedContainer;
   readonly program: SpawnedProgram;
   /** The name of the responding instance for each call that got a response. */
   readonly answers: string[] = [];
@@ -57,7 +58,7 @@ export class Caller {
   /** Set during shutdown, to ignore the call that the stop signal interrupts. */
   #isStopping = false;
 
-  constructor(client: Client, container: Container, program: SpawnedProgram) {
+  constructor(client: AppClientProgram, container: SimulatedContainer, program: SpawnedProgram) {
     this.client = client;
     this.container = container;
     this.program = program;

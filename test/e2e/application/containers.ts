@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { type Machine, Network } from "../cluster/network.ts";
+import { type SimulatedMachine, SimulatedNetwork } from "../cluster/network.ts";
 import type { Stage } from "../harness/stage.ts";
 
 const run = promisify(execFile);
@@ -19,7 +19,7 @@ const FIRST_ADDRESS = 20;
 export const NOBODY_UID = 65_534;
 
 /** A network namespace on a host's bridge. Commands in it run unprivileged, with `name` as their host name. */
-export interface Container {
+export interface SimulatedContainer {
   readonly name: string;
   readonly ip: string;
   readonly host: number;
@@ -28,15 +28,15 @@ export interface Container {
 }
 
 /** Containers on three simulated hosts. Each container has its own address, so all can use port 8080. */
-export class Containers {
-  readonly #network: Network;
+export class SimulatedContainers {
+  readonly #network: SimulatedNetwork;
   readonly #folder: string;
   readonly #variables: readonly string[];
   readonly #namespaces: string[] = [];
 
   /** @param variables the complete environment of commands in the containers */
   constructor(stage: Stage, variables: readonly string[]) {
-    this.#network = Network.create(stage, HOSTS);
+    this.#network = SimulatedNetwork.create(stage, HOSTS);
     this.#folder = stage.directory;
     this.#variables = variables;
     const remove = (): undefined => {
@@ -72,9 +72,9 @@ export class Containers {
   }
 
   /** @param place selects the host, modulo the number of hosts */
-  async create(name: string, place: number): Promise<Container> {
+  async create(name: string, place: number): Promise<SimulatedContainer> {
     const host = place % HOSTS;
-    const { name: machine } = this.#network.machines[host] as Machine;
+    const { name: machine } = this.#network.machines[host] as SimulatedMachine;
     const number = FIRST_ADDRESS + this.#namespaces.length;
     const namespace = `${machine}c${number}`;
     const address = this.ip.replace(/\d+$/, String(number));
@@ -119,7 +119,7 @@ async function ip(namespace: string, commands: readonly string[]): Promise<void>
 
 /** Runs a command in a container to its end. @returns all its output, whatever its exit code */
 export async function runInContainer(
-  container: Container,
+  container: SimulatedContainer,
   command: readonly string[],
 ): Promise<string> {
   const [program = "", ...args] = [...container.within(), ...command];

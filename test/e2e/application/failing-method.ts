@@ -1,12 +1,14 @@
 import { chromium } from "playwright-core";
 import { findChromium } from "../../support/third-party/chromium.ts";
-import { type Mesh, WAIT_TIMEOUT_MS } from "./mesh.ts";
+import { type ApplicationMesh, WAIT_TIMEOUT_MS } from "./mesh.ts";
 
 /**
  * Clicks through the dashboard to the first service's first operation, without knowledge of the fault.
  * @returns the text of that operation's row, and the number of clicks
  */
-export async function findFailingMethod(mesh: Mesh): Promise<{ row: string; clicks: number }> {
+export async function findFailingMethod(
+  mesh: ApplicationMesh,
+): Promise<{ row: string; clicks: number }> {
   const executablePath = findChromium();
   if (executablePath === undefined)
     throw new Error("this needs Chromium: apt-get install chromium");

@@ -6,9 +6,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { findPostgres } from "../../support/third-party/postgres.ts";
-import { condaProgram } from "../harness/conda-program.ts";
+import { installCondaProgram } from "../harness/conda-program.ts";
 import { buildGo } from "../harness/grpc-programs.ts";
-import { javaProgram } from "../harness/java-program.ts";
+import { buildJavaProgram } from "../harness/java-program.ts";
 import { ensurePythonPackages } from "../harness/python-packages.ts";
 
 const run = promisify(execFile);
@@ -36,8 +36,8 @@ export async function installApplication(folder: string): Promise<string[]> {
   const python = join(BUILDS, "python");
   const [go, [, , classPath = ""], redis] = await Promise.all([
     buildGo(GO_MODULE, "caller", join(SOURCES, "caller.go")),
-    javaProgram(SOURCES, BUILDS, "Caller"),
-    condaProgram("redis-server", "7.2.11"),
+    buildJavaProgram(SOURCES, BUILDS, "Caller"),
+    installCondaProgram("redis-server", "7.2.11"),
     ensurePythonPackages(python, PYTHON_PACKAGES, "import grpc, requests"),
   ]);
   await mkdir(join(folder, "bin"));

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { SpawnedProgram, Stage } from "../harness/stage.ts";
-import { type Container, Containers, NOBODY_UID } from "./containers.ts";
+import { NOBODY_UID, type SimulatedContainer, SimulatedContainers } from "./containers.ts";
 import { installApplication } from "./install.ts";
 
 /** A generous timeout, because many programs start concurrently. */
@@ -18,26 +18,26 @@ const POSTGRES = [
 const REDIS = 'exec redis-server --protected-mode no --save "" --dbfilename "$(hostname)"';
 
 /** The application's services. Each listens on all addresses of its container. */
-export const SERVICES = {
+export const APP_SERVICES = {
   orders: { port: 8080, protocol: "grpc", command: "exec node programs/service.mjs orders" },
   catalog: { port: 8080, protocol: "http1", command: "exec node programs/service.mjs catalog" },
   postgres: { port: 5432, protocol: "tcp", command: POSTGRES },
   redis: { port: 6379, protocol: "tcp", command: REDIS },
 } as const;
 
-export type Service = keyof typeof SERVICES;
+export type AppServiceName = keyof typeof APP_SERVICES;
 
 /** A strict mesh, and the containers in which its programs run. */
-export interface Mesh {
+export interface ApplicationMesh {
   readonly stage: Stage;
-  readonly containers: Containers;
+  readonly containers: SimulatedContainers;
   /** `HOST:PORT` of the dashboard. */
   readonly admin: string;
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
   /** Starts `weir agent ARGS` with an identity. It has NET_ADMIN if ARGS has `--capture`, and no other capability. */
   agent(
-    container: Container,
+    container: SimulatedContainer,
     identity: string,
     args: readonly string[],
     variables?: readonly string[],
@@ -45,17 +45,22 @@ export interface Mesh {
 }
 
 /** Installs the programs, and starts the control plane on the test machine. */
-export async function startMesh(stage: Stage): Promise<Mesh> {
+export async function startApplicationMesh(stage: Stage): Promise<ApplicationMesh> {
   const found = await installApplication(stage.directory);
   const state = join(stage.directory, "state");
   await mkdir(state);
   await chown(state, NOBODY_UID, NOBODY_UID);
-  const containers = new Containers(stage, [...found, `TMPDIR=${state}`]);
+  const containers = new SimulatedContainers(stage, [...found, `TMPDIR=${state}`]);
   await containers.bridgeHosts();
   const admin = `127.0.0.1:${await freePort()}`;
   const weir = await startServer(stage, `${containers.ip}:${await freePort()}`, admin);
   const tokens = new Map<string, Promise<string>>();
-  const agent: Mesh["agent"] = async ({ name, within }, identity, args, variables = []) => {
+  const agent: ApplicationMesh["agent"] = async (
+    { name, within },
+    identity,
+    args,
+    variables = [],
+  ) => {
     const token =
       tokens.get(identity) ?? weir("token", "create", "--service", identity, "--uses", "8");
     tokens.set(identity, token);
@@ -70,7 +75,11 @@ export async function startMesh(stage: Stage): Promise<Mesh> {
   return { stage, containers, admin, weir, agent };
 }
 
-async function startServer(stage: Stage, address: string, admin: string): Promise<Mesh["weir"]> {
+async function startServer(
+  stage: Stage,
+  address: string,
+  admin: string,
+): Promise<ApplicationMesh["weir"]> {
   const run = async (...args: string[]): Promise<string> => {
     const { exit, stdout, stderr } = await stage.command([...args, "--identity", "operator"]);
     if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);

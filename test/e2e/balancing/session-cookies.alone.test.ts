@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { runSessionCookies } from "./session-cookies.ts";
+import { runSessionCookieTest } from "./session-cookies.ts";
 
 test.skipIf(findNginx() === undefined)(
   "clients with a session cookie change instance only when their instance is drained",
   async () => {
-    const { result, shortfalls } = await runSessionCookies(SMALL_SCALE, () => undefined);
+    const { result, shortfalls } = await runSessionCookieTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);
     expect(result.figures).toMatchObject({ failed: 0, moved_needlessly_percent: 0 });
   },

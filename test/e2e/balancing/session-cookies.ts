@@ -6,15 +6,20 @@ import { startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { buildRunOutcome, type Run, type Scale, SERVICE } from "../harness/scale.ts";
+import {
+  buildRunOutcome,
+  LOADED_SERVICE,
+  type RunOutcome,
+  type RunScale,
+} from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { Visitors } from "./visitors.ts";
+import { CookieClients } from "./visitors.ts";
 
 /** Sessions leave a draining instance after this time. */
 const SESSION_DRAIN = "2s";
 
 const POLICY = {
-  service: SERVICE,
+  service: LOADED_SERVICE,
   balancing: { policy: "adaptive", session: "cookie:home", sessionDrain: SESSION_DRAIN },
 };
 
@@ -22,22 +27,22 @@ const POLICY = {
  * Clients with cookies send requests through two agents while the service doubles in size. One instance then drains,
  * and is killed once SAFE. No request may fail, and only the drained instance's clients may move.
  */
-export function runSessionCookies(
-  { sessions, settleAfter }: Scale,
+export function runSessionCookieTest(
+  { sessions, settleAfter }: RunScale,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter });
-    const registrar = new Registrar(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, LOADED_SERVICE);
     const olds = await joinFive(stage, registrar, "old");
     await apply(stage, plane.address);
-    const config = { subscribe: [SERVICE], retries: { attempts: 0 } };
+    const config = { subscribe: [LOADED_SERVICE], retries: { attempts: 0 } };
     const agents = [
       await startAgent(stage, { id: "agent-a", controlPlane: plane.address, config }),
       await startAgent(stage, { id: "agent-b", controlPlane: plane.address, config }),
     ];
     await waitUntilSettled(plane);
-    const visitors = new Visitors(agents, seededRandom(7));
+    const visitors = new CookieClients(agents, seededRandom(7));
     stage.onClose(() => visitors.close());
     visitors.add(sessions);
     await visitors.round();
@@ -47,7 +52,7 @@ export function runSessionCookies(
     const [drained] = olds;
     if (drained === undefined) throw new Error("there is no instance to drain");
     const settled = visitors.countAt(drained.name);
-    const { commandMs } = await drainAndKill(stage, plane, SERVICE, drained);
+    const { commandMs } = await drainAndKill(stage, plane, LOADED_SERVICE, drained);
     await registrar.deregister(drained);
     stage.note(
       `${drained.name} with ${settled} clients: SAFE after ${commandMs.toFixed(0)} ms, killed`,
@@ -77,7 +82,12 @@ async function apply(stage: Stage, server: string): Promise<void> {
   if (exit !== 0) throw new Error(`weir policy apply ended with ${exit}: ${stderr}`);
 }
 
-function summarise(visitors: Visitors, sessions: number, drained: Nginx, instances: number): Run {
+function summarise(
+  visitors: CookieClients,
+  sessions: number,
+  drained: Nginx,
+  instances: number,
+): RunOutcome {
   const moved = visitors.movedFrom.get(drained.name) ?? 0;
   let needlessly = 0;
   for (const [name, count] of visitors.movedFrom) if (name !== drained.name) needlessly += count;

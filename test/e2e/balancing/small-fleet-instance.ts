@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 
 /** How an instance responds to a request. Default: 200 after 20 ms. */
-export interface Behaviour {
+export interface PlannedResponse {
   readonly status?: number;
   readonly afterMs?: number;
   /** The delay between the response headers and the end of the body. */
@@ -16,7 +16,7 @@ export interface Behaviour {
 }
 
 /** The behaviour by instance name. The key `all` applies to instances that are not listed. */
-export type ResponsePlan = Readonly<Record<string, Behaviour>>;
+export type ResponsePlan = Readonly<Record<string, PlannedResponse>>;
 
 async function listen(name: string): Promise<number> {
   const server = createServer((request, response) => {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type { ResponsePlan } from "./small-fleet-instance.ts";
 
-export interface Reply {
+export interface InstanceReply {
   readonly status: number;
   /** The responding instance; `""` if none responded. */
   readonly instance: string;
@@ -11,9 +11,9 @@ export interface Reply {
   readonly cookies: string;
 }
 
-export type Send = (plan: ResponsePlan, cookies?: string) => Promise<Reply>;
+export type SendPlannedRequest = (plan: ResponsePlan, cookies?: string) => Promise<InstanceReply>;
 
-export interface Situation {
+export interface BalancingCase {
   /** The name of the situation and of its service. */
   readonly name: string;
   /** The weights of the instances `a`, `b` and `c`. */
@@ -22,7 +22,7 @@ export interface Situation {
   /** A description of the percentage that `run` returns. `right` is the acceptable range of that percentage. */
   readonly percentOf: string;
   readonly right: readonly [least: number, most: number];
-  run(send: Send): Promise<number>;
+  run(send: SendPlannedRequest): Promise<number>;
 }
 
 const EQUAL = [100, 100];
@@ -31,10 +31,10 @@ const EQUAL = [100, 100];
 async function inLoops(
   clients: number,
   each: number,
-  one: () => Promise<Reply>,
+  one: () => Promise<InstanceReply>,
   gapMs = 0,
-): Promise<Reply[]> {
-  const replies: Reply[] = [];
+): Promise<InstanceReply[]> {
+  const replies: InstanceReply[] = [];
   const loop = async (_: unknown, client: number): Promise<void> => {
     await sleep(client * gapMs);
     for (let i = 0; i < each; i++) replies.push(await one());
@@ -43,13 +43,16 @@ async function inLoops(
   return replies;
 }
 
-function percent(replies: readonly Reply[], counts: (reply: Reply) => boolean): number {
+function percent(
+  replies: readonly InstanceReply[],
+  counts: (reply: InstanceReply) => boolean,
+): number {
   return (100 * replies.filter(counts).length) / replies.length;
 }
 
-const isOfB = ({ instance }: Reply): boolean => instance === "b";
+const isOfB = ({ instance }: InstanceReply): boolean => instance === "b";
 
-function quickRefusals(status: number, most: number): Situation {
+function quickRefusals(status: number, most: number): BalancingCase {
   const plan = { b: { status, afterMs: 0 }, a: { afterMs: 50 } };
   return {
     name: `quick-${status}`,
@@ -61,7 +64,7 @@ function quickRefusals(status: number, most: number): Situation {
 }
 
 /** A situation in which instance `b` mishandles one request. Measures the next 200 requests, which take 4 s. */
-function oneIncident(name: string, b: ResponsePlan[string]): Situation {
+function oneIncident(name: string, b: ResponsePlan[string]): BalancingCase {
   return {
     name,
     weights: EQUAL,
@@ -77,7 +80,7 @@ function oneIncident(name: string, b: ResponsePlan[string]): Situation {
   };
 }
 
-export const SITUATIONS: readonly Situation[] = [
+export const BALANCING_CASES: readonly BalancingCase[] = [
   {
     name: "canary",
     weights: [95, 5],

@@ -12,17 +12,20 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { runSmallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
 import { Stage } from "../harness/stage.ts";
-import { type Send, SITUATIONS } from "./small-fleet-situations.ts";
+import { BALANCING_CASES, type SendPlannedRequest } from "./small-fleet-situations.ts";
 
 const INSTANCE = fileURLToPath(new URL("small-fleet-instance.ts", import.meta.url));
 
 const NAMES = ["a", "b", "c"];
 
-export async function runSmallFleet(_scale: Scale, say: (line: string) => void): Promise<Run> {
-  const { result, shortfalls } = await runWithAgentAndLibrary(say);
+export async function runSmallFleetTest(
+  _scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
+  const { result, shortfalls } = await runBalancingCases(say);
   const { requests, failed } = await runSmallFleetEnvoy(say);
   const ofEnvoy = failed === 0 ? [] : [`crashed instance, Envoy: ${failed} of ${requests} failed`];
   const all = [...shortfalls, ...ofEnvoy];
@@ -35,12 +38,12 @@ export async function runSmallFleet(_scale: Scale, say: (line: string) => void):
 }
 
 /** Runs each situation through an agent and through the library, with default settings and no load reports. */
-export function runWithAgentAndLibrary(say: (line: string) => void): Promise<Run> {
+export function runBalancingCases(say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     await registerAll(stage, plane);
     await waitUntilSettled(plane);
-    const subscribe = SITUATIONS.map(({ name }) => name);
+    const subscribe = BALANCING_CASES.map(({ name }) => name);
     const agent = await startAgent(stage, {
       id: "agent",
       controlPlane: plane.address,
@@ -55,7 +58,9 @@ export function runWithAgentAndLibrary(say: (line: string) => void): Promise<Run
     ];
     const figures: Record<string, number> = {};
     const shortfalls: string[] = [];
-    const trials = SITUATIONS.flatMap((situation) => ways.map((way) => ({ ...situation, ...way })));
+    const trials = BALANCING_CASES.flatMap((situation) =>
+      ways.map((way) => ({ ...situation, ...way })),
+    );
     await Promise.all(
       trials.map(
         async ({ name, run, percentOf, right: [least, most], way, dispatcher, originOf }) => {
@@ -78,7 +83,7 @@ async function registerAll(stage: Stage, plane: ControlPlane): Promise<void> {
   const [ports] = await once(stage.script("instances", INSTANCE, NAMES).child, "message");
   const api = connectApi(plane.address);
   stage.onClose(() => void api.close());
-  for (const { name: service, weights, hasSessions } of SITUATIONS) {
+  for (const { name: service, weights, hasSessions } of BALANCING_CASES) {
     for (const [i, weight] of weights.entries()) {
       const instance = anInstance({
         id: NAMES[i] ?? "",
@@ -95,7 +100,7 @@ async function registerAll(stage: Stage, plane: ControlPlane): Promise<void> {
   }
 }
 
-function sender(origin: string, host: string, dispatcher: Mesh["dispatcher"]): Send {
+function sender(origin: string, host: string, dispatcher: Mesh["dispatcher"]): SendPlannedRequest {
   return async (plan, cookie = "") => {
     const sent = { host, cookie, "x-plan": JSON.stringify(plan) };
     const { statusCode, headers, body } = await request(origin, { dispatcher, headers: sent });

@@ -1,6 +1,6 @@
 import { Pool } from "undici";
-import type { Agent } from "../harness/agents.ts";
-import { HOST } from "../harness/scale.ts";
+import type { AgentProcess } from "../harness/agents.ts";
+import { SERVICE_HOST } from "../harness/scale.ts";
 
 /** The number of concurrent requests. */
 const AT_A_TIME = 50;
@@ -13,7 +13,7 @@ interface Visitor {
 }
 
 /** Clients with cookies that send repeated requests, each through a randomly chosen agent. */
-export class Visitors {
+export class CookieClients {
   requests = 0;
   readonly failures: string[] = [];
   /** The number of clients that changed instance, by their former instance. */
@@ -23,7 +23,7 @@ export class Visitors {
   readonly #random: () => number;
   #isStopping = false;
 
-  constructor(agents: readonly Agent[], random: () => number) {
+  constructor(agents: readonly AgentProcess[], random: () => number) {
     this.#random = random;
     this.#pools = agents.map(({ origin }) => new Pool(origin, { connections: AT_A_TIME }));
   }
@@ -72,7 +72,7 @@ export class Visitors {
     const pool = this.#pools[Math.floor(this.#random() * this.#pools.length)];
     if (pool === undefined) return;
     this.requests += 1;
-    const headers = { host: HOST, ...(visitor.cookie && { cookie: visitor.cookie }) };
+    const headers = { host: SERVICE_HOST, ...(visitor.cookie && { cookie: visitor.cookie }) };
     try {
       const answer = await pool.request({ method: "POST", path: "/", headers, body: "one" });
       const body = await answer.body.text();

@@ -1,15 +1,15 @@
 /** The contract suites for registration clients and for agents, against three real replicas. */
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { type RegistrationClient, registrationClients, WATCH_CLIENTS } from "./programs.ts";
-import { registrationEvents, registrationFaults } from "./registration-suite.ts";
-import { FaultRound, type PreparedScenario, type Scenario } from "./round.ts";
-import { laggingReplicaCases, watchFaults } from "./watch-suite.ts";
+import { buildRegistrationClients, type RegistrationClient, WATCH_CLIENTS } from "./programs.ts";
+import { registrationEventCases, registrationFaultCases } from "./registration-suite.ts";
+import { type ClientScenario, FaultTestCluster, type PreparedScenario } from "./round.ts";
+import { laggingReplicaScenarios, watchFaultCases } from "./watch-suite.ts";
 
 interface Plan {
   readonly name: string;
-  scenarios(round: FaultRound): Scenario[];
-  fault(round: FaultRound): unknown;
+  scenarios(round: FaultTestCluster): ClientScenario[];
+  fault(round: FaultTestCluster): unknown;
 }
 
 const FAULTS: Record<string, Plan["fault"]> = {
@@ -26,11 +26,11 @@ const FAULTS: Record<string, Plan["fault"]> = {
   },
 };
 
-export async function runClientContracts(
-  { isSmall, only = "" }: Scale,
+export async function runClientContractTest(
+  { isSmall, only = "" }: RunScale,
   say: (line: string) => void,
-): Promise<Run> {
-  const registering = await registrationClients();
+): Promise<RunOutcome> {
+  const registering = await buildRegistrationClients();
   const plans = isSmall ? [smallPlan(registering), LAGGING] : fullPlans(registering);
   const wrong: string[] = [];
   let scenarios = 0;
@@ -52,9 +52,13 @@ function fullPlans(registering: readonly RegistrationClient[]): Plan[] {
     ...Object.entries(FAULTS).map(([name, fault]) => ({
       name,
       fault,
-      scenarios: () => [...registrationFaults(registering), ...watchFaults()],
+      scenarios: () => [...registrationFaultCases(registering), ...watchFaultCases()],
     })),
-    { name: "no fault", fault: () => undefined, scenarios: () => registrationEvents(registering) },
+    {
+      name: "no fault",
+      fault: () => undefined,
+      scenarios: () => registrationEventCases(registering),
+    },
     LAGGING,
   ];
 }
@@ -65,9 +69,9 @@ function smallPlan(registering: readonly RegistrationClient[]): Plan {
     name: "restart",
     fault: (round) => FAULTS["restart"]?.(round),
     scenarios: () => [
-      ...registrationFaults(registering, ["drain"]),
-      ...registrationEvents(registering, ["aborted-takeover", "namespace"]),
-      ...watchFaults(["drain"]),
+      ...registrationFaultCases(registering, ["drain"]),
+      ...registrationEventCases(registering, ["aborted-takeover", "namespace"]),
+      ...watchFaultCases(["drain"]),
     ],
   };
 }
@@ -78,7 +82,7 @@ const LAGGING: Plan = {
   scenarios({ victim, others }) {
     let returned: Promise<unknown> | undefined;
     // The first scenario to finish ends the fault for all, because all scenarios wait for equally many requests.
-    return laggingReplicaCases(() => {
+    return laggingReplicaScenarios(() => {
       victim.heal();
       returned ??= Promise.all(others.map((replica) => replica.restart()));
       return returned;
@@ -86,12 +90,12 @@ const LAGGING: Plan = {
   },
 };
 
-async function play(stage: Stage, plan: Plan): Promise<Run> {
-  const round = await FaultRound.start(stage);
+async function play(stage: Stage, plan: Plan): Promise<RunOutcome> {
+  const round = await FaultTestCluster.start(stage);
   const scenarios = plan.scenarios(round);
   const wrong: string[] = [];
   const attempt = async <T>(
-    { name }: Scenario,
+    { name }: ClientScenario,
     phase: () => Promise<T>,
   ): Promise<T | undefined> => {
     try {

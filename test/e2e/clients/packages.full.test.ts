@@ -12,7 +12,7 @@ import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
-import { pythonPackage } from "./programs.ts";
+import { installPythonPackage } from "./programs.ts";
 
 const PAGE = "docs/tasks/clients.md";
 
@@ -129,7 +129,7 @@ test(
     expect(program.trimEnd().split("\n").length).toBeLessThanOrEqual(10);
     writeFileSync(join(cwd, "service.py"), program.replaceAll("8080", `${await freePort()}`));
     const { address, count } = await openServer();
-    const env = { PYTHONPATH: await pythonPackage(), WEIR_CONTROL_PLANE: address };
+    const env = { PYTHONPATH: await installPythonPackage(), WEIR_CONTROL_PLANE: address };
     const service = started(["python3", "service.py"], cwd, env);
     await waitUntil(async () => expect(await count("files")).toBe(1));
     await service.end();
@@ -165,7 +165,7 @@ test(
   async () => {
     skipWithout("pip3");
     const tools = scratchFolder();
-    const PYTHONPATH = `${tools}:${await pythonPackage()}`;
+    const PYTHONPATH = `${tools}:${await installPythonPackage()}`;
     const sh = shellIn(repositoryFile("clients/python"), {
       PYTHONPATH,
       PYTHONDONTWRITEBYTECODE: "1",
@@ -219,7 +219,7 @@ except weir.RegistrationError as error:
     print(error)`;
     writeFileSync(join(cwd, "service.py"), program);
     const env = {
-      PYTHONPATH: await pythonPackage(),
+      PYTHONPATH: await installPythonPackage(),
       WEIR_CONTROL_PLANE: address,
       http_proxy: `http://127.0.0.1:${await freePort()}`,
       no_proxy: "",

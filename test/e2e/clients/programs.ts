@@ -20,7 +20,7 @@ import { buildGo } from "../harness/grpc-programs.ts";
 const DRIVERS = repositoryFile("test/e2e/clients/drivers");
 const BUILDS = join(tmpdir(), `weir-clients-${userInfo().uid}`);
 
-export interface Registrant {
+export interface TestInstanceInfo {
   readonly namespace: string;
   readonly service: string;
   readonly id: string;
@@ -31,16 +31,16 @@ export interface RegistrationClient {
   readonly name: string;
   /** False for `weir register`, a separate process that neither drains nor reports health, and exits when superseded. */
   readonly isInApplication: boolean;
-  command(registrant: Registrant, replicas: string): readonly string[];
+  command(registrant: TestInstanceInfo, replicas: string): readonly string[];
 }
 
-export interface WatchClient {
+export interface WatchClientProgram {
   readonly name: string;
   /** Returns the command that starts an HTTP proxy for `service`, given as `NAMESPACE/NAME`. */
   command(service: string, port: number, replicas: readonly string[]): readonly string[];
 }
 
-export const WATCH_CLIENTS: readonly WatchClient[] = [
+export const WATCH_CLIENTS: readonly WatchClientProgram[] = [
   {
     name: "agent",
     command: (_, port, replicas) => [
@@ -68,9 +68,9 @@ export const WATCH_CLIENTS: readonly WatchClient[] = [
 ];
 
 /** @throws Error if Python, Go or Maven is missing, or cannot reach its packages */
-export async function registrationClients(): Promise<RegistrationClient[]> {
+export async function buildRegistrationClients(): Promise<RegistrationClient[]> {
   const [python, go, java] = await Promise.all([
-    pythonPackage(),
+    installPythonPackage(),
     buildGo(join(DRIVERS, "go"), "registration-driver"),
     javaExample(),
   ]);
@@ -110,7 +110,7 @@ export async function registrationClients(): Promise<RegistrationClient[]> {
 }
 
 /** Installs the package with its dependencies. @returns the folder for PYTHONPATH */
-export async function pythonPackage(): Promise<string> {
+export async function installPythonPackage(): Promise<string> {
   const version = await runProgramIn(tmpdir(), "python3", ["--version"]);
   return cachedBuild(`python-${version.replace(/\D/g, "")}`, ["clients/python"], (folder) =>
     runProgramIn(folder, "python3", [

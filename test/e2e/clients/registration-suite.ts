@@ -7,8 +7,8 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
 import type { SpawnedProgram } from "../harness/stage.ts";
 import type { RegistrationClient } from "./programs.ts";
-import type { FaultRound, PreparedScenario, Scenario } from "./round.ts";
-import { Backend, Load } from "./traffic.ts";
+import type { ClientScenario, FaultTestCluster, PreparedScenario } from "./round.ts";
+import { PostLoad, TestBackend } from "./traffic.ts";
 
 /** A wait that is long enough for a client that stopped renewing to lose its 15 s lease. */
 const BEYOND_LEASE_MS = 20_000;
@@ -18,18 +18,23 @@ const BEYOND_RETRY_MS = 7_000;
 
 const POLL = { intervalMs: 250 };
 
-const callers = new WeakMap<FaultRound, Promise<number>>();
+const callers = new WeakMap<FaultTestCluster, Promise<number>>();
 
 /** A client under test with its own service, in which a second instance can serve all requests. */
 class Subject {
-  readonly round: FaultRound;
+  readonly round: FaultTestCluster;
   readonly client: RegistrationClient;
-  readonly backend: Backend;
-  readonly load: Load;
+  readonly backend: TestBackend;
+  readonly load: PostLoad;
   hasExited = false;
   #program: SpawnedProgram | undefined;
 
-  private constructor(round: FaultRound, client: RegistrationClient, backend: Backend, load: Load) {
+  private constructor(
+    round: FaultTestCluster,
+    client: RegistrationClient,
+    backend: TestBackend,
+    load: PostLoad,
+  ) {
     this.round = round;
     this.client = client;
     this.backend = backend;
@@ -37,7 +42,7 @@ class Subject {
   }
 
   static async create(
-    round: FaultRound,
+    round: FaultTestCluster,
     client: RegistrationClient,
     step: string,
   ): Promise<Subject> {
@@ -45,10 +50,10 @@ class Subject {
       namespace: step === "namespace" ? "shop" : "default",
       service: `${client.name}-${step}`,
     };
-    const steady = await Backend.start(round.stage, { ...name, id: "steady" });
+    const steady = await TestBackend.start(round.stage, { ...name, id: "steady" });
     await round.register(steady);
-    const backend = await Backend.start(round.stage, { ...name, id: "own" });
-    const load = new Load(round.stage, await callerOf(round), backend);
+    const backend = await TestBackend.start(round.stage, { ...name, id: "own" });
+    const load = new PostLoad(round.stage, await callerOf(round), backend);
     // Wait for traffic first, or the agent might still be subscribing when the fault occurs.
     await steady.getsRequests();
     return new Subject(round, client, backend, load);
@@ -222,8 +227,8 @@ const EVENTS: Record<string, (subject: Subject) => Promise<void>> = {
 
 const NEEDS_APPLICATION = ["health", "drain", "aborted-takeover"];
 
-async function takeOver({ round, backend, load }: Subject): Promise<Backend> {
-  const successor = await Backend.start(round.stage, backend);
+async function takeOver({ round, backend, load }: Subject): Promise<TestBackend> {
+  const successor = await TestBackend.start(round.stage, backend);
   await round.register(successor, { registrationId: "successor" });
   await successor.getsRequests();
   await load.leaves(backend);
@@ -240,10 +245,10 @@ async function leavesCleanly(subject: Subject): Promise<void> {
 }
 
 /** Returns scenarios in which a replica fails at a step of a registration. @param steps default: all steps */
-export function registrationFaults(
+export function registrationFaultCases(
   clients: readonly RegistrationClient[],
   steps = Object.keys(STEPS),
-): Scenario[] {
+): ClientScenario[] {
   return scenariosOf(
     clients,
     Object.entries(STEPS).filter(([name]) => steps.includes(name)),
@@ -251,10 +256,10 @@ export function registrationFaults(
 }
 
 /** Returns the registration scenarios that involve no replica fault. @param events default: all events */
-export function registrationEvents(
+export function registrationEventCases(
   clients: readonly RegistrationClient[],
   events = Object.keys(EVENTS),
-): Scenario[] {
+): ClientScenario[] {
   const steps = Object.entries(EVENTS)
     .filter(([name]) => events.includes(name))
     .map(([name, event]): [string, Step] => [
@@ -270,7 +275,7 @@ export function registrationEvents(
 function scenariosOf(
   clients: readonly RegistrationClient[],
   steps: readonly [string, Step][],
-): Scenario[] {
+): ClientScenario[] {
   return clients.flatMap((client) =>
     steps
       .filter(([name]) => client.isInApplication || !NEEDS_APPLICATION.includes(name))
@@ -282,7 +287,7 @@ function scenariosOf(
 }
 
 /** Starts the round's shared calling agent, if it is not running yet. @returns its port */
-function callerOf(round: FaultRound): Promise<number> {
+function callerOf(round: FaultTestCluster): Promise<number> {
   const start = async (): Promise<number> => {
     const { origin } = await startAgent(round.stage, {
       id: "caller",

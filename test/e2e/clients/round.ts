@@ -11,7 +11,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Registrant } from "./programs.ts";
+import type { TestInstanceInfo } from "./programs.ts";
 
 /** A scenario that has run up to the step at which the fault is injected. */
 export interface PreparedScenario {
@@ -20,13 +20,13 @@ export interface PreparedScenario {
   after(): Promise<unknown>;
 }
 
-export interface Scenario {
+export interface ClientScenario {
   readonly name: string;
   /** Prepares the scenario. This and the later phases throw if the client breaks the contract. */
-  prepare(round: FaultRound): Promise<PreparedScenario>;
+  prepare(round: FaultTestCluster): Promise<PreparedScenario>;
 }
 
-export class FaultRound {
+export class FaultTestCluster {
   readonly stage: Stage;
   /** The replica that suffers the fault. */
   readonly victim: Replica;
@@ -44,10 +44,10 @@ export class FaultRound {
     this.others = others;
   }
 
-  static async start(stage: Stage): Promise<FaultRound> {
+  static async start(stage: Stage): Promise<FaultTestCluster> {
     const { replicas } = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(replicas);
-    return new FaultRound(stage, replicas);
+    return new FaultTestCluster(stage, replicas);
   }
 
   /**
@@ -69,7 +69,7 @@ export class FaultRound {
 
   /** Registers an instance that needs no renewal during the round. */
   async register(
-    { namespace, service, id, port }: Registrant,
+    { namespace, service, id, port }: TestInstanceInfo,
     more: Partial<Instance> = {},
   ): Promise<void> {
     const instance: Instance = {
@@ -86,19 +86,19 @@ export class FaultRound {
     await promisifyUnaryCall((done) => this.witness.registry.register(request, done));
   }
 
-  async deregister(registrant: Registrant): Promise<void> {
+  async deregister(registrant: TestInstanceInfo): Promise<void> {
     await promisifyUnaryCall((done) =>
       this.witness.registry.deregister({ lease: leaseOf(registrant) }, done),
     );
   }
 
-  async evict(registrant: Registrant): Promise<void> {
+  async evict(registrant: TestInstanceInfo): Promise<void> {
     await promisifyUnaryCall((done) =>
       this.witness.admin.evict({ lease: leaseOf(registrant) }, done),
     );
   }
 
-  drain(registrant: Registrant, seconds: number): Promise<DrainResponse> {
+  drain(registrant: TestInstanceInfo, seconds: number): Promise<DrainResponse> {
     const request = {
       lease: leaseOf(registrant),
       deadline: { seconds: BigInt(seconds), nanos: 0 },
@@ -107,7 +107,7 @@ export class FaultRound {
   }
 
   async viewOf(
-    { namespace, service, id }: Registrant,
+    { namespace, service, id }: TestInstanceInfo,
     at = this.witness,
   ): Promise<InstanceView | undefined> {
     const request = { namespace, service, metadata: new Map(), pageSize: 0, pageToken: "" };
@@ -140,6 +140,6 @@ export class FaultRound {
   }
 }
 
-function leaseOf({ namespace, service, id }: Registrant) {
+function leaseOf({ namespace, service, id }: TestInstanceInfo) {
   return { namespace, service, instanceId: id, registrationId: "" };
 }

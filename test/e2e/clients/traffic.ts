@@ -5,13 +5,13 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Registrant } from "./programs.ts";
+import type { TestInstanceInfo } from "./programs.ts";
 
 /** The response delay. It exceeds the request interval, so stopping a server without a drain always fails a request. */
 const RESPONSE_MS = 300;
 const REQUEST_INTERVAL_MS = 150;
 
-export class Backend implements Registrant {
+export class TestBackend implements TestInstanceInfo {
   readonly namespace: string;
   readonly service: string;
   readonly id: string;
@@ -20,7 +20,7 @@ export class Backend implements Registrant {
   readonly #server: Server;
   #hold: ((response: ServerResponse) => void) | undefined;
 
-  private constructor({ namespace, service, id, port }: Registrant) {
+  private constructor({ namespace, service, id, port }: TestInstanceInfo) {
     this.namespace = namespace;
     this.service = service;
     this.id = id;
@@ -34,8 +34,8 @@ export class Backend implements Registrant {
     });
   }
 
-  static async start(stage: Stage, name: Omit<Registrant, "port">): Promise<Backend> {
-    const backend = new Backend({ ...name, port: await freePort() });
+  static async start(stage: Stage, name: Omit<TestInstanceInfo, "port">): Promise<TestBackend> {
+    const backend = new TestBackend({ ...name, port: await freePort() });
     await once(backend.#server.listen(backend.port, "127.0.0.1"), "listening");
     stage.onClose(() => void backend.kill());
     return backend;
@@ -68,13 +68,13 @@ export class Backend implements Registrant {
 }
 
 /** Sends POST requests, which proxies must not retry, to one service. */
-export class Load {
+export class PostLoad {
   sentCount = 0;
   readonly #failures: string[] = [];
   readonly #open = new Set<Promise<unknown>>();
   readonly #timer: NodeJS.Timeout;
 
-  constructor(stage: Stage, proxyPort: number, { namespace, service }: Registrant) {
+  constructor(stage: Stage, proxyPort: number, { namespace, service }: TestInstanceInfo) {
     const asked = { method: "POST", body: "x", headers: { host: `${service}.${namespace}.weir` } };
     this.#timer = setInterval(() => {
       this.sentCount++;
@@ -88,7 +88,7 @@ export class Load {
   }
 
   /** Waits until 20 consecutive requests reach none of the given backends. */
-  async leaves(...backends: readonly Backend[]): Promise<void> {
+  async leaves(...backends: readonly TestBackend[]): Promise<void> {
     const ids = backends.map(({ id }) => id).join(", ");
     await waitUntil(
       `requests leave ${ids}`,
@@ -97,7 +97,7 @@ export class Load {
   }
 
   /** Waits for `count` more requests, and returns the ids of the backends that received any of them. */
-  async reached(count: number, backends: readonly Backend[]): Promise<string[]> {
+  async reached(count: number, backends: readonly TestBackend[]): Promise<string[]> {
     const [until, before] = [this.sentCount + count, backends.map((one) => one.requestCount)];
     await waitUntil("the requests are sent", () => this.sentCount >= until);
     return backends.filter((one, i) => one.requestCount !== before[i]).map(({ id }) => id);

@@ -6,30 +6,33 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Replica } from "../harness/cluster.ts";
-import { WATCH_CLIENTS, type WatchClient } from "./programs.ts";
-import type { FaultRound, PreparedScenario, Scenario } from "./round.ts";
-import { Backend, Load } from "./traffic.ts";
+import { WATCH_CLIENTS, type WatchClientProgram } from "./programs.ts";
+import type { ClientScenario, FaultTestCluster, PreparedScenario } from "./round.ts";
+import { PostLoad, TestBackend } from "./traffic.ts";
 
 /** An agent under test with its own service. */
 class Subject {
-  readonly round: FaultRound;
-  readonly #client: WatchClient;
+  readonly round: FaultTestCluster;
+  readonly #client: WatchClientProgram;
   readonly #name: { readonly namespace: string; readonly service: string };
 
-  constructor(round: FaultRound, client: WatchClient, step: string) {
+  constructor(round: FaultTestCluster, client: WatchClientProgram, step: string) {
     this.round = round;
     this.#client = client;
     this.#name = { namespace: "shop", service: `${client.name}-${step}` };
   }
 
-  async instance(id: string, more: Parameters<FaultRound["register"]>[1] = {}): Promise<Backend> {
-    const backend = await Backend.start(this.round.stage, { ...this.#name, id });
+  async instance(
+    id: string,
+    more: Parameters<FaultTestCluster["register"]>[1] = {},
+  ): Promise<TestBackend> {
+    const backend = await TestBackend.start(this.round.stage, { ...this.#name, id });
     await this.round.register(backend, more);
     return backend;
   }
 
   /** Starts the agent, and then its load. */
-  async start(first: Replica, backend: Backend): Promise<Load> {
+  async start(first: Replica, backend: TestBackend): Promise<PostLoad> {
     const { round } = this;
     const { namespace, service } = this.#name;
     const [port, replicas] = [await freePort(), await round.addressesStartingAt(first)];
@@ -43,7 +46,7 @@ class Subject {
       async () => (await sendRequestTo({ port }, { headers })).status === 200,
       { intervalMs: 250 },
     );
-    return new Load(round.stage, port, backend);
+    return new PostLoad(round.stage, port, backend);
   }
 }
 
@@ -102,7 +105,7 @@ const STEPS: Record<string, Step> = {
 };
 
 /** Returns scenarios in which a replica fails at a step of an agent's watch. @param steps default: all steps */
-export function watchFaults(steps = Object.keys(STEPS)): Scenario[] {
+export function watchFaultCases(steps = Object.keys(STEPS)): ClientScenario[] {
   const chosen = Object.entries(STEPS).filter(([name]) => steps.includes(name));
   return WATCH_CLIENTS.flatMap((client) =>
     chosen.map(([name, step]) => ({
@@ -113,26 +116,27 @@ export function watchFaults(steps = Object.keys(STEPS)): Scenario[] {
 }
 
 /** The operations that make an instance stop receiving requests. */
-const CHANGES: Record<string, (round: FaultRound, backend: Backend) => Promise<unknown>> = {
-  async weight({ stage, witness }, { namespace, service, id }) {
-    const args = ["weight", `${namespace}/${service}`, id, "0", "--server", witness.address];
-    const { exit, stderr } = await stage.command(args);
-    assert.equal(exit, 0, stderr);
-  },
-  health: (round, backend) => round.register(backend, { health: Health.HEALTH_UNHEALTHY }),
-  registration: (round, backend) => round.register(backend, { weight: 0 }),
-  drain: (round, backend) => round.drain(backend, 0),
-  removal: (round, backend) => round.deregister(backend),
-  eviction: (round, backend) => round.evict(backend),
-  async takeover(round, backend) {
-    await round.register(await Backend.start(round.stage, backend), {
-      registrationId: "successor",
-    });
-  },
-};
+const CHANGES: Record<string, (round: FaultTestCluster, backend: TestBackend) => Promise<unknown>> =
+  {
+    async weight({ stage, witness }, { namespace, service, id }) {
+      const args = ["weight", `${namespace}/${service}`, id, "0", "--server", witness.address];
+      const { exit, stderr } = await stage.command(args);
+      assert.equal(exit, 0, stderr);
+    },
+    health: (round, backend) => round.register(backend, { health: Health.HEALTH_UNHEALTHY }),
+    registration: (round, backend) => round.register(backend, { weight: 0 }),
+    drain: (round, backend) => round.drain(backend, 0),
+    removal: (round, backend) => round.deregister(backend),
+    eviction: (round, backend) => round.evict(backend),
+    async takeover(round, backend) {
+      await round.register(await TestBackend.start(round.stage, backend), {
+        registrationId: "successor",
+      });
+    },
+  };
 
 /** Returns scenarios in which one replica misses all changes, and is then the only replica for a while. */
-export function laggingReplicaCases(othersReturn: () => Promise<unknown>): Scenario[] {
+export function laggingReplicaScenarios(othersReturn: () => Promise<unknown>): ClientScenario[] {
   return WATCH_CLIENTS.map((client) => ({
     name: `${client.name}, lagging replica`,
     async prepare(round) {

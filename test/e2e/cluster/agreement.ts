@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { WatcherCheck } from "../../support/client/watcher-check.ts";
-import type { MeshTruth } from "../../support/registry/mesh-truth.ts";
+import type { RegistrationTruth } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
-import { differences, type ReplicaTable, readReplicaTable } from "./replica-table.ts";
+import { type ReplicaTable, readReplicaTable, tableDifferences } from "./replica-table.ts";
 
 /** The polling interval. Together with the time to read three tables, it limits the timings' precision. */
 const POLL_MS = 200;
@@ -15,7 +15,7 @@ const QUOTED_LINES = 15;
 
 export interface ConvergenceInputs {
   readonly replicas: readonly Replica[];
-  readonly truth: MeshTruth;
+  readonly truth: RegistrationTruth;
   readonly check: WatcherCheck;
 }
 
@@ -71,12 +71,12 @@ async function whatDiffers(
   // Also ignore changes made while the tables were being read, because only some tables include them.
   const recentMs = graceMs + (performance.now() - startedAt);
   const isRecent = (key: string): boolean => truth.isRecent(key, recentMs);
-  return [...differences(tables, isRecent), ...deviationsFromTruth(tables, truth, isRecent)];
+  return [...tableDifferences(tables, isRecent), ...deviationsFromTruth(tables, truth, isRecent)];
 }
 
 function deviationsFromTruth(
   tables: ReadonlyMap<string, ReplicaTable>,
-  truth: MeshTruth,
+  truth: RegistrationTruth,
   isRecent: (key: string) => boolean,
 ): string[] {
   const lines: string[] = [];

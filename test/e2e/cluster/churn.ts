@@ -3,12 +3,12 @@ import type { DrainResponse } from "../../../src/gen/weir/v1/registry.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import {
   instanceKeyOf,
-  type MeshTruth,
+  type RegistrationTruth,
   type TrueRegistration,
 } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { promisifyUnaryCall } from "../harness/control-plane.ts";
-import type { Fleet } from "./fleet.ts";
+import type { InstanceFleet } from "./fleet.ts";
 
 /** The timer interval, short enough to spread the changes evenly. */
 const TICK_MS = 10;
@@ -26,8 +26,8 @@ const NEWS_MS = 2_000;
 const MARGIN = 2;
 
 export interface ChurnOptions {
-  readonly truth: MeshTruth;
-  readonly fleet: Fleet;
+  readonly truth: RegistrationTruth;
+  readonly fleet: InstanceFleet;
   readonly replicas: readonly Replica[];
   /** The services whose instances are changed. */
   readonly services: readonly string[];
@@ -38,7 +38,7 @@ export interface ChurnOptions {
 }
 
 /** Generates a steady stream of changes: restarts, takeovers, health changes, scaling and drains. */
-export class Churn {
+export class ChurnGenerator {
   /** The number of changes started. */
   changes = 0;
   /** The number of drains that were rejected or got no response. */

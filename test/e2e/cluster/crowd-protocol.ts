@@ -1,6 +1,6 @@
 /** The messages between a watcher worker process and its parent. */
 
-export interface CrowdStart {
+export interface StartWatchersCommand {
   readonly type: "start";
   readonly watchers: readonly {
     readonly id: string;
@@ -21,7 +21,7 @@ export interface ListChange {
   readonly isExpired: boolean;
 }
 
-export interface CrowdEvent {
+export interface WatcherEvent {
   readonly watcher: string;
   /** The changes in the order observed. Within one update, removals come before additions. */
   readonly changes: readonly ListChange[];
@@ -30,12 +30,12 @@ export interface CrowdEvent {
 }
 
 /** A watcher connected to a different replica. `replicaId` is `""` if it disconnected. */
-export interface CrowdMove {
+export interface WatcherMove {
   readonly watcher: string;
   readonly replicaId: string;
 }
 
-export interface CrowdReport {
-  readonly events: readonly CrowdEvent[];
-  readonly moves: readonly CrowdMove[];
+export interface WatcherWorkerReport {
+  readonly events: readonly WatcherEvent[];
+  readonly moves: readonly WatcherMove[];
 }

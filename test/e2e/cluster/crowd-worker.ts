@@ -12,13 +12,13 @@ import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type {
-  CrowdEvent,
-  CrowdMove,
-  CrowdReport,
-  CrowdStart,
   ListChange,
+  StartWatchersCommand,
+  WatcherEvent,
+  WatcherMove,
+  WatcherWorkerReport,
 } from "./crowd-protocol.ts";
-import { LastUpdate } from "./observed-watch.ts";
+import { LastUpdateRecorder } from "./observed-watch.ts";
 
 const REPORT_EVERY_MS = 20;
 
@@ -35,10 +35,10 @@ const SETTINGS: ServiceSettings = {
   maxConnectionsPerEndpoint: 1,
 };
 
-let events: CrowdEvent[] = [];
-let moves: CrowdMove[] = [];
+let events: WatcherEvent[] = [];
+let moves: WatcherMove[] = [];
 
-function startWatcher(options: CrowdStart["watchers"][number], seed: number): void {
+function startWatcher(options: StartWatchersCommand["watchers"][number], seed: number): void {
   const { id: watcher, replicas, services } = options;
   const random = seededRandom(seed);
   const deps = { clock: systemClock, log: quietLog };
@@ -53,7 +53,7 @@ function startWatcher(options: CrowdStart["watchers"][number], seed: number): vo
     onChange: () => undefined,
   });
   let replicaId = "";
-  const last = new LastUpdate();
+  const last = new LastUpdateRecorder();
   const watch = new EndpointWatch({
     ...deps,
     random,
@@ -81,7 +81,7 @@ function startWatcher(options: CrowdStart["watchers"][number], seed: number): vo
 function follow(
   table: ServiceTable,
   entry: ServiceEntry,
-  last: LastUpdate,
+  last: LastUpdateRecorder,
   tell: (changes: ListChange[]) => void,
 ): void {
   const { service } = splitServiceKey(entry.key);
@@ -125,14 +125,14 @@ function changesBetween(
 
 setInterval(() => {
   if (events.length === 0 && moves.length === 0) return;
-  const report: CrowdReport = { events, moves };
+  const report: WatcherWorkerReport = { events, moves };
   events = [];
   moves = [];
   process.send?.(report);
 }, REPORT_EVERY_MS);
 
 process.on("message", (message) => {
-  const { watchers } = message as CrowdStart;
+  const { watchers } = message as StartWatchersCommand;
   watchers.forEach((watcher, i) => {
     setTimeout(() => startWatcher(watcher, i + 1), i * OPENED_EVERY_MS);
   });

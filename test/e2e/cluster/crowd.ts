@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import type { WatcherCheck } from "../../support/client/watcher-check.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { CrowdReport, CrowdStart } from "./crowd-protocol.ts";
+import type { StartWatchersCommand, WatcherWorkerReport } from "./crowd-protocol.ts";
 
 const WORKER = fileURLToPath(new URL("crowd-worker.ts", import.meta.url));
 
@@ -9,7 +9,7 @@ const WORKER = fileURLToPath(new URL("crowd-worker.ts", import.meta.url));
 const WATCHERS_A_PROCESS = 100;
 
 /** Runs many watchers in a few worker processes, and passes the changes that they see to a `WatcherCheck`. */
-export class WatcherCrowd {
+export class WatcherPool {
   readonly #replicaOf = new Map<string, string>();
   #moves = 0;
 
@@ -23,18 +23,18 @@ export class WatcherCrowd {
   }
 
   /** Starts more watchers. @param within a command prefix, as in `Stage.script` */
-  add(watchers: CrowdStart["watchers"], within: readonly string[] = []): void {
+  add(watchers: StartWatchersCommand["watchers"], within: readonly string[] = []): void {
     const check = this.#check;
     for (const { id, services } of watchers) check.watches(id, services);
     for (let first = 0; first < watchers.length; first += WATCHERS_A_PROCESS) {
       const name = `crowd-${++this.#processes}`;
       const { child } = this.#stage.script(name, WORKER, [], within);
       child.on("message", (message) => {
-        const { events, moves } = message as CrowdReport;
+        const { events, moves } = message as WatcherWorkerReport;
         for (const { watcher, changes, by } of events) check.saw(watcher, changes, by);
         for (const { watcher, replicaId } of moves) this.#moved(watcher, replicaId);
       });
-      const start: CrowdStart = {
+      const start: StartWatchersCommand = {
         type: "start",
         watchers: watchers.slice(first, first + WATCHERS_A_PROCESS),
       };

@@ -1,7 +1,7 @@
 /** The messages between the fleet's worker process and its parent. */
 
 /** One process of an instance. */
-export interface Registration {
+export interface InstanceProcess {
   readonly service: string;
   readonly id: string;
   readonly registrationId: string;
@@ -20,19 +20,19 @@ export type FleetCommand =
   | {
       readonly type: "register";
       readonly client: number;
-      readonly registrations: readonly Registration[];
+      readonly registrations: readonly InstanceProcess[];
     }
-  | { readonly type: "deregister"; readonly client: number; readonly registration: Registration }
+  | { readonly type: "deregister"; readonly client: number; readonly registration: InstanceProcess }
   | {
       readonly type: "health";
       readonly client: number;
-      readonly registration: Registration;
+      readonly registration: InstanceProcess;
       readonly isHealthy: boolean;
     }
   /** Simulates a process exit: closes the instance's port, and removes the instance from its client. */
-  | { readonly type: "end"; readonly client: number; readonly registration: Registration };
+  | { readonly type: "end"; readonly client: number; readonly registration: InstanceProcess };
 
-export type FleetEvent =
+export type FleetWorkerEvent =
   /** A registration's status changed at its client. See `RegistrationStatus`. */
   | { readonly type: "status"; readonly registrationId: string; readonly status: string }
   /** A replica confirmed the deregistration. */
@@ -41,5 +41,5 @@ export type FleetEvent =
   | { readonly type: "attached"; readonly client: number; readonly replicaId: string };
 
 export interface FleetReport {
-  readonly events: readonly FleetEvent[];
+  readonly events: readonly FleetWorkerEvent[];
 }

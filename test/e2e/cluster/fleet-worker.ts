@@ -10,8 +10,13 @@ import type { InstanceId } from "../../../src/shared/core/names.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
-import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./fleet-protocol.ts";
-import { observedAttach } from "./observed-attach.ts";
+import type {
+  FleetCommand,
+  FleetReport,
+  FleetWorkerEvent,
+  InstanceProcess,
+} from "./fleet-protocol.ts";
+import { observeAttachSource } from "./observed-attach.ts";
 
 /** Events are batched for this long to reduce the messaging cost. */
 const REPORT_EVERY_MS = 20;
@@ -34,7 +39,7 @@ class Fleet {
   /** The registration id that the test assigned, by client and instance key. */
   readonly #processes = new Map<string, string>();
   #nextId = "";
-  #events: FleetEvent[] = [];
+  #events: FleetWorkerEvent[] = [];
 
   /** One HTTP server handles the connections of all ports. */
   readonly #http = createHttpServer((request, response) => {
@@ -55,7 +60,7 @@ class Fleet {
   }
 
   /** Opens the ports of all the instances, and then registers them. */
-  async register(client: number, registrations: readonly Registration[]): Promise<void> {
+  async register(client: number, registrations: readonly InstanceProcess[]): Promise<void> {
     const ports = await Promise.all(registrations.map((one) => this.#open(one)));
     registrations.forEach((registration, i) => {
       this.#nextId = registration.registrationId;
@@ -64,16 +69,16 @@ class Fleet {
     });
   }
 
-  deregister(client: number, registration: Registration): void {
+  deregister(client: number, registration: InstanceProcess): void {
     void this.#clients[client]?.remove(keyOf(registration));
   }
 
-  health(client: number, registration: Registration, isHealthy: boolean): void {
+  health(client: number, registration: InstanceProcess, isHealthy: boolean): void {
     const health = isHealthy ? "healthy" : "unhealthy";
     this.#clients[client]?.healthChanged(keyOf(registration), health, "");
   }
 
-  end(client: number, { service, id, registrationId }: Registration): void {
+  end(client: number, { service, id, registrationId }: InstanceProcess): void {
     const registrations = this.#clients[client];
     const isKept = registrations?.views().some((view) => view.registrationId === registrationId);
     if (isKept) void registrations?.remove(keyOf({ service, id }));
@@ -84,7 +89,7 @@ class Fleet {
   }
 
   #newClient(replicas: readonly string[], client: number): RegistrationClient {
-    const source = observedAttach(grpcAttachSource(), {
+    const source = observeAttachSource(grpcAttachSource(), {
       attached: (replicaId) => this.#tell({ type: "attached", client, replicaId }),
       deregistered: ({ registrationId }) => this.#tell({ type: "deregistered", registrationId }),
     });
@@ -112,7 +117,7 @@ class Fleet {
     this.#tell({ type: "status", registrationId: process, status: "superseded" });
   }
 
-  #describe({ service, id }: Registration, port: number): LocalInstance {
+  #describe({ service, id }: InstanceProcess, port: number): LocalInstance {
     return {
       key: keyOf({ service, id }),
       instance: {
@@ -132,7 +137,7 @@ class Fleet {
     };
   }
 
-  async #open({ id, registrationId }: Registration): Promise<number> {
+  async #open({ id, registrationId }: InstanceProcess): Promise<number> {
     const sockets = new Set<Socket>();
     const server = createServer((socket) => {
       sockets.add(socket);
@@ -149,7 +154,7 @@ class Fleet {
     return port;
   }
 
-  #tell(event: FleetEvent): void {
+  #tell(event: FleetWorkerEvent): void {
     this.#events.push(event);
   }
 
@@ -161,7 +166,7 @@ class Fleet {
   }
 }
 
-function keyOf({ service, id }: Pick<Registration, "service" | "id">): string {
+function keyOf({ service, id }: Pick<InstanceProcess, "service" | "id">): string {
   return `default/${service}/${id}`;
 }
 

@@ -1,8 +1,13 @@
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { instanceKeyOf, type MeshTruth } from "../../support/registry/mesh-truth.ts";
+import { instanceKeyOf, type RegistrationTruth } from "../../support/registry/mesh-truth.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./fleet-protocol.ts";
+import type {
+  FleetCommand,
+  FleetReport,
+  FleetWorkerEvent,
+  InstanceProcess,
+} from "./fleet-protocol.ts";
 
 const WORKER = fileURLToPath(new URL("fleet-worker.ts", import.meta.url));
 
@@ -17,15 +22,15 @@ export interface FleetOptions {
   readonly leaseMs: number;
 }
 
-/** Runs all instances of a test in a worker process, and records their expected state in `MeshTruth`. */
-export class Fleet {
+/** Runs all instances of a test in a worker process, and records their expected state in `RegistrationTruth`. */
+export class InstanceFleet {
   readonly clientCount: number;
   /** Descriptions of the registrations that a server ended unexpectedly. */
   readonly wronged: string[] = [];
-  readonly #truth: MeshTruth;
+  readonly #truth: RegistrationTruth;
   readonly #child: ChildProcess;
   readonly #clientOf = new Map<string, number>();
-  readonly #registrations = new Map<string, Registration>();
+  readonly #registrations = new Map<string, InstanceProcess>();
   /** The current registration id by client and instance. A client has one process per instance. */
   readonly #keptBy = new Map<string, string>();
   readonly #attachedTo = new Map<number, string>();
@@ -33,7 +38,7 @@ export class Fleet {
   readonly #untold = new Set<string>();
   readonly #timers = new Set<NodeJS.Timeout>();
 
-  constructor(stage: Stage, truth: MeshTruth, options: FleetOptions) {
+  constructor(stage: Stage, truth: RegistrationTruth, options: FleetOptions) {
     this.#truth = truth;
     this.clientCount = options.clients.length;
     this.#child = stage.script("fleet", WORKER, []).child;
@@ -48,7 +53,7 @@ export class Fleet {
   }
 
   /** Starts and registers these instances, superseding any current holders of their ids. */
-  register(client: number, registrations: readonly Registration[]): void {
+  register(client: number, registrations: readonly InstanceProcess[]): void {
     for (const registration of registrations) {
       const { registrationId } = registration;
       const slot = `${client} ${instanceKeyOf(registration)}`;
@@ -64,7 +69,7 @@ export class Fleet {
   }
 
   /** Deregisters an instance. Its process exits after the confirmation, or after a timeout. */
-  deregister({ registrationId }: Pick<Registration, "registrationId">): void {
+  deregister({ registrationId }: Pick<InstanceProcess, "registrationId">): void {
     const registration = this.#registrations.get(registrationId);
     const client = this.#clientOf.get(registrationId);
     if (registration === undefined || client === undefined) return;
@@ -77,7 +82,7 @@ export class Fleet {
     this.#timers.add(timer);
   }
 
-  health({ registrationId }: Pick<Registration, "registrationId">, isHealthy: boolean): void {
+  health({ registrationId }: Pick<InstanceProcess, "registrationId">, isHealthy: boolean): void {
     const registration = this.#registrations.get(registrationId);
     const client = this.#clientOf.get(registrationId);
     if (registration === undefined || client === undefined) return;
@@ -86,7 +91,7 @@ export class Fleet {
   }
 
   /** The replica that an instance's client is attached to; `""` for none. */
-  replicaOf({ registrationId }: Pick<Registration, "registrationId">): string {
+  replicaOf({ registrationId }: Pick<InstanceProcess, "registrationId">): string {
     return this.attachedTo(this.#clientOf.get(registrationId) ?? -1);
   }
 
@@ -94,7 +99,7 @@ export class Fleet {
     return this.#attachedTo.get(client) ?? "";
   }
 
-  clientOf({ registrationId }: Pick<Registration, "registrationId">): number {
+  clientOf({ registrationId }: Pick<InstanceProcess, "registrationId">): number {
     return this.#clientOf.get(registrationId) ?? 0;
   }
 
@@ -103,7 +108,7 @@ export class Fleet {
     return this.#untold.size;
   }
 
-  #hear(event: FleetEvent): void {
+  #hear(event: FleetWorkerEvent): void {
     switch (event.type) {
       case "attached":
         this.#attachedTo.set(event.client, event.replicaId);

@@ -1,19 +1,28 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import type { Run, Scale } from "../harness/scale.ts";
+import type { RunOutcome, RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { type PartitionSide, populate } from "./populate.ts";
-import { Trial } from "./trial.ts";
+import { type PartitionSide, populateMesh } from "./populate.ts";
+import { FaultTrial } from "./trial.ts";
 
 /** Tests two short NATS outages (killed, then unreachable) while every replica accepts changes. */
-export function runNatsOutage(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runNatsOutageTest(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const sizes = scale.natsOutage;
     const { nats, replicas } = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(replicas);
     const everybody: PartitionSide = { replicas };
-    const mesh = await populate(stage, sizes.population, [everybody]);
-    const trial = await Trial.start({ stage, replicas, mesh, sides: [everybody], scale: sizes });
+    const mesh = await populateMesh(stage, sizes.population, [everybody]);
+    const trial = await FaultTrial.start({
+      stage,
+      replicas,
+      mesh,
+      sides: [everybody],
+      scale: sizes,
+    });
     let published = 0;
     const countChanges = async (outage: () => Promise<void>): Promise<void> => {
       const before = trial.churn.changes;

@@ -18,7 +18,7 @@ const NETWORKS = 250;
 const TCP_RETRIES = 5;
 
 /** A network namespace that simulates a machine. */
-export interface Machine {
+export interface SimulatedMachine {
   readonly name: string;
   readonly ip: string;
   /** A command prefix that runs a command in this namespace. */
@@ -29,10 +29,10 @@ export interface Machine {
  * Simulated machines: network namespaces on one bridge. Traffic between them can be dropped in one or both directions.
  * The test machine can always reach all of them.
  */
-export class Network {
+export class SimulatedNetwork {
   /** The address of the machine that runs the test. */
   readonly ip: string;
-  readonly machines: readonly Machine[];
+  readonly machines: readonly SimulatedMachine[];
   readonly #bridge: string;
   readonly #links: string[] = [];
 
@@ -72,10 +72,14 @@ export class Network {
     }
   }
 
-  static create(stage: Stage, count: number): Network {
+  static create(stage: Stage, count: number): SimulatedNetwork {
     const prefix = prefixOf(process.pid, "");
     for (let attempt = 0; ; attempt++) {
-      const network = new Network(prefix, 1 + ((process.pid + attempt * 37) % NETWORKS), count);
+      const network = new SimulatedNetwork(
+        prefix,
+        1 + ((process.pid + attempt * 37) % NETWORKS),
+        count,
+      );
       stage.onClose(() => network.#remove() as undefined);
       // Also clean up after an interrupted run, which would otherwise leak the namespaces.
       process.once("exit", () => network.#remove());
@@ -90,12 +94,12 @@ export class Network {
   }
 
   /** Silently drops all packets from `from` to `to`. */
-  cut(from: Machine, to: Machine): void {
+  cut(from: SimulatedMachine, to: SimulatedMachine): void {
     run([...to.within, "iptables", "-A", "INPUT", "-s", from.ip, "-j", "DROP"]);
   }
 
   /** Drops packets from several machines, at both of their addresses. @returns a function that undoes this call */
-  block(from: readonly Pick<Machine, "ip">[], to: Machine): () => void {
+  block(from: readonly Pick<SimulatedMachine, "ip">[], to: SimulatedMachine): () => void {
     const rule = [
       "INPUT",
       "-s",
@@ -108,7 +112,7 @@ export class Network {
   }
 
   /** Replaces a machine's address with its alternative address. */
-  readdress(machine: Machine): void {
+  readdress(machine: SimulatedMachine): void {
     const ip = alternativeIp(machine);
     run([...machine.within, "ip", "addr", "del", `${machine.ip}/24`, "dev", "eth0"]);
     run([...machine.within, "ip", "addr", "add", `${ip}/24`, "dev", "eth0"]);
@@ -146,7 +150,7 @@ export class Network {
   }
 }
 
-function alternativeIp({ ip }: Pick<Machine, "ip">): string {
+function alternativeIp({ ip }: Pick<SimulatedMachine, "ip">): string {
   return ip.replace(/\d+$/, (host) => String(Number(host) ^ 128));
 }
 

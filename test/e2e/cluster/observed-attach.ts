@@ -2,25 +2,25 @@ import type {
   AttachListener,
   AttachSession,
   AttachSource,
-  LeaseName,
+  LeaseIdentifier,
 } from "../../../src/client/attach-source.ts";
 
 /** Wraps `source` to report attachments and confirmed deregistrations, which the client does not expose. */
-export function observedAttach(
+export function observeAttachSource(
   source: AttachSource,
-  told: { attached(replicaId: string): void; deregistered(lease: LeaseName): void },
+  told: { attached(replicaId: string): void; deregistered(lease: LeaseIdentifier): void },
 ): AttachSource {
   return {
     open(destination, hello, listener) {
-      const asked = new Map<number, readonly LeaseName[]>();
+      const asked = new Map<number, readonly LeaseIdentifier[]>();
       const session = source.open(destination, hello, observedListener(listener, asked, told));
       return { ...session, deregister: deregisterOf(session, asked) };
     },
   };
 }
 
-function deregisterOf(session: AttachSession, asked: Map<number, readonly LeaseName[]>) {
-  return (requestId: number, leases: readonly LeaseName[]): void => {
+function deregisterOf(session: AttachSession, asked: Map<number, readonly LeaseIdentifier[]>) {
+  return (requestId: number, leases: readonly LeaseIdentifier[]): void => {
     asked.set(requestId, leases);
     session.deregister(requestId, leases);
   };
@@ -28,8 +28,8 @@ function deregisterOf(session: AttachSession, asked: Map<number, readonly LeaseN
 
 function observedListener(
   listener: AttachListener,
-  asked: Map<number, readonly LeaseName[]>,
-  told: { attached(replicaId: string): void; deregistered(lease: LeaseName): void },
+  asked: Map<number, readonly LeaseIdentifier[]>,
+  told: { attached(replicaId: string): void; deregistered(lease: LeaseIdentifier): void },
 ): AttachListener {
   return {
     ...listener,

@@ -2,7 +2,7 @@ import type { WatchListener, WatchSource } from "../../../src/client/watch-sourc
 import type { EndpointsUpdate } from "../../../src/discovery/core/update.ts";
 
 /** Records the latest update on a watch stream, to explain changes in the watcher's lists. */
-export class LastUpdate {
+export class LastUpdateRecorder {
   #replica = "";
   #update: EndpointsUpdate | undefined;
 

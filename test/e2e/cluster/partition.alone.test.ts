@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
-import { Network } from "./network.ts";
+import { SimulatedNetwork } from "./network.ts";
 import { runPartitionTest } from "./partition.ts";
 
 test("both sides of a network partition keep working, and converge after it heals", async (context) => {
-  const whyNot = findNatsServer() === undefined ? "nats-server is not installed" : Network.whyNot();
+  const whyNot =
+    findNatsServer() === undefined ? "nats-server is not installed" : SimulatedNetwork.whyNot();
   context.skip(whyNot !== undefined, whyNot);
   const { result, shortfalls } = await runPartitionTest(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -4,11 +4,11 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { instanceKeyOf } from "../../support/registry/mesh-truth.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { type Replica, startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
-import type { Run, Scale } from "../harness/scale.ts";
+import type { RunOutcome, RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { type Machine, Network } from "./network.ts";
-import { type MeshUnderTest, type PartitionSide, populate } from "./populate.ts";
-import { Trial } from "./trial.ts";
+import { type SimulatedMachine, SimulatedNetwork } from "./network.ts";
+import { type MeshUnderTest, type PartitionSide, populateMesh } from "./populate.ts";
+import { FaultTrial } from "./trial.ts";
 
 const MACHINES = 3;
 
@@ -65,12 +65,15 @@ const CUTS: readonly Cut[] = [
  * Partitions three machines, each with a replica, a clustered NATS server, an agent and watchers. All sides keep making
  * changes, also to the same instances. Only the control plane is split: instances stay reachable.
  */
-export function runPartitionTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runPartitionTest(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const sizes = scale.partition;
-    const whyNot = Network.whyNot();
+    const whyNot = SimulatedNetwork.whyNot();
     if (whyNot !== undefined) throw new Error(whyNot);
-    const network = Network.create(stage, MACHINES);
+    const network = SimulatedNetwork.create(stage, MACHINES);
     const natsServers = await startNats(stage, network.machines);
     const replicas = await Promise.all(
       network.machines.map((machine, i) => {
@@ -84,8 +87,8 @@ export function runPartitionTest(scale: Scale, say: (line: string) => void): Pro
       machine,
       replicas: replicas.slice(i, i + 1),
     }));
-    const mesh = await populate(stage, sizes.population, sides, network.ip);
-    const trial = await Trial.start({ stage, replicas, mesh, sides, scale: sizes });
+    const mesh = await populateMesh(stage, sizes.population, sides, network.ip);
+    const trial = await FaultTrial.start({ stage, replicas, mesh, sides, scale: sizes });
     let conflicts = 0;
     for (const { name, pairs } of CUTS.slice(0, sizes.cuts)) {
       await trial.during(name, [], async () => {
@@ -104,7 +107,10 @@ export function runPartitionTest(scale: Scale, say: (line: string) => void): Pro
   });
 }
 
-async function startNats(stage: Stage, machines: readonly Machine[]): Promise<NatsServerProcess[]> {
+async function startNats(
+  stage: Stage,
+  machines: readonly SimulatedMachine[],
+): Promise<NatsServerProcess[]> {
   const [port, routePort] = [await freePort(), await freePort()];
   const routes = machines.map(({ ip }) => `"nats://${ip}:${routePort}"`).join(", ");
   const starting = machines.map(({ ip, within }, i) =>
@@ -122,7 +128,7 @@ async function startNats(stage: Stage, machines: readonly Machine[]): Promise<Na
 
 async function startOn(
   stage: Stage,
-  { ip, within }: Machine,
+  { ip, within }: SimulatedMachine,
   { id, nats, settleAfter }: { id: string; nats: string; settleAfter: string | undefined },
 ): Promise<Replica> {
   return startReplica(stage, {
@@ -164,7 +170,7 @@ async function claimOnAllSides(
   return contested.length * sides.length;
 }
 
-function machineOf({ machines }: Network, number: number): Machine {
+function machineOf({ machines }: SimulatedNetwork, number: number): SimulatedMachine {
   const machine = machines[number];
   if (machine === undefined) throw new Error(`there is no machine ${number}`);
   return machine;

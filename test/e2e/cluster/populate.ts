@@ -1,13 +1,13 @@
 import { WatcherCheck } from "../../support/client/watcher-check.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { MeshTruth } from "../../support/registry/mesh-truth.ts";
+import { RegistrationTruth } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
-import type { Population } from "../harness/population.ts";
-import { SERVICE } from "../harness/scale.ts";
+import type { MeshSize } from "../harness/population.ts";
+import { LOADED_SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
-import { WatcherCrowd } from "./crowd.ts";
-import { Fleet } from "./fleet.ts";
-import type { Machine } from "./network.ts";
+import { WatcherPool } from "./crowd.ts";
+import { InstanceFleet } from "./fleet.ts";
+import type { SimulatedMachine } from "./network.ts";
 
 /** The number of watchers that watch every service. The others watch a subset. */
 const WIDE_WATCHERS = 4;
@@ -16,14 +16,14 @@ const WIDE_WATCHERS = 4;
 export interface PartitionSide {
   readonly replicas: readonly Replica[];
   /** The machine that runs the side's watchers and agents. Default: the test machine. */
-  readonly machine?: Machine;
+  readonly machine?: SimulatedMachine;
 }
 
 export interface MeshUnderTest {
-  readonly truth: MeshTruth;
+  readonly truth: RegistrationTruth;
   readonly check: WatcherCheck;
-  readonly fleet: Fleet;
-  readonly crowd: WatcherCrowd;
+  readonly fleet: InstanceFleet;
+  readonly crowd: WatcherPool;
   /** The services subject to churn: all except the service that receives requests. */
   readonly churned: readonly string[];
 }
@@ -32,19 +32,22 @@ export interface MeshUnderTest {
  * Registers all instances and starts all watchers. Resolves when every watcher is up to date.
  * @param host the host on which instances listen
  */
-export async function populate(
+export async function populateMesh(
   stage: Stage,
-  population: Population,
+  population: MeshSize,
   sides: readonly PartitionSide[],
   host = "127.0.0.1",
 ): Promise<MeshUnderTest> {
   const { services: count, instances, clients, leaseMs } = population;
-  const truth = new MeshTruth(() => performance.now());
+  const truth = new RegistrationTruth(() => performance.now());
   const check = new WatcherCheck(truth);
-  const services = [SERVICE, ...Array.from({ length: count - 1 }, (_, i) => `service-${i + 1}`)];
+  const services = [
+    LOADED_SERVICE,
+    ...Array.from({ length: count - 1 }, (_, i) => `service-${i + 1}`),
+  ];
   const sideOf = (i: number) => sides[i % sides.length]?.replicas ?? [];
   const addresses = (i: number) => sideOf(i).map(({ address }) => address);
-  const fleet = new Fleet(stage, truth, {
+  const fleet = new InstanceFleet(stage, truth, {
     host,
     leaseMs,
     clients: Array.from({ length: clients }, (_, i) => addresses(i)),
@@ -65,7 +68,7 @@ export async function populate(
     services.every((service) => truth.liveOf(service).length === instances),
   );
   stage.note(`${all.length} instances of ${count} services are registered`);
-  const crowd = new WatcherCrowd(stage, check);
+  const crowd = new WatcherPool(stage, check);
   const watchers = watchersOf(population, services, addresses);
   sides.forEach(({ machine }, side) => {
     const own = watchers.filter((_, i) => i % sides.length === side);
@@ -80,7 +83,7 @@ export async function populate(
 
 /** Assigns services to watchers so that every service has about the same number of watchers. */
 function watchersOf(
-  { watchers, servicesAWatcher }: Population,
+  { watchers, servicesAWatcher }: MeshSize,
   services: readonly string[],
   addresses: (i: number) => readonly string[],
 ) {

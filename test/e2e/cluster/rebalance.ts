@@ -4,9 +4,9 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Mesh } from "../../../src/apps/library/main.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { WatcherCrowd } from "./crowd.ts";
+import { WatcherPool } from "./crowd.ts";
 import { ClientPlacements, startLibraryClient, startXdsClient } from "./rebalance-clients.ts";
 
 const WITHIN_MS = 30_000;
@@ -22,7 +22,10 @@ const MAX_MOVED_RATIO = 1.5;
 const FEWEST_MOVES = 5 / 3;
 
 /** Tests a rolling restart of three replicas while agents watch, register and send requests. */
-export function runRebalanceTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRebalanceTest(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const { replicas, addresses } = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(replicas);
@@ -111,7 +114,7 @@ async function startFleet(
 /** Sends POSTs from the clients in turn, and counts removed instances at each replica. @returns live counters */
 function startTraffic(stage: Stage, meshes: readonly Mesh[], addresses: readonly string[]) {
   const counts = { requests: 0, failed: 0, lost: 0 };
-  const crowd = new WatcherCrowd(stage, {
+  const crowd = new WatcherPool(stage, {
     watches() {},
     saw(_watcher, changes) {
       counts.lost += changes.filter(({ kind }) => kind === "removed").length;

@@ -97,7 +97,7 @@ function rowOf(view: InstanceView): InstanceRow {
  * Describes the differences between the tables, one line per instance. Empty if the tables agree.
  * @param isIgnored selects instances to skip because they are changing
  */
-export function differences(
+export function tableDifferences(
   tables: ReadonlyMap<string, ReplicaTable>,
   isIgnored: (key: string) => boolean = () => false,
 ): string[] {

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { DrainOutcome, type DrainResponse } from "../../../src/gen/weir/v1/registry.ts";
-import type { MeshTruth, TrueRegistration } from "../../support/registry/mesh-truth.ts";
+import type { RegistrationTruth, TrueRegistration } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { promisifyUnaryCall } from "../harness/control-plane.ts";
-import { SERVICE } from "../harness/scale.ts";
-import type { Fleet } from "./fleet.ts";
+import { LOADED_SERVICE } from "../harness/scale.ts";
+import type { InstanceFleet } from "./fleet.ts";
 
 /** The pause between two instance replacements. */
 const PAUSE_MS = 1_000;
@@ -16,8 +16,8 @@ const DRAIN_SECONDS = 5n;
 const POLL_MS = 50;
 
 export interface RollingDeployOptions {
-  readonly truth: MeshTruth;
-  readonly fleet: Fleet;
+  readonly truth: RegistrationTruth;
+  readonly fleet: InstanceFleet;
   readonly replicas: readonly Replica[];
   /** Whether a replica is currently unresponsive. */
   readonly isSilent: (replicaId: string) => boolean;
@@ -52,7 +52,7 @@ export class RollingDeploy {
 
   async #run(): Promise<void> {
     while (!this.#isStopping) {
-      const [old] = this.#options.truth.liveOf(SERVICE);
+      const [old] = this.#options.truth.liveOf(LOADED_SERVICE);
       if (old !== undefined) await this.#replace(old);
       await delay(PAUSE_MS);
     }
@@ -60,9 +60,9 @@ export class RollingDeploy {
 
   async #replace(old: TrueRegistration): Promise<void> {
     const { truth, fleet } = this.#options;
-    const id = `${SERVICE}-new-${++this.#number}`;
+    const id = `${LOADED_SERVICE}-new-${++this.#number}`;
     const registrationId = `${id}.0`;
-    fleet.register(fleet.clientOf(old), [{ service: SERVICE, id, registrationId }]);
+    fleet.register(fleet.clientOf(old), [{ service: LOADED_SERVICE, id, registrationId }]);
     while (truth.phaseOf(registrationId) !== "live" && !this.#isStopping) await delay(POLL_MS);
     while (!this.#isStopping) {
       if (await this.#isSafe(old)) {

@@ -1,13 +1,19 @@
 import { LoadGenerator } from "../../support/load/load.ts";
 import type { LoadTestReport } from "../../support/load/load-protocol.ts";
-import { type Agent, startAgent } from "../harness/agents.ts";
-import { BODY_BYTES, HOST, POST_SHARE, SERVICE, SLOW_SHARE } from "../harness/scale.ts";
+import { type AgentProcess, startAgent } from "../harness/agents.ts";
+import {
+  LOADED_SERVICE,
+  POST_BODY_BYTES,
+  POST_SHARE,
+  SERVICE_HOST,
+  SLOW_SHARE,
+} from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { PartitionSide } from "./populate.ts";
 
 /** Real agents under a steady load of real requests. */
-export interface Traffic {
-  readonly agents: readonly Agent[];
+export interface RunningLoad {
+  readonly agents: readonly AgentProcess[];
   finish(): Promise<LoadTestReport>;
 }
 
@@ -16,14 +22,14 @@ export async function startTraffic(
   stage: Stage,
   sides: readonly PartitionSide[],
   requestsPerSecond: number,
-): Promise<Traffic> {
+): Promise<RunningLoad> {
   const agents = await Promise.all(
     sides.map(({ replicas, machine }, i) => {
       const controlPlane = replicas.map(({ address }) => address);
       return startAgent(stage, {
         id: `agent-${i + 1}`,
         controlPlane: controlPlane[0] ?? "",
-        config: { subscribe: [SERVICE], controlPlane },
+        config: { subscribe: [LOADED_SERVICE], controlPlane },
         ...(machine && { host: machine.ip, within: machine.within }),
       });
     }),
@@ -33,8 +39,8 @@ export async function startTraffic(
     requestsPerSecond,
     postShare: POST_SHARE,
     slowShare: SLOW_SHARE,
-    bodyBytes: BODY_BYTES,
-    host: HOST,
+    bodyBytes: POST_BODY_BYTES,
+    host: SERVICE_HOST,
   });
   stage.onClose(() => load.stop() as undefined);
   return { agents, finish: () => load.finish() };

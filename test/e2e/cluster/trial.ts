@@ -1,14 +1,19 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import { type Replica, waitUntilAllSettled } from "../harness/cluster.ts";
-import type { TrialScale } from "../harness/cluster-scale.ts";
-import { buildRunOutcome, failureLines, type Run, rateShortfall } from "../harness/scale.ts";
+import type { FaultTrialScale } from "../harness/cluster-scale.ts";
+import {
+  buildRunOutcome,
+  checkRequestRate,
+  loadFailureLines,
+  type RunOutcome,
+} from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { type ConvergenceResult, waitUntilAgreed } from "./agreement.ts";
-import { Churn } from "./churn.ts";
+import { ChurnGenerator } from "./churn.ts";
 import type { MeshUnderTest, PartitionSide } from "./populate.ts";
 import { RollingDeploy } from "./rolling-deploy.ts";
-import { startTraffic, type Traffic } from "./traffic.ts";
+import { type RunningLoad, startTraffic } from "./traffic.ts";
 
 /** Changes newer than this may still be propagating. The value is 100 times the usual propagation time. */
 const GRACE_MS = 1_000;
@@ -28,7 +33,7 @@ interface Healed extends ConvergenceResult {
 
 export interface TrialOptions {
   readonly stage: Stage;
-  readonly scale: TrialScale;
+  readonly scale: FaultTrialScale;
   readonly replicas: readonly Replica[];
   readonly mesh: MeshUnderTest;
   /** Each side gets one agent that sends requests. */
@@ -39,22 +44,22 @@ export interface TrialOptions {
  * Injects faults one at a time into a mesh under churn, deployments and load. No live instance may be lost, no removed
  * instance may reappear, no request may fail, and the mesh must converge after each fault.
  */
-export class Trial {
-  readonly churn: Churn;
+export class FaultTrial {
+  readonly churn: ChurnGenerator;
   readonly #options: TrialOptions;
-  readonly #traffic: Traffic;
+  readonly #traffic: RunningLoad;
   readonly #deploy: RollingDeploy;
   /** The ids of the replicas that are currently unresponsive. */
   readonly #silent = new Set<string>();
   readonly #healed: Healed[] = [];
 
-  private constructor(options: TrialOptions, traffic: Traffic) {
+  private constructor(options: TrialOptions, traffic: RunningLoad) {
     const { mesh, replicas, scale } = options;
     const changing = { ...mesh, replicas, isSilent: (id: string) => this.#silent.has(id) };
     this.#options = options;
     this.#traffic = traffic;
     this.#deploy = new RollingDeploy(changing);
-    this.churn = new Churn({
+    this.churn = new ChurnGenerator({
       ...changing,
       services: mesh.churned,
       instances: scale.population.instances,
@@ -63,9 +68,12 @@ export class Trial {
   }
 
   /** Starts requests, changes and deployments. */
-  static async start(options: TrialOptions): Promise<Trial> {
+  static async start(options: TrialOptions): Promise<FaultTrial> {
     const { stage, sides, scale } = options;
-    const trial = new Trial(options, await startTraffic(stage, sides, scale.requestsPerSecond));
+    const trial = new FaultTrial(
+      options,
+      await startTraffic(stage, sides, scale.requestsPerSecond),
+    );
     stage.onClose(() => trial.churn.stop() as undefined);
     trial.churn.start();
     trial.#deploy.start();
@@ -100,7 +108,7 @@ export class Trial {
   }
 
   /** Stops the changes and the requests, and evaluates the trial. @param figures extra figures for the result */
-  async finish(name: string, figures: Record<string, number> = {}): Promise<Run> {
+  async finish(name: string, figures: Record<string, number> = {}): Promise<RunOutcome> {
     this.churn.stop();
     await this.#deploy.stop();
     const end = await this.#waitForTheEnd();
@@ -152,8 +160,8 @@ export class Trial {
     const { check, fleet } = mesh;
     const late = this.#healed.filter(({ watchersMs }) => watchersMs > scale.convergeLimitMs);
     return [
-      ...failureLines(report),
-      ...rateShortfall(report, scale.requestsPerSecond * MIN_RATE_SHARE),
+      ...loadFailureLines(report),
+      ...checkRequestRate(report, scale.requestsPerSecond * MIN_RATE_SHARE),
       ...check.lines,
       ...fleet.wronged,
       ...late.map(({ fault, watchersMs }) => `${fault}: agreement only after ${watchersMs} ms`),

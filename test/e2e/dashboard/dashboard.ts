@@ -7,7 +7,7 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { type Program, type SpawnedProgram, Stage } from "../harness/stage.ts";
 import { type DashboardPageDriver, openDashboard } from "./dashboard-page.ts";
 
@@ -26,9 +26,9 @@ const SERVICE = "catalog";
  * evicts another from the page, and kills a third.
  */
 export function runDashboardTest(
-  { settleAfter, dashboard: scale }: Scale,
+  { settleAfter, dashboard: scale }: RunScale,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   const browser = findChromium();
   if (browser === undefined) {
     throw new Error("no browser is installed; try: apt-get install chromium");

@@ -3,7 +3,7 @@ import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
-import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 
 const executablePath = findChromium() ?? "";
@@ -27,10 +27,10 @@ test.skipIf(executablePath === "")(
     await page.goto(`http://${mesh.adminAddress}/#/services/default/orders`);
     await page.getByRole("link", { name: "Live requests" }).click();
     await page.getByText("Tapping 2 agents. No requests yet.").waitFor();
-    await askHttp1(web.listenAddress, "/<b>well</b>?token=secret");
+    await sendRoutedHttp1(web.listenAddress, "/<b>well</b>?token=secret");
     await waitUntil(async () => expect(await requests()).toEqual(["GET /<b>well</b>"]));
     mesh.statuses.push(500);
-    await askHttp1(batch.listenAddress, "/bad");
+    await sendRoutedHttp1(batch.listenAddress, "/bad");
     await waitUntil(async () => expect(await requests()).toEqual(["GET /bad", "GET /<b>well</b>"]));
     expect(await page.locator("tbody tr").first().innerText()).toMatch(
       /500 failed.*o-1\s+batch \(out\)/s,
@@ -41,10 +41,10 @@ test.skipIf(executablePath === "")(
     await page.getByText("Tapping 2 agents. No requests yet.").waitFor();
     await page.getByLabel("Agent", { exact: true }).selectOption("web");
     await page.getByText("Tapping 1 agent. No requests yet.").waitFor();
-    await askHttp1(web.listenAddress, "/well");
+    await sendRoutedHttp1(web.listenAddress, "/well");
     mesh.statuses.push(500, 500);
-    await askHttp1(batch.listenAddress, "/other");
-    await askHttp1(web.listenAddress, "/wanted");
+    await sendRoutedHttp1(batch.listenAddress, "/other");
+    await sendRoutedHttp1(web.listenAddress, "/wanted");
     await waitUntil(async () => expect(await requests()).toEqual(["GET /wanted"]));
 
     await mesh.stop();

@@ -1,7 +1,7 @@
 import { LoadGenerator } from "../../support/load/load.ts";
 import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
-import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, fetchRetryCount, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,
   startControlPlane,
@@ -10,15 +10,15 @@ import {
 import { type DrainStats, drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  LOADED_SERVICE,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
@@ -33,18 +33,22 @@ const CLAIMED_RATE = 1_000;
  * Replaces all instances one by one under load, without retries. Each instance is killed as soon as `weir drain`
  * reports SAFE. No request may fail.
  */
-export function runDeployTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runDeployTest(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
-    const registrar = new Registrar(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, LOADED_SERVICE);
     const olds: Nginx[] = [];
     for (let number = 1; number <= scale.instances; number++) {
       const nginx = await stage.nginx({ name: `old-${number}` });
       await registrar.register(nginx);
       olds.push(nginx);
     }
-    const agents: Agent[] = [];
-    const config = { subscribe: [SERVICE], retries: { attempts: 0 }, workers: scale.workers ?? 1 };
+    const agents: AgentProcess[] = [];
+    const config = {
+      subscribe: [LOADED_SERVICE],
+      retries: { attempts: 0 },
+      workers: scale.workers ?? 1,
+    };
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
     const load = new LoadGenerator({
@@ -52,8 +56,8 @@ export function runDeployTest(scale: Scale, say: (line: string) => void): Promis
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
       slowShare: SLOW_SHARE,
-      bodyBytes: BODY_BYTES,
-      host: HOST,
+      bodyBytes: POST_BODY_BYTES,
+      host: SERVICE_HOST,
     });
     stage.onClose(() => load.stop() as undefined);
     stage.note(
@@ -64,7 +68,7 @@ export function runDeployTest(scale: Scale, say: (line: string) => void): Promis
     const drains: DrainStats[] = [];
     for (const old of olds)
       drains.push(await replace({ stage, plane, registrar, load, agents }, old));
-    const retries = await retriesOf(agents);
+    const retries = await fetchRetryCount(agents);
     return summarise(scale, await load.finish(), retries, drains);
   });
 }
@@ -74,7 +78,7 @@ interface Setting {
   readonly plane: ControlPlane;
   readonly registrar: Registrar;
   readonly load: LoadGenerator;
-  readonly agents: readonly Agent[];
+  readonly agents: readonly AgentProcess[];
 }
 
 async function replace(
@@ -84,7 +88,7 @@ async function replace(
   const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
   await registrar.register(replacement);
   await waitUntilServed(load, agents, [replacement.name]);
-  const drain = await drainAndKill(stage, plane, SERVICE, old);
+  const drain = await drainAndKill(stage, plane, LOADED_SERVICE, old);
   await registrar.deregister(old);
   stage.note(
     `${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms (command ${drain.commandMs.toFixed(0)} ms), killed`,
@@ -93,11 +97,11 @@ async function replace(
 }
 
 function summarise(
-  scale: Scale,
+  scale: RunScale,
   report: LoadTestReport,
   retries: number,
   drains: readonly DrainStats[],
-): Run {
+): RunOutcome {
   const figures = {
     requests: report.requests,
     failed: report.failed,
@@ -110,8 +114,8 @@ function summarise(
     latency_ms_p99: report.latencyMs.p99,
   };
   const shortfalls = [
-    ...failureLines(report),
-    ...rateShortfall(report, Math.min(CLAIMED_RATE, scale.requestsPerSecond * 0.9)),
+    ...loadFailureLines(report),
+    ...checkRequestRate(report, Math.min(CLAIMED_RATE, scale.requestsPerSecond * 0.9)),
     ...drains
       .filter(({ agentCount }) => agentCount !== AGENTS.length)
       .map(({ agentCount }) => `a drain waited for ${agentCount} of ${AGENTS.length} agents`),

@@ -9,7 +9,7 @@ import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
 import { TcpRelay } from "../../support/proxy/tcp-relay.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
-import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, fetchRetryCount, startAgent } from "../harness/agents.ts";
 import {
   type Cluster,
   type Replica,
@@ -19,15 +19,15 @@ import {
 import { promisifyUnaryCall } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  LOADED_SERVICE,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
@@ -50,7 +50,7 @@ type Situation = "calm" | "frozen" | "reconnecting" | "replica dies";
 
 /** An agent under load, and the TCP relay to its configured replica. */
 interface RelayedAgent {
-  readonly agent: Agent;
+  readonly agent: AgentProcess;
   readonly relay: TcpRelay;
 }
 
@@ -75,7 +75,7 @@ interface Setting {
   /** The agents under load, one per replica. */
   readonly relayed: readonly RelayedAgent[];
   /** An agent that receives no requests, so it can be suspended without failing any. */
-  readonly sleeper: Agent;
+  readonly sleeper: AgentProcess;
   readonly tally: Tally;
 }
 
@@ -84,7 +84,7 @@ interface Setting {
  * agent is disconnected, or a replica dies. A blocked drain must report its blocker. Each instance is killed as soon as
  * its drain is SAFE. No request may fail.
  */
-export function runDrainTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runDrainTest(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: scale.settleAfter });
     await waitUntilAllSettled(cluster.replicas);
@@ -105,12 +105,12 @@ export function runDrainTest(scale: Scale, say: (line: string) => void): Promise
   });
 }
 
-function situationOf(i: number, { instances, replicaDies }: Scale): Situation {
+function situationOf(i: number, { instances, replicaDies }: RunScale): Situation {
   if (replicaDies && i === instances - 1) return "replica dies";
   return (["calm", "frozen", "reconnecting"] as const)[i % 3] ?? "calm";
 }
 
-async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<Setting> {
+async function populate(stage: Stage, cluster: Cluster, scale: RunScale): Promise<Setting> {
   const live = [...cluster.replicas];
   const random = seededRandom(7);
   const plane = {
@@ -119,8 +119,8 @@ async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<S
       return anyOf(live, random).registry;
     },
   };
-  const registrar = new Registrar(stage, plane, SERVICE);
-  const config = { subscribe: [SERVICE], retries: { attempts: 0 } };
+  const registrar = new Registrar(stage, plane, LOADED_SERVICE);
+  const config = { subscribe: [LOADED_SERVICE], retries: { attempts: 0 } };
   const relayed: RelayedAgent[] = [];
   for (const [i, { address }] of cluster.replicas.entries()) {
     const relay = await TcpRelay.start(Number(address.split(":").at(-1)));
@@ -138,8 +138,8 @@ async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<S
     requestsPerSecond: scale.requestsPerSecond,
     postShare: POST_SHARE,
     slowShare: SLOW_SHARE,
-    bodyBytes: BODY_BYTES,
-    host: HOST,
+    bodyBytes: POST_BODY_BYTES,
+    host: SERVICE_HOST,
   });
   stage.onClose(() => load.stop() as undefined);
   const tally: Tally = {
@@ -205,7 +205,7 @@ async function whileReconnecting(setting: Setting, old: Nginx): Promise<void> {
 }
 
 /** The agents whose connection to their configured replica has been cut. */
-const broken = new WeakSet<Agent>();
+const broken = new WeakSet<AgentProcess>();
 
 /** Drains after killing a replica. The drain must wait, because the dead replica's agents are unknown. */
 async function whileReplicaDies(setting: Setting, old: Nginx): Promise<void> {
@@ -259,7 +259,12 @@ async function drainUntilSafeAndKill(
 }
 
 function ask({ registry }: Replica, { name }: Nginx, seconds: bigint): Promise<DrainResponse> {
-  const lease = { namespace: "default", service: SERVICE, instanceId: name, registrationId: "" };
+  const lease = {
+    namespace: "default",
+    service: LOADED_SERVICE,
+    instanceId: name,
+    registrationId: "",
+  };
   const deadline = { seconds, nanos: 0 };
   return promisifyUnaryCall((callback) => registry.drain({ lease, deadline }, callback));
 }
@@ -274,9 +279,9 @@ function anyOf(replicas: readonly Replica[], random: () => number): Replica {
   return replica;
 }
 
-async function summarise({ load, relayed, tally }: Setting, scale: Scale): Promise<Run> {
+async function summarise({ load, relayed, tally }: Setting, scale: RunScale): Promise<RunOutcome> {
   const agents = relayed.map(({ agent }) => agent);
-  const retries = await retriesOf(agents);
+  const retries = await fetchRetryCount(agents);
   const report = await load.finish();
   const figures = {
     requests: report.requests,
@@ -292,8 +297,8 @@ async function summarise({ load, relayed, tally }: Setting, scale: Scale): Promi
   };
   const everybody = agents.length + 1;
   const shortfalls = [
-    ...failureLines(report),
-    ...rateShortfall(report, scale.requestsPerSecond * 0.9),
+    ...loadFailureLines(report),
+    ...checkRequestRate(report, scale.requestsPerSecond * 0.9),
     ...tally.shortfalls,
     ...(tally.agentCountMin >= everybody
       ? []

@@ -2,19 +2,19 @@ import { setTimeout as delay } from "node:timers/promises";
 import { IDLE_GRACE_MS } from "../../../src/apps/agent/runtime/listener-set.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
-import { type Agent, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import { getServerStatus, startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  LOADED_SERVICE,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -34,15 +34,18 @@ const END_TIMEOUT_MS = 20_000;
  * Kills the control plane under keep-alive load, and restarts one of two agents from its last-known-good file during
  * the outage. No request may fail, even after the server returns.
  */
-export function runControlPlaneOutage(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runControlPlaneOutage(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
-    const registrar = new Registrar(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, LOADED_SERVICE);
     for (let number = 1; number <= scale.instances; number++) {
       await registrar.register(await stage.nginx({ name: `orders-${number}` }));
     }
-    const agents: Agent[] = [];
-    const config = { subscribe: [SERVICE] };
+    const agents: AgentProcess[] = [];
+    const config = { subscribe: [LOADED_SERVICE] };
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
     const load = new LoadGenerator({
@@ -50,8 +53,8 @@ export function runControlPlaneOutage(scale: Scale, say: (line: string) => void)
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
       slowShare: SLOW_SHARE,
-      bodyBytes: BODY_BYTES,
-      host: HOST,
+      bodyBytes: POST_BODY_BYTES,
+      host: SERVICE_HOST,
     });
     stage.onClose(() => load.stop() as undefined);
     await delay(WARM_UP_MS);
@@ -83,8 +86,8 @@ export function runControlPlaneOutage(scale: Scale, say: (line: string) => void)
       latency_ms_p99: report.latencyMs.p99,
     };
     const shortfalls = [
-      ...failureLines(report),
-      ...rateShortfall(report, scale.requestsPerSecond * 0.8),
+      ...loadFailureLines(report),
+      ...checkRequestRate(report, scale.requestsPerSecond * 0.8),
       ...everyAgentServed(report.served),
     ];
     return buildRunOutcome("headless", figures, shortfalls);
@@ -95,7 +98,11 @@ export function runControlPlaneOutage(scale: Scale, say: (line: string) => void)
  * Restarts an agent. The load continues briefly so that open connections receive `connection: close`. It stops before
  * the agent closes idle connections, because a request racing that close fails with any HTTP/1.1 server.
  */
-async function restartUnderLoad(stage: Stage, load: LoadGenerator, agent: Agent): Promise<void> {
+async function restartUnderLoad(
+  stage: Stage,
+  load: LoadGenerator,
+  agent: AgentProcess,
+): Promise<void> {
   const program = agent.program();
   load.setMode(agent.id, "restarting");
   program.signal("SIGTERM");

@@ -1,12 +1,12 @@
 import type { Nginx } from "../../support/third-party/nginx.ts";
-import { type Agent, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import type { ControlPlane } from "../harness/control-plane.ts";
-import { SERVICE } from "../harness/scale.ts";
+import { LOADED_SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** A machine with instances and the agent that registers and probes them. */
-export interface Host {
-  readonly agent: Agent;
+export interface InstanceHost {
+  readonly agent: AgentProcess;
   readonly instances: readonly Nginx[];
 }
 
@@ -18,12 +18,12 @@ export async function startHost(
   stage: Stage,
   plane: ControlPlane,
   host: { readonly id: string; readonly names: readonly string[]; readonly leaseMs: number },
-): Promise<Host> {
+): Promise<InstanceHost> {
   const instances: Nginx[] = [];
   for (const name of host.names) instances.push(await stage.nginx({ name, bodyBytes: 2_048 }));
   const config = {
     instances: instances.map(({ name, port }) => ({
-      service: SERVICE,
+      service: LOADED_SERVICE,
       id: name,
       address: "127.0.0.1",
       port,

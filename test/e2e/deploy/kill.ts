@@ -2,22 +2,22 @@ import { setTimeout as delay } from "node:timers/promises";
 import { LoadGenerator } from "../../support/load/load.ts";
 import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import type { Nginx } from "../../support/third-party/nginx.ts";
-import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, fetchRetryCount, startAgent } from "../harness/agents.ts";
 import { type ControlPlane, getServerStatus, startControlPlane } from "../harness/control-plane.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  LOADED_SERVICE,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
-import { type Host, startHost } from "./hosts.ts";
+import { type InstanceHost, startHost } from "./hosts.ts";
 import { EndpointPickTracker } from "./pick-watch.ts";
 
 const AGENTS = ["agent-a", "agent-b", "agent-c"];
@@ -40,13 +40,13 @@ interface Death {
  * hosts, including the agent, so that leases must expire. No GET may fail, and no agent may pick a dead instance for
  * longer than its lease.
  */
-export function runKillTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runKillTest(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const names = Array.from({ length: scale.instances }, (_, index) => `old-${index + 1}`);
     const old = await startHost(stage, plane, { id: "host-old", names, leaseMs: scale.leaseMs });
-    const agents: Agent[] = [];
-    const config = { subscribe: [SERVICE], retries: { attempts: 2 } };
+    const agents: AgentProcess[] = [];
+    const config = { subscribe: [LOADED_SERVICE], retries: { attempts: 2 } };
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
     const load = new LoadGenerator({
@@ -54,8 +54,8 @@ export function runKillTest(scale: Scale, say: (line: string) => void): Promise<
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
       slowShare: 0,
-      bodyBytes: BODY_BYTES,
-      host: HOST,
+      bodyBytes: POST_BODY_BYTES,
+      host: SERVICE_HOST,
     });
     stage.onClose(() => load.stop() as undefined);
     const picks = new EndpointPickTracker(stage, agents);
@@ -65,7 +65,7 @@ export function runKillTest(scale: Scale, say: (line: string) => void): Promise<
       `${scale.requestsPerSecond} requests/s over ${agents.length} agents to ${names.length} instances`,
     );
     const deaths: Death[] = [];
-    const hosts: Host[] = [];
+    const hosts: InstanceHost[] = [];
     for (const instance of old.instances) {
       const name = instance.name.replace("old", "new");
       const host = await startHost(stage, plane, {
@@ -84,7 +84,7 @@ export function runKillTest(scale: Scale, say: (line: string) => void): Promise<
       await delay(scale.leaseMs + LEASE_SLACK_MS);
     }
     await delay(scale.leaseMs + LEASE_SLACK_MS);
-    const retries = await retriesOf(agents);
+    const retries = await fetchRetryCount(agents);
     const report = await load.finish();
     return summarise({ scale, report, retries, deaths, picks, frozenScopes: freezes.size });
   });
@@ -118,7 +118,7 @@ function watchFreezes(stage: Stage, plane: ControlPlane): Set<string> {
 }
 
 interface Findings {
-  readonly scale: Scale;
+  readonly scale: RunScale;
   readonly report: LoadTestReport;
   readonly retries: number;
   readonly deaths: readonly Death[];
@@ -126,7 +126,7 @@ interface Findings {
   readonly frozenScopes: number;
 }
 
-function summarise({ scale, report, retries, deaths, picks, frozenScopes }: Findings): Run {
+function summarise({ scale, report, retries, deaths, picks, frozenScopes }: Findings): RunOutcome {
   const unseen: string[] = [];
   let lastPickMs = 0;
   for (const { name, atMs } of deaths) {
@@ -149,9 +149,9 @@ function summarise({ scale, report, retries, deaths, picks, frozenScopes }: Find
   };
   const allowedMs = scale.leaseMs + LEASE_SLACK_MS;
   const shortfalls = [
-    ...(report.failedGets === 0 ? [] : failureLines(report)),
+    ...(report.failedGets === 0 ? [] : loadFailureLines(report)),
     ...unseen,
-    ...rateShortfall(report, scale.requestsPerSecond * 0.8),
+    ...checkRequestRate(report, scale.requestsPerSecond * 0.8),
     ...(lastPickMs <= allowedMs
       ? []
       : [`a pick ${lastPickMs} ms after death; at most ${allowedMs} ms`]),

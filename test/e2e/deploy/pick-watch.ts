@@ -1,4 +1,4 @@
-import { type Agent, fetchMetrics } from "../harness/agents.ts";
+import { type AgentProcess, fetchMetrics } from "../harness/agents.ts";
 import { startPeriodicTask } from "../harness/periodic-task.ts";
 import type { Stage } from "../harness/stage.ts";
 
@@ -10,11 +10,11 @@ const COUNTER = "weir_agent_endpoint_attempts_total";
 
 /** Polls the agents' metrics to find when each endpoint was last sent a request. */
 export class EndpointPickTracker {
-  readonly #agents: readonly Agent[];
+  readonly #agents: readonly AgentProcess[];
   /** The counter's value and the time of its last increase, keyed by agent and labels. */
   readonly #counts = new Map<string, { endpoint: string; value: number; grewAtMs: number }>();
 
-  constructor(stage: Stage, agents: readonly Agent[]) {
+  constructor(stage: Stage, agents: readonly AgentProcess[]) {
     this.#agents = agents;
     stage.onClose(startPeriodicTask(SAMPLE_MS, () => this.#sample()));
   }

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { findProgram, GRPCURL } from "../../../scripts/pinned-programs.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
-import { runGrpcurlDocs } from "./grpcurl.ts";
+import { runGrpcurlDocsTest } from "./grpcurl.ts";
 import { matchesDocumentedOutput } from "./grpcurl-shell.ts";
 
 test.skipIf(!findProgram(GRPCURL) || !findNatsServer())(
   "the grpcurl commands print what the manual shows",
   async () => {
-    expect((await runGrpcurlDocs(() => undefined)).shortfalls).toEqual([]);
+    expect((await runGrpcurlDocsTest(() => undefined)).shortfalls).toEqual([]);
   },
 );
 

@@ -5,7 +5,7 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
-import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { GrpcurlShell, parseShellSteps, type ShellStep } from "./grpcurl-shell.ts";
 
@@ -15,7 +15,7 @@ const START_MS = 90_000;
 const read = (path: string) => readFileSync(repositoryFile(path), "utf8");
 const freeAddress = async () => `127.0.0.1:${await freePort()}`;
 
-export function runGrpcurlDocs(say: (line: string) => void): Promise<Run> {
+export function runGrpcurlDocsTest(say: (line: string) => void): Promise<RunOutcome> {
   const readme = parseShellSteps(read("README.md")).filter(({ code }) => code.includes("grpcurl"));
   const [plainText = "", securedText = ""] = read("docs/start/grpc-api.md").split(
     "## Use a secured cluster",

@@ -5,14 +5,14 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Stage } from "../harness/stage.ts";
 import { type Pebble, startPebble, UNREACHABLE_HOST } from "./pebble.ts";
 import {
-  type Gateway,
-  type Mesh,
+  type EdgeMesh,
   STEP_TIMEOUT_MS,
   startBalancer,
+  startEdgeMesh,
   startGateway,
-  startMesh,
+  type TestGateway,
 } from "./site.ts";
-import { Visitors } from "./visitors.ts";
+import { HttpsLoadGenerator } from "./visitors.ts";
 
 /** The certificate lifetime. Renewal begins after two thirds of it, and takes about ten seconds. */
 const LIFE_SECONDS = 90;
@@ -31,7 +31,7 @@ const [SHOP, BLOG, ADDED, LAST] = [
 export async function checkCertificates(stage: Stage) {
   const httpPort = await freePort();
   const pebble = await startPebble(stage, httpPort, LIFE_SECONDS);
-  const mesh = await startMesh(stage);
+  const mesh = await startEdgeMesh(stage);
   await mesh.route([]);
   const settings = { ...pebble.settings, acmeEmail: "ops@example.com", join: mesh.edgeToken };
   const [one, other] = mesh.addresses;
@@ -45,7 +45,7 @@ export async function checkCertificates(stage: Stage) {
     SHOP,
     BLOG,
   ]);
-  const visitors = new Visitors(balancer.httpsPort, pebble.root, [SHOP, BLOG]);
+  const visitors = new HttpsLoadGenerator(balancer.httpsPort, pebble.root, [SHOP, BLOG]);
   stage.onClose(() => visitors.stop());
   await mesh.route([SHOP, BLOG, UNREACHABLE_HOST, ADDED]);
   await judge.checkSharedCertificates("after the Route got a host", [ADDED]);
@@ -95,9 +95,9 @@ class Judge {
   readonly wrong: string[] = [];
   readonly #stage: Stage;
   readonly #pebble: Pebble;
-  #gateways: readonly Gateway[];
+  #gateways: readonly TestGateway[];
 
-  constructor(stage: Stage, pebble: Pebble, gateways: readonly Gateway[]) {
+  constructor(stage: Stage, pebble: Pebble, gateways: readonly TestGateway[]) {
     [this.#stage, this.#pebble, this.#gateways] = [stage, pebble, gateways];
   }
 
@@ -143,7 +143,7 @@ class Judge {
     this.#check(attempts > 0 && attempts <= 2, `the failing host backs off: ${attempts} orders`);
   }
 
-  async checkAlarmsAndMetrics(mesh: Mesh): Promise<void> {
+  async checkAlarmsAndMetrics(mesh: EdgeMesh): Promise<void> {
     const alarms = await mesh.findings();
     const isNamed = alarms.includes(`acme:${UNREACHABLE_HOST} of gateway default/edge`);
     this.#check(isNamed && alarms.includes("validation failed"), "an alarm has the failing host");
@@ -191,7 +191,7 @@ class Judge {
   }
 
   /** Returns the ordering gateway for each certificate order that was started for `host`. */
-  async #orders(host: string): Promise<Gateway[]> {
+  async #orders(host: string): Promise<TestGateway[]> {
     const lists = this.#gateways.map(async (one) => {
       const lines = (await readFile(one.logPath, "utf8")).split("\n");
       return lines.flatMap((line) =>

@@ -1,5 +1,5 @@
 /** `npm run e2e -- edge`: tests internet-facing gateways. Needs Pebble, HAProxy, NATS and Chromium. */
-import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { checkCertificates } from "./certificate-checks.ts";
 import { checkGatewayAccess } from "./entry-checks.ts";
@@ -20,7 +20,10 @@ const PARTS: Readonly<Record<string, (stage: Stage) => Promise<PartResult>>> = {
 };
 
 /** Runs all parts, or the part that `only` names. */
-export function runEdgeTest(only: string | undefined, say: (line: string) => void): Promise<Run> {
+export function runEdgeTest(
+  only: string | undefined,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   const parts = Object.entries(PARTS).filter(([name]) => name === (only ?? name));
   if (parts.length === 0) throw new Error(`--only takes one of ${Object.keys(PARTS).join(", ")}`);
   return Stage.run(say, async (stage) => {

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { WebSocketServer } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { askHttp1, type RoutedRequestOptions } from "../../support/mesh/routed-mesh.ts";
+import { type RoutedRequestOptions, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import type { Program, Stage } from "../harness/stage.ts";
@@ -44,7 +44,7 @@ export async function startAccessTestSite(stage: Stage) {
   const apply = (spec: object) => applyRoutes(stage, plane.address, { entry: spec });
   await apply({ rules: [{ response: { status: 404 } }] });
   const gateway = await startGateway(stage, plane.address);
-  const ask = (path: string, asked: RoutedRequestOptions = {}, client = askHttp1) =>
+  const ask = (path: string, asked: RoutedRequestOptions = {}, client = sendRoutedHttp1) =>
     client(gateway.address, path, { host: "shop.example.com", ...asked });
   return { ...createCheckRecorder(stage), gateway, reached, register, apply, ask };
 }

@@ -9,7 +9,7 @@ import {
   bearerHeader,
   validClaims,
 } from "../../support/identity/token-issuer.ts";
-import { askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.ts";
+import { sendRoutedHttp1, sendRoutedHttp2 } from "../../support/mesh/routed-mesh.ts";
 import type { Stage } from "../harness/stage.ts";
 import { checkCorsInBrowser } from "./entry-checks-browser.ts";
 import {
@@ -46,7 +46,7 @@ export async function checkGatewayAccess(
 async function outcome(
   { ask }: AccessTestSite,
   headers: Record<string, string>,
-  client = askHttp1,
+  client = sendRoutedHttp1,
 ) {
   const { status, body } = await ask("/", { headers }, client);
   return status === 200 ? `200 ${body}` : String(status);
@@ -86,8 +86,8 @@ async function tokenChecks(site: AccessTestSite, key: SigningKey): Promise<void>
     "not a token": "a.b.c",
   };
   for (const [protocol, client] of [
-    ["HTTP/1.1", askHttp1],
-    ["HTTP/2", askHttp2],
+    ["HTTP/1.1", sendRoutedHttp1],
+    ["HTTP/2", sendRoutedHttp2],
   ] as const) {
     const forged = { ...bearerHeader(good), "x-user": "root" };
     site.check(`a good token by ${protocol}`, await outcome(site, forged, client), "200 ann");
@@ -180,7 +180,7 @@ async function serviceChecks(stage: Stage, site: AccessTestSite): Promise<void> 
   const call = { method: "POST", headers: { "content-type": "application/grpc" } };
   site.check(
     "a gRPC call without a session",
-    (await site.ask("/a/B", call, askHttp2)).headers["grpc-status"],
+    (await site.ask("/a/B", call, sendRoutedHttp2)).headers["grpc-status"],
     "16",
   );
 

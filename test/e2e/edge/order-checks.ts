@@ -1,14 +1,14 @@
 import { setTimeout } from "node:timers/promises";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { BoulderMock, ORDER_STEPS } from "../../support/identity/boulder-mock.ts";
-import { askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { ACME_ORDER_STEPS, BoulderMock } from "../../support/identity/boulder-mock.ts";
+import { sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";
 import { createCheckRecorder } from "./entry-checks-site.ts";
 import { startPebble } from "./pebble.ts";
-import { type Gateway, STEP_TIMEOUT_MS, startGateway } from "./site.ts";
+import { STEP_TIMEOUT_MS, startGateway, type TestGateway } from "./site.ts";
 
 const [SHOP, BLOG] = ["shop.example.com", "blog.example.com"];
 
@@ -38,10 +38,10 @@ export async function checkAcmeCrashes(stage: Stage): Promise<Verdicts["result"]
   const { check, result } = createCheckRecorder(stage);
   const address = await startServer(stage, "crash-server");
   const applyToAll = (route: object): Promise<unknown> =>
-    applyRoutes(stage, address, Object.fromEntries(ORDER_STEPS.map((step) => [step, route])));
+    applyRoutes(stage, address, Object.fromEntries(ACME_ORDER_STEPS.map((step) => [step, route])));
   await applyToAll({ rules: [{ response: {} }] });
   const runs: (() => Promise<void>)[] = [];
-  for (const step of ORDER_STEPS) runs.push(await prepareCrash(stage, address, step, check));
+  for (const step of ACME_ORDER_STEPS) runs.push(await prepareCrash(stage, address, step, check));
   await applyToAll(routeFor(SHOP));
   await Promise.all(runs.map((run) => run()));
   return result;
@@ -62,7 +62,7 @@ async function prepareCrash(
   });
   let wasKilled = false;
   mock.fetchAnswer = async (host, token) =>
-    (await askHttp1(gateway.http, `/.well-known/acme-challenge/${token}`, { host })).body;
+    (await sendRoutedHttp1(gateway.http, `/.well-known/acme-challenge/${token}`, { host })).body;
   mock.after = async (handled, reply) => {
     if (handled !== step || wasKilled) return reply;
     await gateway.stop("SIGKILL");
@@ -104,7 +104,7 @@ function routeFor(...hosts: readonly string[]): object {
   return { rules: [{ matches: hosts.map((host) => ({ host })), response: {} }] };
 }
 
-function serves(gateway: Gateway, host: string, ca: string): Promise<boolean> {
+function serves(gateway: TestGateway, host: string, ca: string): Promise<boolean> {
   // Pause between attempts, so that failing handshakes do not saturate a CPU core.
   const serial = async (): Promise<string | undefined> =>
     (await gateway.serialFor(host, ca)) ?? setTimeout(500, undefined);

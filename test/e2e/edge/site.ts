@@ -20,7 +20,7 @@ const BALANCER = "127.0.0.2";
 const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 /** Starts two replicas in strict mode, and the service `shop`, which echoes `X-Forwarded-For`. */
-export async function startMesh(stage: Stage) {
+export async function startEdgeMesh(stage: Stage) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
   const addresses = [await anyAddress(), await anyAddress()] as const;
@@ -75,7 +75,7 @@ export async function startMesh(stage: Stage) {
   };
 }
 
-export type Mesh = Awaited<ReturnType<typeof startMesh>>;
+export type EdgeMesh = Awaited<ReturnType<typeof startEdgeMesh>>;
 
 export async function startGateway(stage: Stage, name: string, more: object) {
   const [http, https, admin] = [await anyAddress(), await freePort(), await anyAddress()];
@@ -129,10 +129,14 @@ export async function startGateway(stage: Stage, name: string, more: object) {
   };
 }
 
-export type Gateway = Awaited<ReturnType<typeof startGateway>>;
+export type TestGateway = Awaited<ReturnType<typeof startGateway>>;
 
 /** Starts HAProxy with round robin over the gateways. It sends PROXY v1 headers for HTTP and v2 for HTTPS. */
-export async function startBalancer(stage: Stage, httpPort: number, gateways: readonly Gateway[]) {
+export async function startBalancer(
+  stage: Stage,
+  httpPort: number,
+  gateways: readonly TestGateway[],
+) {
   const [httpsPort, controlPort] = [await freePort(), await freePort()];
   const section = (scheme: "http" | "https", port: number, header: string) => [
     `listen ${scheme}\n bind 127.0.0.1:${port}`,
@@ -151,7 +155,7 @@ export async function startBalancer(stage: Stage, httpPort: number, gateways: re
   await waitUntil("HAProxy answers", () => tell("show info"), { timeoutMs: STEP_TIMEOUT_MS });
   return {
     httpsPort,
-    set: ({ name }: Gateway, state: "drain" | "ready") =>
+    set: ({ name }: TestGateway, state: "drain" | "ready") =>
       tell(["http", "https"].map((one) => `set server ${one}/${name} state ${state}`).join(";")),
   };
 }

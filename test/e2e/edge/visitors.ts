@@ -10,7 +10,7 @@ const PATIENCE_MS = 20_000;
 const VISITOR = "127.0.0.3";
 
 /** Sends HTTPS requests at a steady rate and verifies the certificate. Every second request uses a new connection. */
-export class Visitors {
+export class HttpsLoadGenerator {
   readonly hosts: string[];
   readonly failures: string[] = [];
   requestCount = 0;

@@ -2,17 +2,17 @@
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Stage } from "../harness/stage.ts";
-import type { CalledService, ServiceClient } from "./callers.ts";
-import { type Send, tcpClient } from "./clients.ts";
-import { Instance } from "./instance.ts";
-import type { Caller, CallerProtocol } from "./scenarios.ts";
+import type { ServiceClient, ServiceUnderTest } from "./callers.ts";
+import { createTcpSender, type SendRequest } from "./clients.ts";
+import { FaultableInstance } from "./instance.ts";
+import type { CallerKind, CallerProtocol } from "./scenarios.ts";
 
 /** The client timeout. Longer than Weir's request timeout, so that the proxy times out first. */
 const PATIENCE_MS = 20_000;
 
 const OVERLOAD = { requests: 3_000, pauseMs: 200, runMs: 10, maxMs: 8_000 };
 
-export interface Burst extends CalledService {
+export interface RequestBurst extends ServiceUnderTest {
   readonly count: number;
   /** Resolves with the number of requests that were served. */
   run(way: ServiceClient): Promise<number>;
@@ -21,21 +21,23 @@ export interface Burst extends CalledService {
 type Kind = (way: ServiceClient, count: number) => Promise<number>;
 
 /** Starts an instance for each burst, and returns the bursts ready to run. */
-export function prepareBursts(stage: Stage, isSmall: boolean): Promise<Burst[]> {
+export function prepareBursts(stage: Stage, isSmall: boolean): Promise<RequestBurst[]> {
   const burst = async (
     name: string,
-    [caller, protocol]: readonly [Caller, CallerProtocol],
+    [caller, protocol]: readonly [CallerKind, CallerProtocol],
     kind: Kind,
     count: number,
     delayMs = 0,
-  ): Promise<Burst> => {
+  ): Promise<RequestBurst> => {
     const service = `${name}-${caller}`;
-    const instances = [await Instance.start(stage, { service, name: "a", protocol, delayMs })];
+    const instances = [
+      await FaultableInstance.start(stage, { service, name: "a", protocol, delayMs }),
+    ];
     return { service, caller, protocol, instances, count, run: (way) => kind(way, count) };
   };
-  const slow = (way: readonly [Caller, CallerProtocol]) =>
+  const slow = (way: readonly [CallerKind, CallerProtocol]) =>
     burst("slow", way, ({ send }, count) => served(send, count), 2_000, 5_000);
-  const held = (caller: Caller) => burst("held", [caller, "tcp"], heldConnections, 1_000);
+  const held = (caller: CallerKind) => burst("held", [caller, "tcp"], heldConnections, 1_000);
   if (isSmall) return Promise.all([held("agent-tcp")]);
   return Promise.all([
     ...(["agent-http1", "workers", "gateway", "library", "mtls"] as const).map((caller) =>
@@ -47,7 +49,7 @@ export function prepareBursts(stage: Stage, isSmall: boolean): Promise<Burst[]> 
   ]);
 }
 
-async function served(send: Send, count: number): Promise<number> {
+async function served(send: SendRequest, count: number): Promise<number> {
   const names = await Promise.all(Array.from({ length: count }, () => send(PATIENCE_MS)));
   return names.filter((name) => name !== undefined).length;
 }
@@ -55,7 +57,7 @@ async function served(send: Send, count: number): Promise<number> {
 /** Keeps all connections open until each has a reply, as a database pool does. @returns how many stayed open */
 async function heldConnections({ proxy }: ServiceClient, count: number): Promise<number> {
   const sockets: Socket[] = [];
-  const send = tcpClient(proxy?.port ?? 0, (socket) => sockets.push(socket));
+  const send = createTcpSender(proxy?.port ?? 0, (socket) => sockets.push(socket));
   await served(send, count);
   const open = sockets.filter((socket) => !socket.destroyed);
   for (const socket of sockets) socket.end();

@@ -10,21 +10,26 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { startControlPlane } from "../harness/control-plane.ts";
 import type { Program, Stage } from "../harness/stage.ts";
-import { channelClient, clientOf, httpClient, type Send } from "./clients.ts";
-import type { Instance } from "./instance.ts";
-import type { Caller, CallerProtocol } from "./scenarios.ts";
+import {
+  createGrpcSender,
+  createHttpSender,
+  createProxySender,
+  type SendRequest,
+} from "./clients.ts";
+import type { FaultableInstance } from "./instance.ts";
+import type { CallerKind, CallerProtocol } from "./scenarios.ts";
 
 /** A service, and the caller through which its requests go. */
-export interface CalledService {
+export interface ServiceUnderTest {
   readonly service: string;
-  readonly caller: Caller;
+  readonly caller: CallerKind;
   readonly protocol: CallerProtocol;
   readonly policy?: PolicyName;
-  readonly instances: readonly Instance[];
+  readonly instances: readonly FaultableInstance[];
 }
 
 export interface ServiceClient {
-  readonly send: Send;
+  readonly send: SendRequest;
   /** The proxy's port and process, or `undefined` if the library sends the requests. */
   readonly proxy?: { readonly port: number; readonly program: Program };
 }
@@ -35,9 +40,9 @@ const SERVICES_PER_AGENT = 16;
 /** @returns the client for each service, keyed by service name */
 export async function startCallers(
   stage: Stage,
-  all: readonly CalledService[],
+  all: readonly ServiceUnderTest[],
 ): Promise<ReadonlyMap<string, ServiceClient>> {
-  const isSecure = ({ caller }: CalledService): boolean => caller === "mtls";
+  const isSecure = ({ caller }: ServiceUnderTest): boolean => caller === "mtls";
   const plain = all.filter((one) => !isSecure(one));
   const ways = await Promise.all([
     plainWays(stage, plain),
@@ -48,7 +53,7 @@ export async function startCallers(
 
 async function plainWays(
   stage: Stage,
-  all: readonly CalledService[],
+  all: readonly ServiceUnderTest[],
 ): Promise<[string, ServiceClient][]> {
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });
   const api = connectApi(address);
@@ -69,7 +74,7 @@ async function plainWays(
       await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
     });
   await Promise.all(registrations);
-  const by = (prefix: string): CalledService[] =>
+  const by = (prefix: string): ServiceUnderTest[] =>
     all.filter(({ caller }) => caller.startsWith(prefix));
   const rules = by("gateway").map(({ service }) => ({
     matches: [{ host: `${service}.example` }],
@@ -88,7 +93,7 @@ async function plainWays(
 
 async function secureWays(
   stage: Stage,
-  all: readonly CalledService[],
+  all: readonly ServiceUnderTest[],
 ): Promise<[string, ServiceClient][]> {
   const address = `127.0.0.1:${await freePort()}`;
   const access = ["--server", address, "--identity", "operator"];
@@ -121,7 +126,7 @@ async function secureWays(
   return agentWays(stage, "mtls", all, await joining(["web"]));
 }
 
-function resourcesOf({ service: name, policy, instances }: CalledService): object[] {
+function resourcesOf({ service: name, policy, instances }: ServiceUnderTest): object[] {
   const fallback = instances.find(({ spec }) => spec.role === "fallback")?.spec.service;
   const subsetOf = (role: string, weight: number) => ({ subset: { role }, weight });
   const spec =
@@ -137,7 +142,7 @@ function resourcesOf({ service: name, policy, instances }: CalledService): objec
 async function agentWays(
   stage: Stage,
   name: string,
-  all: readonly CalledService[],
+  all: readonly ServiceUnderTest[],
   settings: object,
 ): Promise<[string, ServiceClient][]> {
   const requestPort = await freePort();
@@ -153,7 +158,7 @@ async function agentWays(
   const listen = `127.0.0.1:${requestPort}`;
   const program = await startProxy(stage, "agent", name, { ...settings, listen, tcp });
   return placed.map(({ service, protocol, port, caller }) => {
-    const send = clientOf(stage, protocol, port, `${service}.weir`, caller === "workers");
+    const send = createProxySender(stage, protocol, port, `${service}.weir`, caller === "workers");
     return [service, { send, proxy: { port, program } }];
   });
 }
@@ -161,21 +166,24 @@ async function agentWays(
 async function gatewayWays(
   stage: Stage,
   controlPlane: string,
-  all: readonly CalledService[],
+  all: readonly ServiceUnderTest[],
 ): Promise<[string, ServiceClient][]> {
   const port = await freePort();
   const settings = { controlPlane, route: "edge", http: `127.0.0.1:${port}` };
   const program = await startProxy(stage, "gateway", "gateway", settings);
   return all.map(({ service, protocol }) => [
     service,
-    { send: clientOf(stage, protocol, port, `${service}.example`), proxy: { port, program } },
+    {
+      send: createProxySender(stage, protocol, port, `${service}.example`),
+      proxy: { port, program },
+    },
   ]);
 }
 
 async function libraryWays(
   stage: Stage,
   controlPlane: string,
-  all: readonly CalledService[],
+  all: readonly ServiceUnderTest[],
 ): Promise<[string, ServiceClient][]> {
   const mesh = await Mesh.connect({ controlPlane: [controlPlane] });
   stage.onClose(() => mesh.close(0));
@@ -183,8 +191,8 @@ async function libraryWays(
     const host = `${service}.weir`;
     const send =
       protocol === "grpc"
-        ? channelClient(stage, service)
-        : httpClient(mesh.dispatcher, `http://${host}`, host);
+        ? createGrpcSender(stage, service)
+        : createHttpSender(mesh.dispatcher, `http://${host}`, host);
     return [service, { send }];
   });
 }

@@ -7,27 +7,31 @@ import type { Stage } from "../harness/stage.ts";
 import type { CallerProtocol } from "./scenarios.ts";
 
 /** Resolves with the name of the instance that served the request, or with `undefined` for a failure. */
-export type Send = (patienceMs: number) => Promise<string | undefined>;
+export type SendRequest = (patienceMs: number) => Promise<string | undefined>;
 
 const METHOD = "/failover.Service/Call";
 
 /** Creates a client for a proxy's port. @param closesConnections spreads the requests over an agent's workers */
-export function clientOf(
+export function createProxySender(
   stage: Stage,
   protocol: CallerProtocol,
   port: number,
   host: string,
   closesConnections = false,
-): Send {
-  if (protocol === "tcp") return tcpClient(port, (socket) => socket.end());
+): SendRequest {
+  if (protocol === "tcp") return createTcpSender(port, (socket) => socket.end());
   if (protocol === "grpc") return grpcClient(stage, port, host);
   const dispatcher = new Agent({ pipelining: closesConnections ? 0 : 1 });
   stage.onClose(() => dispatcher.destroy());
-  return httpClient(dispatcher, `http://127.0.0.1:${port}`, host);
+  return createHttpSender(dispatcher, `http://127.0.0.1:${port}`, host);
 }
 
 /** Creates an HTTP client. Every fifth request is a POST, which a proxy must not retry. */
-export function httpClient(dispatcher: Dispatcher, origin: string, host: string): Send {
+export function createHttpSender(
+  dispatcher: Dispatcher,
+  origin: string,
+  host: string,
+): SendRequest {
   let count = 0;
   return async (patienceMs) => {
     const kind = count++ % 5 === 0 ? ({ method: "POST", body: "order" } as const) : {};
@@ -43,7 +47,7 @@ export function httpClient(dispatcher: Dispatcher, origin: string, host: string)
 }
 
 /** @param served called with each connection after its reply arrives */
-export function tcpClient(port: number, served: (socket: Socket) => void): Send {
+export function createTcpSender(port: number, served: (socket: Socket) => void): SendRequest {
   return (patienceMs) =>
     new Promise((resolve) => {
       const socket = connect({ port, host: "127.0.0.1", timeout: patienceMs });
@@ -57,7 +61,7 @@ export function tcpClient(port: number, served: (socket: Socket) => void): Send 
     });
 }
 
-function grpcClient(stage: Stage, port: number, host: string): Send {
+function grpcClient(stage: Stage, port: number, host: string): SendRequest {
   let session: ClientHttp2Session | undefined;
   stage.onClose(() => void session?.destroy());
   return (patienceMs) =>
@@ -84,7 +88,7 @@ function grpcClient(stage: Stage, port: number, host: string): Send {
 }
 
 /** Creates a grpc-js client that is load-balanced by the Weir library in this process. */
-export function channelClient(stage: Stage, service: string): Send {
+export function createGrpcSender(stage: Stage, service: string): SendRequest {
   const options = { "grpc.enable_http_proxy": 0 };
   const client = new Client(`weir:${service}`, credentials.createInsecure(), options);
   stage.onClose(() => void client.close());

@@ -1,19 +1,19 @@
 /** Compares Weir's request success rate with Envoy's and HAProxy's under instance failures and request bursts. */
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { type Burst, prepareBursts } from "./bursts.ts";
-import { type CalledService, type ServiceClient, startCallers } from "./callers.ts";
-import { Instance } from "./instance.ts";
+import { prepareBursts, type RequestBurst } from "./bursts.ts";
+import { type ServiceClient, type ServiceUnderTest, startCallers } from "./callers.ts";
+import { FaultableInstance } from "./instance.ts";
 import { COMPARED_PROXIES, type ComparedProxy, startComparedProxy } from "./peers.ts";
 import {
-  CALLERS,
   describeScenario,
+  type FailoverScenario,
   generateScenarios,
-  LAYOUTS,
-  type Scenario,
+  INSTANCE_LAYOUTS,
+  PROTOCOLS_BY_CALLER,
 } from "./scenarios.ts";
-import { runFailoverScenario, type Timing } from "./timeline.ts";
+import { type FailoverTiming, runFailoverScenario } from "./timeline.ts";
 
 const MIN_SUCCESS_PERCENT = 95;
 const MAX_POINTS_WORSE = 2;
@@ -23,10 +23,10 @@ const PER_SECOND = { weir: 40, peer: 10 };
 /** The maximum number of concurrent scenarios. More would overload two cores. */
 const MAX_AT_ONCE = 16;
 
-const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
+const FULL: FailoverTiming = { settleMs: 10_000, measureMs: 10_000 };
 
 /** The small run ends before an ejected instance is retried a second time, so that its traffic returns quickly. */
-const SMALL: Timing = { settleMs: 6_000, measureMs: 4_000 };
+const SMALL: FailoverTiming = { settleMs: 6_000, measureMs: 4_000 };
 
 type Ways = ReadonlyMap<"weir" | ComparedProxy, ReadonlyMap<string, ServiceClient>>;
 
@@ -36,12 +36,12 @@ interface Verdict {
 }
 
 export function runFailoverTest(
-  { isSmall, nemesis, only }: Scale,
+  { isSmall, nemesis, only }: RunScale,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const drawn = generateScenarios(nemesis.seed);
-    const chosen = isSmall ? drawn.slice(0, Object.keys(CALLERS).length) : drawn;
+    const chosen = isSmall ? drawn.slice(0, Object.keys(PROTOCOLS_BY_CALLER).length) : drawn;
     const scenarios = await Promise.all(chosen.map((one) => withInstances(stage, one)));
     const bursts = await prepareBursts(stage, isSmall);
     const ways = await startWays(stage, scenarios, bursts, isSmall ? [] : COMPARED_PROXIES);
@@ -63,12 +63,15 @@ export function runFailoverTest(
   });
 }
 
-async function withInstances(stage: Stage, scenario: Scenario): Promise<Scenario & CalledService> {
+async function withInstances(
+  stage: Stage,
+  scenario: FailoverScenario,
+): Promise<FailoverScenario & ServiceUnderTest> {
   const { service, protocol } = scenario;
-  const { primaries, backups, fallbacks } = LAYOUTS[scenario.layout];
+  const { primaries, backups, fallbacks } = INSTANCE_LAYOUTS[scenario.layout];
   const group = (count: number, role: "primary" | "backup" | "fallback", of = service) =>
     Array.from({ length: count }, (_, i) =>
-      Instance.start(stage, { service: of, protocol, name: `${role}-${i}`, role }),
+      FaultableInstance.start(stage, { service: of, protocol, name: `${role}-${i}`, role }),
     );
   const instances = await Promise.all([
     ...group(primaries, "primary"),
@@ -81,8 +84,8 @@ async function withInstances(stage: Stage, scenario: Scenario): Promise<Scenario
 
 async function startWays(
   stage: Stage,
-  scenarios: readonly CalledService[],
-  bursts: readonly Burst[],
+  scenarios: readonly ServiceUnderTest[],
+  bursts: readonly RequestBurst[],
   peers: readonly ComparedProxy[],
 ): Promise<Ways> {
   const all = [...scenarios, ...bursts];
@@ -109,9 +112,9 @@ function waysTo(service: string, ways: Ways) {
 
 async function judge(
   stage: Stage,
-  scenario: Scenario & CalledService,
+  scenario: FailoverScenario & ServiceUnderTest,
   ways: Ways,
-  timing: Timing,
+  timing: FailoverTiming,
   all: Record<string, number[]>,
 ): Promise<Verdict> {
   const named = waysTo(scenario.service, ways);
@@ -139,7 +142,7 @@ async function judge(
   };
 }
 
-async function judgeBurst(stage: Stage, burst: Burst, ways: Ways): Promise<Verdict> {
+async function judgeBurst(stage: Stage, burst: RequestBurst, ways: Ways): Promise<Verdict> {
   const counts = new Map<string, number>();
   for (const { name, way } of waysTo(burst.service, ways)) counts.set(name, await burst.run(way));
   const own = counts.get("weir") ?? 0;
@@ -156,7 +159,7 @@ function resultOf(
   counts: Record<string, number>,
   verdicts: readonly Verdict[],
   { weir = [], ...peers }: Record<string, number[]>,
-): Run {
+): RunOutcome {
   const wrong = verdicts.flatMap((verdict) => verdict.wrong);
   const worse = verdicts.flatMap((verdict) => verdict.worse);
   const figures = {

@@ -4,7 +4,7 @@ import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:
 import { createServer, type Server, type Socket } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { CallerProtocol, Fault } from "./scenarios.ts";
+import type { CallerProtocol, InstanceFault } from "./scenarios.ts";
 
 export interface InstanceSpec {
   readonly service: string;
@@ -17,14 +17,14 @@ export interface InstanceSpec {
 }
 
 /** An in-process server that responds with its name, and supports fault injection. */
-export class Instance {
+export class FaultableInstance {
   readonly spec: InstanceSpec;
   readonly port: number;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   /** Sockets that are held half-open, as a suspended process would leave them. */
   readonly #frozen: Socket[] = [];
-  #fault: Fault | undefined;
+  #fault: InstanceFault | undefined;
 
   private constructor(spec: InstanceSpec, port: number) {
     this.spec = spec;
@@ -40,14 +40,14 @@ export class Instance {
     });
   }
 
-  static async start(stage: Stage, spec: InstanceSpec): Promise<Instance> {
-    const instance = new Instance(spec, await freePort());
+  static async start(stage: Stage, spec: InstanceSpec): Promise<FaultableInstance> {
+    const instance = new FaultableInstance(spec, await freePort());
     await instance.recover();
     stage.onClose(() => void instance.fail("refuses"));
     return instance;
   }
 
-  fail(fault: Fault): void {
+  fail(fault: InstanceFault): void {
     this.#fault = fault;
     if (fault !== "refuses") return;
     this.#server.close();

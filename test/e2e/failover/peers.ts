@@ -3,10 +3,10 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { findHaproxy } from "../../support/third-party/haproxy.ts";
-import { envoyBinary } from "../harness/envoy-binary.ts";
+import { installEnvoy } from "../harness/envoy-binary.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { CalledService, ServiceClient } from "./callers.ts";
-import { clientOf } from "./clients.ts";
+import type { ServiceClient, ServiceUnderTest } from "./callers.ts";
+import { createProxySender } from "./clients.ts";
 
 export const COMPARED_PROXIES = ["envoy", "haproxy"] as const;
 export type ComparedProxy = (typeof COMPARED_PROXIES)[number];
@@ -17,7 +17,7 @@ const TIMEOUT_MS = 1_500;
 /** Weir's default request timeout, which the other proxies use for slow services. */
 const SLOW_TIMEOUT_MS = 15_000;
 
-interface Placed extends CalledService {
+interface Placed extends ServiceUnderTest {
   readonly port: number;
 }
 
@@ -25,7 +25,7 @@ interface Placed extends CalledService {
 export async function startComparedProxy(
   stage: Stage,
   peer: ComparedProxy,
-  all: readonly CalledService[],
+  all: readonly ServiceUnderTest[],
 ): Promise<ReadonlyMap<string, ServiceClient>> {
   const placed = await Promise.all(all.map(async (one) => ({ ...one, port: await freePort() })));
   const path = join(stage.directory, peer === "envoy" ? "envoy.json" : "haproxy.cfg");
@@ -34,14 +34,14 @@ export async function startComparedProxy(
   return new Map(
     placed.map(({ service, protocol, port }) => [
       service,
-      { send: clientOf(stage, protocol, port, service), proxy: { port, program } },
+      { send: createProxySender(stage, protocol, port, service), proxy: { port, program } },
     ]),
   );
 }
 
 async function commandOf(peer: ComparedProxy, path: string): Promise<string[]> {
   if (peer === "envoy")
-    return [await envoyBinary(), "-c", path, "--concurrency", "1", "--disable-hot-restart"];
+    return [await installEnvoy(), "-c", path, "--concurrency", "1", "--disable-hot-restart"];
   const binary = findHaproxy();
   if (binary === undefined)
     throw new Error("HAProxy is not installed; try: apt-get install haproxy");
@@ -49,7 +49,7 @@ async function commandOf(peer: ComparedProxy, path: string): Promise<string[]> {
 }
 
 /** Envoy and HAProxy have no fallback services, so fallback instances are configured as backups. */
-function serversOf({ instances }: CalledService) {
+function serversOf({ instances }: ServiceUnderTest) {
   return instances.map(({ spec, port }) => ({
     port,
     isBackup: spec.role === "backup" || spec.role === "fallback",
@@ -104,14 +104,14 @@ function addressOf(port: number): object {
   return { socket_address: { address: "127.0.0.1", port_value: port } };
 }
 
-function tcpFilter({ service }: CalledService): object {
+function tcpFilter({ service }: ServiceUnderTest): object {
   const type = `${TYPES}.filters.network.tcp_proxy.v3.TcpProxy`;
   const retries = { max_connect_attempts: 3, hash_policy: [{ source_ip: {} }] };
   const proxy = { stat_prefix: service, cluster: service, ...retries };
   return { name: "tcp", typed_config: { "@type": type, ...proxy } };
 }
 
-function httpFilter({ service }: CalledService): object {
+function httpFilter({ service }: ServiceUnderTest): object {
   const route = {
     cluster: service,
     timeout: `${TIMEOUT_MS / 1_000}s`,
@@ -131,7 +131,7 @@ function httpFilter({ service }: CalledService): object {
   };
 }
 
-function envoyCluster(one: CalledService): object {
+function envoyCluster(one: ServiceUnderTest): object {
   const policies: Record<string, string> = {
     round_robin: "ROUND_ROBIN",
     weighted_round_robin: "ROUND_ROBIN",

@@ -3,7 +3,7 @@ import { POLICY_NAMES, type PolicyName } from "../../../src/balancing/core/polic
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
 /** Instance counts per layout. `failing` counts primaries; backups have priority 1; fallbacks are another service. */
-export const LAYOUTS = {
+export const INSTANCE_LAYOUTS = {
   two: { primaries: 2, failing: 1, backups: 0, fallbacks: 0 },
   ten: { primaries: 10, failing: 3, backups: 0, fallbacks: 0 },
   "one-primary": { primaries: 1, failing: 1, backups: 1, fallbacks: 0 },
@@ -12,13 +12,13 @@ export const LAYOUTS = {
 } as const;
 
 /** Injectable faults. TCP has no status codes, so for `500` a TCP instance closes the connection without a reply. */
-export const FAULTS = ["refuses", "resets", "hangs", "500"] as const;
+export const INSTANCE_FAULTS = ["refuses", "resets", "hangs", "500"] as const;
 
 /** `recovers` injects a random fault and clears it early. */
-const FAILURES = [...FAULTS, "recovers"] as const;
+const FAILURES = [...INSTANCE_FAULTS, "recovers"] as const;
 
 /** The protocols that are tested for each kind of caller. */
-export const CALLERS = {
+export const PROTOCOLS_BY_CALLER = {
   "agent-http1": ["http1"],
   "agent-grpc": ["grpc"],
   "agent-tcp": ["tcp"],
@@ -33,28 +33,28 @@ const MIN_SCENARIOS = 60;
 /** The number of random candidates per scenario. With more, fewer scenarios cover all factor pairs. */
 const DRAWS = 200;
 
-export type Fault = (typeof FAULTS)[number];
-export type Caller = keyof typeof CALLERS;
-export type CallerProtocol = (typeof CALLERS)[Caller][number];
+export type InstanceFault = (typeof INSTANCE_FAULTS)[number];
+export type CallerKind = keyof typeof PROTOCOLS_BY_CALLER;
+export type CallerProtocol = (typeof PROTOCOLS_BY_CALLER)[CallerKind][number];
 
 export interface FactorCombination {
   readonly policy: PolicyName;
-  readonly layout: keyof typeof LAYOUTS;
+  readonly layout: keyof typeof INSTANCE_LAYOUTS;
   readonly failure: (typeof FAILURES)[number];
-  readonly caller: Caller;
+  readonly caller: CallerKind;
 }
 
-export interface Scenario extends FactorCombination {
+export interface FailoverScenario extends FactorCombination {
   readonly service: string;
-  readonly fault: Fault;
+  readonly fault: InstanceFault;
   readonly protocol: CallerProtocol;
 }
 
 const FACTORS = {
   policy: POLICY_NAMES,
-  layout: Object.keys(LAYOUTS) as FactorCombination["layout"][],
+  layout: Object.keys(INSTANCE_LAYOUTS) as FactorCombination["layout"][],
   failure: FAILURES,
-  caller: Object.keys(CALLERS) as Caller[],
+  caller: Object.keys(PROTOCOLS_BY_CALLER) as CallerKind[],
 };
 
 const SIZES = Object.values(FACTORS).map(({ length }) => length);
@@ -70,13 +70,13 @@ export function factorPairsOf({ policy, layout, failure, caller }: FactorCombina
 }
 
 /** Generates scenarios that cover all factor pairs. The first ones cover the most pairs, so small runs use those. */
-export function generateScenarios(seed: number): Scenario[] {
+export function generateScenarios(seed: number): FailoverScenario[] {
   const random = seededRandom(seed);
   const oneOf = <T>(values: readonly T[]): T => values[Math.floor(random() * values.length)] as T;
   const covered = new Set<string>();
   const newPairs = (one: FactorCombination): number =>
     factorPairsOf(one).filter((pair) => !covered.has(pair)).length;
-  const scenarios: Scenario[] = [];
+  const scenarios: FailoverScenario[] = [];
   while (covered.size < FACTOR_PAIR_COUNT || scenarios.length < MIN_SCENARIOS) {
     const caller = FACTORS.caller[scenarios.length % FACTORS.caller.length] ?? "gateway";
     const best = Array.from({ length: DRAWS }, () => ({
@@ -89,14 +89,14 @@ export function generateScenarios(seed: number): Scenario[] {
     scenarios.push({
       ...best,
       service: `s${scenarios.length}`,
-      fault: best.failure === "recovers" ? oneOf(FAULTS) : best.failure,
-      protocol: oneOf<CallerProtocol>(CALLERS[caller]),
+      fault: best.failure === "recovers" ? oneOf(INSTANCE_FAULTS) : best.failure,
+      protocol: oneOf<CallerProtocol>(PROTOCOLS_BY_CALLER[caller]),
     });
   }
   return scenarios;
 }
 
-export function describeScenario(scenario: Scenario): string {
+export function describeScenario(scenario: FailoverScenario): string {
   const { service, policy, layout, failure, fault, caller, protocol } = scenario;
   const what = failure === fault ? fault : `${fault} and ${failure}`;
   return `${service} (${policy}, ${layout}, ${what}, ${caller} with ${protocol})`;

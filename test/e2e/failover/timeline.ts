@@ -1,9 +1,9 @@
 /** Runs one failover scenario: warm-up, fault, measurement and recovery. */
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Send } from "./clients.ts";
-import type { Instance } from "./instance.ts";
-import { LAYOUTS, type Scenario } from "./scenarios.ts";
+import type { SendRequest } from "./clients.ts";
+import type { FaultableInstance } from "./instance.ts";
+import { type FailoverScenario, INSTANCE_LAYOUTS } from "./scenarios.ts";
 
 /** The client timeout, which also detects hangs. As in many real clients, it is far below Weir's request timeout. */
 const PATIENCE_MS = 2_000;
@@ -16,14 +16,14 @@ const RECOVERS_AFTER = 0.3;
 /** How long traffic may take to return: the longest ejection, plus time for a health check to pass. */
 const MAX_RETURN_MS = 40_000;
 
-export interface Timing {
+export interface FailoverTiming {
   /** The time from the first observable failure to the start of the measurement. */
   readonly settleMs: number;
   readonly measureMs: number;
 }
 
-export interface Sender {
-  readonly send: Send;
+export interface LoadSender {
+  readonly send: SendRequest;
   readonly perSecond: number;
 }
 
@@ -41,19 +41,19 @@ interface Sample {
 
 /** Runs one scenario for all senders at once. @param senders the first sender must be the one that uses Weir */
 export async function runFailoverScenario(
-  scenario: Scenario,
-  instances: readonly Instance[],
-  senders: readonly Sender[],
-  { settleMs, measureMs }: Timing,
+  scenario: FailoverScenario,
+  instances: readonly FaultableInstance[],
+  senders: readonly LoadSender[],
+  { settleMs, measureMs }: FailoverTiming,
 ): Promise<FailoverOutcome> {
   const loads = senders.map(startLoad);
   const samples = loads[0]?.samples ?? [];
   try {
     await delay(WARM_UP_MS);
-    const countAt = ({ spec }: Instance, sinceMs = 0): number =>
+    const countAt = ({ spec }: FaultableInstance, sinceMs = 0): number =>
       samples.filter(({ atMs, instance }) => atMs >= sinceMs && instance === spec.name).length;
     // Make the busiest primary instances fail, because a hashing policy sends all requests to one instance.
-    const { primaries, failing: count } = LAYOUTS[scenario.layout];
+    const { primaries, failing: count } = INSTANCE_LAYOUTS[scenario.layout];
     const failing = instances
       .slice(0, primaries)
       .sort((a, b) => countAt(b) - countAt(a))
@@ -83,7 +83,7 @@ export async function runFailoverScenario(
 }
 
 /** Starts an open-loop load, so that hanging requests do not reduce the number of samples. */
-function startLoad({ send, perSecond }: Sender) {
+function startLoad({ send, perSecond }: LoadSender) {
   const samples: Sample[] = [];
   const running = new Set<Promise<unknown>>();
   const timer = setInterval(() => {

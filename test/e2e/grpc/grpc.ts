@@ -1,12 +1,20 @@
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
-import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, fetchRetryCount, startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import type { DrainStats } from "../harness/drain-and-kill.ts";
 import { GrpcCaller, type GrpcReport } from "../harness/grpc-caller.ts";
-import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
-import { type GrpcPrograms, goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import {
+  type GrpcInstance,
+  replaceInstance,
+  startGrpcInstance,
+} from "../harness/grpc-instances.ts";
+import {
+  buildGoGrpcPrograms,
+  type GrpcPrograms,
+  installPythonPrograms,
+} from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const SERVICE = "echo";
@@ -20,15 +28,15 @@ const MAX_SHARE_DEVIATION_PERCENT = 10;
  * replaced one by one. Retries are off, and no call may fail. First checks that `round_robin` spreads the calls of one
  * connection evenly.
  */
-export function runGrpcTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runGrpcTest(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const python = await pythonPrograms();
+    const python = await installPythonPrograms();
     const go = scale.grpc.withGo ? await goIfPossible(stage) : undefined;
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const registrar = new Registrar(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
     const olds: GrpcInstance[] = [];
     for (let number = 1; number <= scale.grpc.instances; number++)
-      olds.push(await startInstance(stage, registrar, python, `old-${number}`));
+      olds.push(await startGrpcInstance(stage, registrar, python, `old-${number}`));
     const config = { subscribe: [SERVICE], policy: "round_robin", retries: { attempts: 0 } };
     const agent = await startAgent(stage, { id: "agent", controlPlane: plane.address, config });
     const callers = [python, ...(go === undefined ? [] : [go])].map(
@@ -49,7 +57,7 @@ export function runGrpcTest(scale: Scale, say: (line: string) => void): Promise<
 
 /** Builds the Go programs, or returns `undefined` on failure, because Go is optional for contributors. */
 function goIfPossible(stage: Stage): Promise<GrpcPrograms | undefined> {
-  return goPrograms().catch((error: unknown) => {
+  return buildGoGrpcPrograms().catch((error: unknown) => {
     stage.note(`Go's client and servers are left out: ${error}`);
     return undefined;
   });
@@ -64,15 +72,15 @@ interface Outcome {
 }
 
 async function summarise(
-  { grpc: { instances } }: Scale,
-  agent: Agent,
+  { grpc: { instances } }: RunScale,
+  agent: AgentProcess,
   { equal, steady, drains }: Outcome,
-): Promise<Run> {
+): Promise<RunOutcome> {
   const all = [...equal, ...steady];
   const failures = all.flatMap((report) => report.failures);
   const ofKind = (kind: string) => sum(all.map(({ calls }) => calls[kind] ?? 0));
   const deviation = Math.max(...equal.map((report) => deviationPercent(report, instances)));
-  const retries = await retriesOf([agent]);
+  const retries = await fetchRetryCount([agent]);
   const figures = {
     requests: sum(all.flatMap(({ calls }) => Object.values(calls))),
     failed: failures.length,

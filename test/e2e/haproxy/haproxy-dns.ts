@@ -9,13 +9,13 @@ import type { Nginx } from "../../support/third-party/nginx.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  HOST,
+  LOADED_SERVICE,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
@@ -23,14 +23,17 @@ import { Stage } from "../harness/stage.ts";
 const GRACE_MS = 3_000;
 
 /** Replaces all instances while HAProxy discovers them by DNS. Failed requests are counted but do not fail the run. */
-export function runHaproxyDnsTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runHaproxyDnsTest(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const [port, dnsPort] = [await freePort(), await freePort()];
     const plane = await startControlPlane(stage, {
       settleAfter: scale.settleAfter,
       flags: ["--dns", `127.0.0.1:${dnsPort}`],
     });
-    const registrar = new Registrar(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, LOADED_SERVICE);
     const start = async (name: string): Promise<Nginx> => {
       const nginx = await stage.nginx({ name });
       await registrar.register(nginx);
@@ -41,12 +44,12 @@ export function runHaproxyDnsTest(scale: Scale, say: (line: string) => void): Pr
     await waitUntilSettled(plane);
     const config = join(stage.directory, "haproxy.cfg");
     const socket = join(stage.directory, "haproxy.sock");
-    const byDns = `  server-template ${SERVICE} 30 _${SERVICE}._tcp.weir resolvers weir init-addr none check
+    const byDns = `  server-template ${LOADED_SERVICE} 30 _${LOADED_SERVICE}._tcp.weir resolvers weir init-addr none check
 resolvers weir
   nameserver weir1 127.0.0.1:${dnsPort}
   accepted_payload_size 8192
 `;
-    await writeFile(config, haproxyConfig({ port, socket, backend: SERVICE }) + byDns);
+    await writeFile(config, haproxyConfig({ port, socket, backend: LOADED_SERVICE }) + byDns);
     stage.spawnCommand("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
     const origin = `http://127.0.0.1:${port}`;
     await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
@@ -55,13 +58,13 @@ resolvers weir
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
       slowShare: 0,
-      bodyBytes: BODY_BYTES,
-      host: HOST,
+      bodyBytes: POST_BODY_BYTES,
+      host: SERVICE_HOST,
     });
     stage.onClose(() => load.stop() as undefined);
     for (const old of olds) {
       await start(old.name.replace("old", "new"));
-      await stage.command(["drain", SERVICE, old.name, "--server", plane.address]);
+      await stage.command(["drain", LOADED_SERVICE, old.name, "--server", plane.address]);
       await sleep(GRACE_MS);
       await old.kill();
       await registrar.deregister(old);

@@ -15,15 +15,15 @@ import {
 import { type DrainStats, drainAndKill } from "../harness/drain-and-kill.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  LOADED_SERVICE,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -56,16 +56,19 @@ interface Setting {
  * soon as its drain is SAFE. No request may fail. A full run also kills the replica that `weir haproxy` watches, and
  * repeats the deploy with DNS for comparison.
  */
-export async function runHaproxyTest(scale: Scale, say: (line: string) => void): Promise<Run> {
+export async function runHaproxyTest(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   const { result, shortfalls } = await byRuntimeApi(scale, say);
   const byDns = scale.replicaDies ? (await runHaproxyDnsTest(scale, say)).result.figures : {};
   return { result: { ...result, figures: { ...result.figures, ...byDns } }, shortfalls };
 }
 
-function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
+function byRuntimeApi(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const { plane, watched, settled, loseWatched } = await startPlanes(stage, scale);
-    const registrar = new Registrar(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, LOADED_SERVICE);
     const olds: Nginx[] = [];
     for (let number = 1; number <= scale.instances; number++) {
       const nginx = await stage.nginx({ name: `old-${number}` });
@@ -80,8 +83,8 @@ function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
       requestsPerSecond: scale.requestsPerSecond,
       postShare: POST_SHARE,
       slowShare: SLOW_SHARE,
-      bodyBytes: BODY_BYTES,
-      host: HOST,
+      bodyBytes: POST_BODY_BYTES,
+      host: SERVICE_HOST,
     });
     stage.onClose(() => load.stop() as undefined);
     const setting = { stage, plane, registrar, load };
@@ -95,7 +98,7 @@ function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
 }
 
 /** Starts the control plane. Small runs use one replica and never kill it, because that blocks drains for 30 s. */
-async function startPlanes(stage: Stage, scale: Scale): Promise<Planes> {
+async function startPlanes(stage: Stage, scale: RunScale): Promise<Planes> {
   const { settleAfter, replicaDies } = scale;
   if (!replicaDies) {
     const plane = await startControlPlane(stage, { settleAfter });
@@ -119,7 +122,7 @@ async function startPlanes(stage: Stage, scale: Scale): Promise<Planes> {
 export async function startHaproxy(
   stage: Stage,
   { address }: Pick<Plane, "address">,
-  service = SERVICE,
+  service = LOADED_SERVICE,
 ): Promise<string> {
   const port = await freePort();
   const socket = join(stage.directory, `${service}.sock`);
@@ -140,13 +143,17 @@ async function replace(
     const { served } = await load.report();
     return served.some(({ instance }) => instance === replacement.name);
   });
-  const drain = await drainAndKill(stage, plane, SERVICE, old);
+  const drain = await drainAndKill(stage, plane, LOADED_SERVICE, old);
   await registrar.deregister(old);
   stage.note(`${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms, killed`);
   return drain;
 }
 
-function summarise(scale: Scale, report: LoadTestReport, drains: readonly DrainStats[]): Run {
+function summarise(
+  scale: RunScale,
+  report: LoadTestReport,
+  drains: readonly DrainStats[],
+): RunOutcome {
   const figures = {
     requests: report.requests,
     failed: report.failed,
@@ -156,8 +163,8 @@ function summarise(scale: Scale, report: LoadTestReport, drains: readonly DrainS
     latency_ms_p99: report.latencyMs.p99,
   };
   const shortfalls = [
-    ...failureLines(report),
-    ...rateShortfall(report, scale.requestsPerSecond * MIN_RATE_SHARE),
+    ...loadFailureLines(report),
+    ...checkRequestRate(report, scale.requestsPerSecond * MIN_RATE_SHARE),
     ...drains
       .filter(({ agentCount }) => agentCount !== 1)
       .map(({ agentCount }) => `a drain waited for ${agentCount} agents instead of HAProxy's`),

@@ -4,7 +4,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Program, Stage } from "./stage.ts";
 
-export interface Agent {
+export interface AgentProcess {
   readonly id: string;
   /** The proxy's URL: `http://127.0.0.1:PORT`. */
   readonly origin: string;
@@ -28,7 +28,7 @@ export interface AgentOptions {
 }
 
 /** Starts one agent and waits for its `/ready`. */
-export async function startAgent(stage: Stage, options: AgentOptions): Promise<Agent> {
+export async function startAgent(stage: Stage, options: AgentOptions): Promise<AgentProcess> {
   const { host = "127.0.0.1" } = options;
   const listen = `${host}:${await freePort()}`;
   const admin = `${host}:${await freePort()}`;
@@ -56,15 +56,15 @@ export async function startAgent(stage: Stage, options: AgentOptions): Promise<A
 }
 
 /** One sample of a Prometheus page. */
-export interface Sample {
+export interface MetricSample {
   readonly name: string;
   readonly labels: string;
   readonly value: number;
 }
 
-export async function fetchMetrics(agent: Agent): Promise<Sample[]> {
+export async function fetchMetrics(agent: AgentProcess): Promise<MetricSample[]> {
   const text = await (await fetch(`${agent.adminOrigin}/metrics`)).text();
-  const samples: Sample[] = [];
+  const samples: MetricSample[] = [];
   for (const line of text.split("\n")) {
     const match = /^([a-z_][a-z0-9_]*)(\{.*\})? ([^ ]+)$/.exec(line);
     if (match !== null)
@@ -74,7 +74,7 @@ export async function fetchMetrics(agent: Agent): Promise<Sample[]> {
 }
 
 /** The total number of retries across the agents. */
-export async function retriesOf(agents: readonly Agent[]): Promise<number> {
+export async function fetchRetryCount(agents: readonly AgentProcess[]): Promise<number> {
   const pages = await Promise.all(agents.map(fetchMetrics));
   const counters = pages.flat().filter((sample) => sample.name === "weir_agent_retries_total");
   return counters.reduce((sum, sample) => sum + sample.value, 0);

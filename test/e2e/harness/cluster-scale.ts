@@ -1,8 +1,8 @@
-import type { Population } from "./population.ts";
+import type { MeshSize } from "./population.ts";
 
 /** The size and timing of a fault test with several replicas. */
-export interface TrialScale {
-  readonly population: Population;
+export interface FaultTrialScale {
+  readonly population: MeshSize;
   readonly requestsPerSecond: number;
   readonly changesPerSecond: number;
   /** The fault-free period before each fault. */
@@ -13,7 +13,7 @@ export interface TrialScale {
   readonly convergeLimitMs: number;
 }
 
-export interface ReplicasScale extends TrialScale {
+export interface ReplicaFaultScale extends FaultTrialScale {
   readonly agents: number;
   /** The downtime of each killed replica. */
   readonly killedMs: readonly number[];
@@ -22,11 +22,11 @@ export interface ReplicasScale extends TrialScale {
   readonly cutMs: number;
 }
 
-export interface NatsOutageScale extends TrialScale {
+export interface NatsOutageScale extends FaultTrialScale {
   readonly natsDownMs: number;
 }
 
-export interface PartitionScale extends TrialScale {
+export interface PartitionScale extends FaultTrialScale {
   /** The number of different network partitions that are tested in sequence. */
   readonly cuts: number;
   readonly cutMs: number;
@@ -34,7 +34,7 @@ export interface PartitionScale extends TrialScale {
   readonly conflicts: number;
 }
 
-const FULL_POPULATION: Population = {
+const FULL_POPULATION: MeshSize = {
   services: 300,
   instances: 10,
   clients: 30,
@@ -43,7 +43,7 @@ const FULL_POPULATION: Population = {
   leaseMs: 15_000,
 };
 
-const SMALL_POPULATION: Population = {
+const SMALL_POPULATION: MeshSize = {
   services: 20,
   instances: 5,
   clients: 6,
@@ -53,7 +53,7 @@ const SMALL_POPULATION: Population = {
   leaseMs: 3_000,
 };
 
-const FULL: TrialScale = {
+const FULL: FaultTrialScale = {
   population: FULL_POPULATION,
   requestsPerSecond: 300,
   changesPerSecond: 50,
@@ -62,7 +62,7 @@ const FULL: TrialScale = {
   convergeLimitMs: 10_000,
 };
 
-const SMALL: TrialScale = {
+const SMALL: FaultTrialScale = {
   population: SMALL_POPULATION,
   requestsPerSecond: 100,
   changesPerSecond: 25,
@@ -72,7 +72,7 @@ const SMALL: TrialScale = {
   convergeLimitMs: 60_000,
 };
 
-export const FULL_REPLICAS: ReplicasScale = {
+export const FULL_REPLICA_SCALE: ReplicaFaultScale = {
   ...FULL,
   agents: 3,
   // One of the downtimes is long enough for the peers to declare the replica dead.
@@ -82,7 +82,7 @@ export const FULL_REPLICAS: ReplicasScale = {
   cutMs: 60_000,
 };
 
-export const SMALL_REPLICAS: ReplicasScale = {
+export const SMALL_REPLICA_SCALE: ReplicaFaultScale = {
   ...SMALL,
   agents: 2,
   killedMs: [200, 1_000, 200],
@@ -91,21 +91,21 @@ export const SMALL_REPLICAS: ReplicasScale = {
   cutMs: 3_000,
 };
 
-export const FULL_NATS_OUTAGE: NatsOutageScale = {
+export const FULL_OUTAGE_SCALE: NatsOutageScale = {
   ...FULL,
   population: { ...FULL_POPULATION, watchers: 60 },
   changesPerSecond: 200,
   natsDownMs: 3_000,
 };
 
-export const SMALL_NATS_OUTAGE: NatsOutageScale = {
+export const SMALL_OUTAGE_SCALE: NatsOutageScale = {
   ...SMALL,
   changesPerSecond: 50,
   natsDownMs: 2_000,
 };
 
 /** Short leases simulate long partitions: orphaned instances are adopted and probed before the network heals. */
-export const FULL_PARTITION: PartitionScale = {
+export const FULL_PARTITION_SCALE: PartitionScale = {
   ...FULL,
   population: { ...FULL_POPULATION, services: 100, watchers: 60, leaseMs: 5_000 },
   cuts: 4,
@@ -113,7 +113,7 @@ export const FULL_PARTITION: PartitionScale = {
   conflicts: 20,
 };
 
-export const SMALL_PARTITION: PartitionScale = {
+export const SMALL_PARTITION_SCALE: PartitionScale = {
   ...SMALL,
   cuts: 2,
   cutMs: 4_000,

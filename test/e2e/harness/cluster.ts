@@ -12,7 +12,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TcpRelay } from "../../support/proxy/tcp-relay.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { promisifyUnaryCall, waitUntilClientsReady } from "./control-plane.ts";
-import { restartStuckServers, withNatsState } from "./nats-meta-group.ts";
+import { restartStuckServers, withNatsDiagnostics } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";
 
 /** A restarted replica settles only after its longest restored lease. This adds a margin for a busy machine. */
@@ -106,7 +106,7 @@ async function startNats(
   const servers = await Promise.all(starting);
   for (const server of servers) stage.onClose(() => server.stop());
   if (count > 1 && program === OLD_NATS_SERVER) {
-    await withNatsState(servers, () => restartStuckServers(servers));
+    await withNatsDiagnostics(servers, () => restartStuckServers(servers));
   }
   return servers;
 }

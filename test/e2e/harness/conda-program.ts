@@ -9,7 +9,11 @@ import { promisify } from "node:util";
  * @returns the program's path
  * @throws Error with installation instructions
  */
-export async function condaProgram(name: string, version: string, command = name): Promise<string> {
+export async function installCondaProgram(
+  name: string,
+  version: string,
+  command = name,
+): Promise<string> {
   const folder = join(tmpdir(), `weir-${name}-${version}-${userInfo().uid}`);
   const program = join(folder, "bin", command);
   if (existsSync(program)) return program;

@@ -11,13 +11,13 @@ const INSTANCE = fileURLToPath(new URL("./envoy-fleet-instance.ts", import.meta.
 
 const TIMEOUT_MS = 20_000;
 
-export interface FleetInstance extends RegistrableProcess {
+export interface EnvoyTestInstance extends RegistrableProcess {
   readonly registrar: Registrar;
   /** Kills the process; its registration stays. */
   crash(): Promise<void>;
 }
 
-export interface FleetResponse {
+export interface EnvoyResponse {
   readonly status: number;
   /** The instance's name, or Envoy's error. */
   readonly body: string;
@@ -25,7 +25,7 @@ export interface FleetResponse {
 }
 
 /** A control plane and an Envoy, set up as in docs/tasks/xds.md. The path `/NAME` routes to the service NAME. */
-export class EnvoyFleet {
+export class EnvoyTestMesh {
   readonly plane: ControlPlane;
   readonly #stage: Stage;
   readonly #url: string;
@@ -36,19 +36,19 @@ export class EnvoyFleet {
     this.#url = `http://${listen}`;
   }
 
-  static async start(stage: Stage, services: readonly string[]): Promise<EnvoyFleet> {
+  static async start(stage: Stage, services: readonly string[]): Promise<EnvoyTestMesh> {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     const listen = `127.0.0.1:${await freePort()}`;
     const routes = services.map((service) => ({ path: `/${service}`, service }));
     await startEnvoy(stage, plane, JSON.stringify({ gateway: "edge", listen, routes }));
     await waitUntilSettled(plane);
-    return new EnvoyFleet(stage, plane, listen);
+    return new EnvoyTestMesh(stage, plane, listen);
   }
 
   /** Starts and registers processes, and waits until Envoy has reached each. */
-  async join(service: string, names: readonly string[]): Promise<FleetInstance[]> {
+  async join(service: string, names: readonly string[]): Promise<EnvoyTestInstance[]> {
     const registrar = new Registrar(this.#stage, this.plane, service);
-    const start = async (name: string): Promise<FleetInstance> => {
+    const start = async (name: string): Promise<EnvoyTestInstance> => {
       const { child, pid, exited, signal } = this.#stage.script(`${service}-${name}`, INSTANCE, [
         name,
       ]);
@@ -73,7 +73,7 @@ export class EnvoyFleet {
     path: string,
     headers: Record<string, string> = {},
     method = "GET",
-  ): Promise<FleetResponse> {
+  ): Promise<EnvoyResponse> {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     const response = await fetch(`${this.#url}${path}`, { method, headers, signal });
     return { status: response.status, body: await response.text(), headers: response.headers };

@@ -9,7 +9,7 @@ import type { Stage } from "./stage.ts";
 export type GrpcInstance = RegistrableProcess & KillableInstance;
 
 /** Starts a gRPC server, and registers it once it listens. */
-export async function startInstance(
+export async function startGrpcInstance(
   stage: Stage,
   registrar: Registrar,
   programs: GrpcPrograms,
@@ -35,7 +35,7 @@ export async function startInstance(
 }
 
 /** A service under load whose instances are replaced. */
-export interface Deployment {
+export interface GrpcDeployment {
   readonly stage: Stage;
   readonly plane: ControlPlane;
   readonly service: string;
@@ -45,11 +45,16 @@ export interface Deployment {
 
 /** Starts `new-N` for `old-N`, waits until every client calls it, and drains and kills the old one. */
 export async function replaceInstance(
-  { stage, plane, service, registrar, callers }: Deployment,
+  { stage, plane, service, registrar, callers }: GrpcDeployment,
   programs: GrpcPrograms,
   old: GrpcInstance,
 ): Promise<DrainStats> {
-  const { name } = await startInstance(stage, registrar, programs, old.name.replace("old", "new"));
+  const { name } = await startGrpcInstance(
+    stage,
+    registrar,
+    programs,
+    old.name.replace("old", "new"),
+  );
   await waitUntil(`${name} answers every client`, async () => {
     const reports = await Promise.all(callers.map((caller) => caller.report()));
     return reports.every(({ answered }) => name in answered);

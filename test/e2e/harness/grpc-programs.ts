@@ -4,7 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { javaProgram } from "./java-program.ts";
+import { buildJavaProgram } from "./java-program.ts";
 import { ensurePythonPackages } from "./python-packages.ts";
 
 const run = promisify(execFile);
@@ -34,7 +34,7 @@ export interface GrpcPrograms {
 }
 
 /** @throws Error when python3 or its pip is missing, or the package index cannot be reached. */
-export async function pythonPrograms(): Promise<GrpcPrograms> {
+export async function installPythonPrograms(): Promise<GrpcPrograms> {
   const packages = join(FOLDER, (PYTHON_PACKAGES[0] ?? "").replace("==", "-"));
   const python = await ensurePythonPackages(packages, PYTHON_PACKAGES, "import grpc");
   return {
@@ -45,7 +45,7 @@ export async function pythonPrograms(): Promise<GrpcPrograms> {
 }
 
 /** @throws Error where Go is not installed, is too old, or cannot reach its modules. */
-export async function goPrograms(): Promise<GrpcPrograms> {
+export async function buildGoGrpcPrograms(): Promise<GrpcPrograms> {
   const program = await buildGo(SOURCES, "echo");
   return {
     language: "go",
@@ -66,7 +66,7 @@ export async function buildGo(sources: string, name: string, main = "."): Promis
 }
 
 /** @throws Error when the development dependencies are not installed. */
-export async function nodePrograms(): Promise<GrpcPrograms> {
+export async function nodeGrpcPrograms(): Promise<GrpcPrograms> {
   import.meta.resolve("@grpc/grpc-js-xds");
   return {
     language: "node",
@@ -76,8 +76,8 @@ export async function nodePrograms(): Promise<GrpcPrograms> {
 }
 
 /** @throws Error where Maven or a JDK (17 or newer) is not installed, or Maven cannot reach its packages. */
-export async function javaPrograms(): Promise<GrpcPrograms> {
-  const java = await javaProgram(SOURCES, FOLDER);
+export async function buildJavaGrpcPrograms(): Promise<GrpcPrograms> {
+  const java = await buildJavaProgram(SOURCES, FOLDER);
   return {
     language: "java",
     serve: noServer,

@@ -13,7 +13,7 @@ import { runProgramIn } from "../../support/programs/npm.ts";
  * @returns the command that starts the program.
  * @throws Error if Maven or a JDK (17 or newer) is missing, or Maven cannot download its packages.
  */
-export async function javaProgram(
+export async function buildJavaProgram(
   sources: string,
   builds: string,
   main = "Client",

@@ -73,7 +73,7 @@ export async function restartStuckServers(servers: readonly NatsServerProcess[])
 }
 
 /** Runs `body`. If it fails, the error also contains each server's health and its view of the meta group. */
-export async function withNatsState<T>(
+export async function withNatsDiagnostics<T>(
   servers: readonly NatsServerProcess[],
   body: () => Promise<T>,
 ): Promise<T> {

@@ -1,5 +1,5 @@
 /** The size of the simulated mesh. */
-export interface Population {
+export interface MeshSize {
   readonly services: number;
   /** The number of instances per service. */
   readonly instances: number;

@@ -1,19 +1,19 @@
 import { availableParallelism } from "node:os";
 import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import {
-  FULL_NATS_OUTAGE,
-  FULL_PARTITION,
-  FULL_REPLICAS,
+  FULL_OUTAGE_SCALE,
+  FULL_PARTITION_SCALE,
+  FULL_REPLICA_SCALE,
   type NatsOutageScale,
   type PartitionScale,
-  type ReplicasScale,
-  SMALL_NATS_OUTAGE,
-  SMALL_PARTITION,
-  SMALL_REPLICAS,
+  type ReplicaFaultScale,
+  SMALL_OUTAGE_SCALE,
+  SMALL_PARTITION_SCALE,
+  SMALL_REPLICA_SCALE,
 } from "./cluster-scale.ts";
 
 /** The size parameters of the end-to-end runs. */
-export interface Scale {
+export interface RunScale {
   /** Runs fewer steps, and skips checks that depend on the machine's speed. */
   readonly isSmall: boolean;
   readonly instances: number;
@@ -33,7 +33,7 @@ export interface Scale {
   readonly grpc: GrpcScale;
   readonly xds: XdsScale;
   readonly leave: LeaveScale;
-  readonly replicas: ReplicasScale;
+  readonly replicas: ReplicaFaultScale;
   readonly natsOutage: NatsOutageScale;
   readonly partition: PartitionScale;
   readonly dashboard: DashboardScale;
@@ -86,7 +86,7 @@ interface LeaveScale {
 }
 
 /** The full scale, which `npm run e2e` uses. */
-export const FULL_SCALE: Scale = {
+export const FULL_SCALE: RunScale = {
   isSmall: false,
   instances: 10,
   requestsPerSecond: 1_200,
@@ -99,9 +99,9 @@ export const FULL_SCALE: Scale = {
   grpc: { instances: 5, equalCalls: 10_000, withGo: true },
   xds: { clients: ["python", "node", "go", "java", "envoy"], instances: 10 },
   leave: { withInstalled: true, deploys: 5 },
-  replicas: FULL_REPLICAS,
-  natsOutage: FULL_NATS_OUTAGE,
-  partition: FULL_PARTITION,
+  replicas: FULL_REPLICA_SCALE,
+  natsOutage: FULL_OUTAGE_SCALE,
+  partition: FULL_PARTITION_SCALE,
   dashboard: { services: 50, instancesEach: 4 },
   alarms: { isSmall: false },
   nemesis: { seed: 1, isSmall: false },
@@ -109,7 +109,7 @@ export const FULL_SCALE: Scale = {
 };
 
 /** A reduced scale for the regular test suite. Each run takes at most a minute. */
-export const SMALL_SCALE: Scale = {
+export const SMALL_SCALE: RunScale = {
   isSmall: true,
   instances: 3,
   requestsPerSecond: 200,
@@ -122,9 +122,9 @@ export const SMALL_SCALE: Scale = {
   grpc: { instances: 3, equalCalls: 300, withGo: false },
   xds: { clients: ["python", "node", "envoy"], instances: 2 },
   leave: { withInstalled: false, deploys: 1 },
-  replicas: SMALL_REPLICAS,
-  natsOutage: SMALL_NATS_OUTAGE,
-  partition: SMALL_PARTITION,
+  replicas: SMALL_REPLICA_SCALE,
+  natsOutage: SMALL_OUTAGE_SCALE,
+  partition: SMALL_PARTITION_SCALE,
   dashboard: { services: 10, instancesEach: 3 },
   alarms: { isSmall: true },
   nemesis: { seed: 1, isSmall: true },
@@ -139,7 +139,7 @@ export interface RunResult {
   readonly peers: Readonly<Record<string, number>>;
 }
 
-export interface Run {
+export interface RunOutcome {
   readonly result: RunResult;
   /** Descriptions of the failed expectations. Empty if the run passed. */
   readonly shortfalls: readonly string[];
@@ -149,24 +149,24 @@ export function buildRunOutcome(
   name: string,
   figures: Record<string, number>,
   shortfalls: readonly string[],
-): Run {
+): RunOutcome {
   const result = { name, cores: availableParallelism(), figures, peers: {} };
   return { result, shortfalls };
 }
 
 /** The share of POSTs, and the size of their bodies. */
 export const POST_SHARE = 0.2;
-export const BODY_BYTES = 1_024;
+export const POST_BODY_BYTES = 1_024;
 
 /** The share of requests that take two seconds, so that drains and graceful shutdowns have requests to wait for. */
 export const SLOW_SHARE = 0.02;
 
 /** The service under load, which requests select through the `Host` header. */
-export const SERVICE = "orders";
-export const HOST = "orders.weir";
+export const LOADED_SERVICE = "orders";
+export const SERVICE_HOST = "orders.weir";
 
 /** Formats the first ten failures, one per line. */
-export function failureLines(report: LoadTestReport): string[] {
+export function loadFailureLines(report: LoadTestReport): string[] {
   return report.failures.slice(0, 10).map((failure) => {
     const took = failure.endMs - failure.startMs;
     const at = new Date(failure.startMs).toISOString();
@@ -175,7 +175,7 @@ export function failureLines(report: LoadTestReport): string[] {
 }
 
 /** Returns an error message if the achieved request rate is below `wanted`, which invalidates the run. */
-export function rateShortfall(report: LoadTestReport, wanted: number): string[] {
+export function checkRequestRate(report: LoadTestReport, wanted: number): string[] {
   const rate = report.requests / report.seconds;
   return rate >= wanted ? [] : [`the load was ${rate.toFixed(0)} requests/s instead of ${wanted}`];
 }

@@ -1,6 +1,6 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { LoadGenerator } from "../../support/load/load.ts";
-import { type Agent, fetchMetrics } from "./agents.ts";
+import { type AgentProcess, fetchMetrics } from "./agents.ts";
 
 /** Far longer than a working agent needs to send a request to a new instance. */
 const SERVED_TIMEOUT_MS = 20_000;
@@ -8,7 +8,7 @@ const SERVED_TIMEOUT_MS = 20_000;
 /** Waits until every agent has proxied a response from every named instance. */
 export async function waitUntilServed(
   load: LoadGenerator,
-  agents: readonly Agent[],
+  agents: readonly AgentProcess[],
   names: readonly string[],
 ): Promise<void> {
   const what = `every agent serves ${names.join(", ")}`;
@@ -26,7 +26,7 @@ export async function waitUntilServed(
 }
 
 /** Describes the load's statistics and the agents' metrics, for a timeout error. */
-async function describe(load: LoadGenerator, agents: readonly Agent[]): Promise<string> {
+async function describe(load: LoadGenerator, agents: readonly AgentProcess[]): Promise<string> {
   const { requests, failed, inFlight, served } = await load.report();
   const lines = [`${requests} requests, ${failed} failed, ${inFlight} in flight`];
   for (const agent of agents) {

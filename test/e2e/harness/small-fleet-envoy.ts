@@ -1,4 +1,4 @@
-import { EnvoyFleet } from "./envoy-fleet.ts";
+import { EnvoyTestMesh } from "./envoy-fleet.ts";
 import { buildRunOutcome } from "./scale.ts";
 import { Stage } from "./stage.ts";
 
@@ -14,7 +14,7 @@ export async function runSmallFleetEnvoy(
 ): Promise<{ readonly requests: number; readonly failed: number }> {
   const counts = { requests: 0, failed: 0 };
   await Stage.run(say, async (stage) => {
-    const fleet = await EnvoyFleet.start(stage, ["app"]);
+    const fleet = await EnvoyTestMesh.start(stage, ["app"]);
     const [crashed] = await fleet.join("app", ["a", "b", "c"]);
     await crashed?.crash();
     const client = async (_: unknown, index: number): Promise<void> => {

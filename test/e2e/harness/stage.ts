@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Fixture } from "../../support/harness/fixture.ts";
 import { WEIR_BUNDLE_PATH as WEIR } from "../../support/programs/weir-process.ts";
 import { type Nginx, type NginxOptions, startNginx } from "../../support/third-party/nginx.ts";
-import type { Run } from "./scale.ts";
+import type { RunOutcome } from "./scale.ts";
 
 const COMPILE_CACHE = new URL("compile-cache.ts", import.meta.url).href;
 
@@ -58,8 +58,8 @@ export class Stage {
    */
   static async run(
     say: (line: string) => void,
-    body: (stage: Stage) => Promise<Run>,
-  ): Promise<Run> {
+    body: (stage: Stage) => Promise<RunOutcome>,
+  ): Promise<RunOutcome> {
     const stage = new Stage(await mkdtemp(join(tmpdir(), "weir-e2e-")), say);
     try {
       const result = await stage.#fixture.enter(() => body(stage));

@@ -3,22 +3,22 @@ import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { ControlPlane } from "./control-plane.ts";
-import { envoyBinary } from "./envoy-binary.ts";
+import { installEnvoy } from "./envoy-binary.ts";
 import { GrpcCaller } from "./grpc-caller.ts";
 import {
+  buildGoGrpcPrograms,
+  buildJavaGrpcPrograms,
   type GrpcPrograms,
-  goPrograms,
-  javaPrograms,
-  nodePrograms,
-  pythonPrograms,
+  installPythonPrograms,
+  nodeGrpcPrograms,
 } from "./grpc-programs.ts";
 import type { Stage } from "./stage.ts";
 
 const LIBRARIES: Readonly<Record<string, () => Promise<GrpcPrograms>>> = {
-  python: pythonPrograms,
-  node: nodePrograms,
-  go: goPrograms,
-  java: javaPrograms,
+  python: installPythonPrograms,
+  node: nodeGrpcPrograms,
+  go: buildGoGrpcPrograms,
+  java: buildJavaGrpcPrograms,
 };
 
 /** `python`, `node`, `go`, `java` or `envoy`. */
@@ -34,7 +34,7 @@ export async function startXdsClients(
   const callers: GrpcCaller[] = [];
   for (const name of names) {
     const isProxy = name === "envoy";
-    const programs = await (isProxy ? pythonPrograms() : library(name));
+    const programs = await (isProxy ? installPythonPrograms() : library(name));
     const target = isProxy ? await startProxy(stage, plane, service) : `xds:///${service}`;
     const bootstrap = join(stage.directory, `${name}-bootstrap.json`);
     await print(stage, plane, bootstrap, ["xds", "bootstrap", "--id", `${name}-client`]);
@@ -76,7 +76,7 @@ export async function startEnvoy(
   gateways: string,
   flags: readonly string[] = [],
 ): Promise<string> {
-  const binary = await envoyBinary();
+  const binary = await installEnvoy();
   const [gateway, listeners, bootstrap] = ["gateway.yaml", "listeners.json", "envoy.json"].map(
     (name) => join(stage.directory, name),
   ) as [string, string, string];

@@ -1,8 +1,8 @@
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { workloadClients } from "./workload-clients.ts";
+import { startWorkloadClients } from "./workload-clients.ts";
 import { startWorkloadMesh } from "./workload-mesh.ts";
 
 const CALLS = 20;
@@ -16,10 +16,13 @@ const WRONG_SERVERS = [
 ] as const;
 
 /** Checks that third-party clients, using certificates from an agent, accept only the expected server identity. */
-export function runIdentityClients(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runIdentityClients(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const mesh = await startWorkloadMesh(stage);
-    const { start, envoyFailures } = await workloadClients(stage, mesh);
+    const { start, envoyFailures } = await startWorkloadClients(stage, mesh);
     const names = ["go-spiffe", "envoy", "go", "python", "node"].filter((name) =>
       scale.xds.clients.includes(name.replace("-spiffe", "")),
     );

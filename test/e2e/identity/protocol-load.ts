@@ -13,7 +13,12 @@ export const PROTOCOLS = ["http1", "http2", "grpc", "websocket", "tcp"] as const
 export type Protocol = (typeof PROTOCOLS)[number];
 
 /** Maps each test service to its protocol. WebSockets use the HTTP/1.1 service. */
-export const SERVICES = { pages: "http1", frames: "http2", calls: "grpc", bytes: "tcp" } as const;
+export const ECHO_SERVICE_PROTOCOLS = {
+  pages: "http1",
+  frames: "http2",
+  calls: "grpc",
+  bytes: "tcp",
+} as const;
 
 const TIMEOUT_MS = 20_000;
 

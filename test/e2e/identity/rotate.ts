@@ -6,19 +6,27 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { certificatesIn } from "../../../src/identity/tls/keys.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { type Agent, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import { type Cluster, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
-import { PROTOCOLS, ProtocolLoad, SERVICES, startEchoServers } from "./protocol-load.ts";
+import {
+  ECHO_SERVICE_PROTOCOLS,
+  PROTOCOLS,
+  ProtocolLoad,
+  startEchoServers,
+} from "./protocol-load.ts";
 
 /** Certificate lifetimes in seconds. Short enough to observe automatic leaf renewal and root retirement. */
 const LIFE = { full: 30, small: 16 };
 const STEP_MS = 120_000;
 const FORBIDDEN = "mallory";
-const NAMES = Object.keys(SERVICES);
+const NAMES = Object.keys(ECHO_SERVICE_PROTOCOLS);
 
-export function runRotateScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRotateScenario(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "1s" });
     await waitUntilAllSettled(cluster.replicas);
@@ -57,7 +65,7 @@ function verdict(
   forbidden: ProtocolLoad[],
   seen: number,
   held: string[],
-): Run {
+): RunOutcome {
   const failures = loads.flatMap(({ others }) => others);
   const sum = (all: ProtocolLoad[]) => all.reduce((count, load) => count + load.echoedCount, 0);
   const figures = {
@@ -117,7 +125,7 @@ class Mesh {
     const ports = await startEchoServers(this.#stage, (word) => {
       if (word.includes(FORBIDDEN)) this.wronglySeen++;
     });
-    const instances = Object.entries(SERVICES).map(([service, protocol]) => ({
+    const instances = Object.entries(ECHO_SERVICE_PROTOCOLS).map(([service, protocol]) => ({
       service,
       id,
       defaults: { protocol },
@@ -221,7 +229,7 @@ class Mesh {
     return this.#stage.command([...args, "--server", this.#cluster.addresses.join(",")]);
   }
 
-  #agent(id: string, config: Record<string, unknown>): Promise<Agent> {
+  #agent(id: string, config: Record<string, unknown>): Promise<AgentProcess> {
     const { addresses } = this.#cluster;
     const all = { controlPlane: addresses, ...config };
     return startAgent(this.#stage, { id, controlPlane: addresses[0] ?? "", config: all });

@@ -2,20 +2,33 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { GrpcCaller } from "../harness/grpc-caller.ts";
-import { goPrograms, nodePrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import {
+  buildGoGrpcPrograms,
+  installPythonPrograms,
+  nodeGrpcPrograms,
+} from "../harness/grpc-programs.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
-import { SERVICES, type Service, serviceSpiffeIdOf, type WorkloadMesh } from "./workload-mesh.ts";
+import {
+  serviceSpiffeIdOf,
+  WORKLOAD_SERVICES,
+  type WorkloadMesh,
+  type WorkloadService,
+} from "./workload-mesh.ts";
 
 /** Starts a client. @param asksForTls false for a gRPC client that uses insecure credentials */
-type StartClient = (name: string, service: Service, asksForTls?: boolean) => Promise<GrpcCaller>;
+type StartClient = (
+  name: string,
+  service: WorkloadService,
+  asksForTls?: boolean,
+) => Promise<GrpcCaller>;
 
 /** Starts Envoy, and returns a factory for clients with the identity `web`. */
-export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
+export async function startWorkloadClients(stage: Stage, mesh: WorkloadMesh) {
   const bootstrap = join(stage.directory, "bootstrap.json");
   await writeFile(bootstrap, await mesh.weir("xds", "bootstrap", "--workload", mesh.folder));
-  const listeners = new Map<Service, string>();
-  for (const service of SERVICES) listeners.set(service, `127.0.0.1:${await freePort()}`);
+  const listeners = new Map<WorkloadService, string>();
+  for (const service of WORKLOAD_SERVICES) listeners.set(service, `127.0.0.1:${await freePort()}`);
   const gateways = [...listeners].map(
     ([name, listen]) => `{ gateway: ${name}, listen: "${listen}", routes: [{ service: ${name} }] }`,
   );
@@ -25,8 +38,12 @@ export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
   ]);
 
   const start: StartClient = async (name, service, asksForTls = true) => {
-    const library = { go: goPrograms, "go-spiffe": goPrograms, python: pythonPrograms }[name];
-    const programs = await (library ?? nodePrograms)();
+    const library = {
+      go: buildGoGrpcPrograms,
+      "go-spiffe": buildGoGrpcPrograms,
+      python: installPythonPrograms,
+    }[name];
+    const programs = await (library ?? nodeGrpcPrograms)();
     const socket = `SPIFFE_ENDPOINT_SOCKET=unix://${mesh.folder}/api.sock`;
     const xds = [`GRPC_XDS_BOOTSTRAP=${bootstrap}`, `XDS_CREDENTIALS=${asksForTls ? "1" : ""}`];
     const [target = "", ...variables] = {
@@ -42,7 +59,7 @@ export async function workloadClients(stage: Stage, mesh: WorkloadMesh) {
     return new GrpcCaller(stage, { ...programs, language, call }, target, "any.host");
   };
   /** Reads TLS failure reasons from Envoy's stats, because its clients get only a generic connection error. */
-  const envoyFailures = async (service: Service): Promise<string[]> => {
+  const envoyFailures = async (service: WorkloadService): Promise<string[]> => {
     const lines = (await (await fetch(`${admin}/stats?filter=ssl.fail_verify`)).text()).split("\n");
     return lines.filter((line) => line.includes(service) && !line.endsWith(": 0"));
   };

@@ -18,8 +18,8 @@ import type { Stage } from "../harness/stage.ts";
  * a certificate from another CA. `mixed` is permissive, with one mesh TLS endpoint and one plaintext endpoint.
  * `backend` serves HTTPS.
  */
-export const SERVICES = ["echo", "impostor", "stranger", "mixed", "backend"] as const;
-export type Service = (typeof SERVICES)[number];
+export const WORKLOAD_SERVICES = ["echo", "impostor", "stranger", "mixed", "backend"] as const;
+export type WorkloadService = (typeof WORKLOAD_SERVICES)[number];
 
 export const serviceSpiffeIdOf = (service: string): string =>
   `spiffe://weir/ns/default/svc/${service}`;
@@ -27,7 +27,7 @@ export const serviceSpiffeIdOf = (service: string): string =>
 export interface WorkloadMesh {
   /** The folder of the identity `web`, which all clients use. */
   readonly folder: string;
-  readonly addresses: Readonly<Record<Service, string>>;
+  readonly addresses: Readonly<Record<WorkloadService, string>>;
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
   /** Returns the number of requests that reached the servers with a wrong identity, `impostor` and `stranger`. */
@@ -90,12 +90,12 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
   const path = join(stage.directory, "resources.yaml");
   await writeFile(path, documents.map((one) => JSON.stringify(one)).join("\n---\n"));
   await weir("apply", "-f", path);
-  for (const name of SERVICES.slice(1)) {
+  for (const name of WORKLOAD_SERVICES.slice(1)) {
     const mark = name === "impostor" || name === "stranger" ? ["--metadata", "weir-tls=mesh"] : [];
     const instance = [name, addresses[name], "--protocol", "grpc", ...mark];
     stage.weir(`register-${name}`, ["register", ...instance, ...access]);
   }
-  for (const name of SERVICES)
+  for (const name of WORKLOAD_SERVICES)
     await weir("endpoints", name, "--wait", name === "mixed" ? "2" : "1");
 
   const replaceRoot = async (): Promise<void> => {

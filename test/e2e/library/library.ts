@@ -6,7 +6,7 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
 import { LibraryClient } from "./library-listener.ts";
 import {
@@ -42,7 +42,10 @@ interface Served {
  * drained by an operator and killed at SAFE, one is killed without warning, and the others drain themselves on SIGTERM.
  * No call may fail.
  */
-export function runLibraryScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runLibraryScenario(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const olds = new Map<ServiceKind, Served[]>();
@@ -134,7 +137,7 @@ async function killUnannounced(setting: Setting, kind: ServiceKind, old: Served)
   await delay(AFTER_KILL_MS);
 }
 
-function summarise(scale: Scale, report: ClientReport, drainsMs: readonly number[]): Run {
+function summarise(scale: RunScale, report: ClientReport, drainsMs: readonly number[]): RunOutcome {
   const rate = report.requests / report.seconds;
   const figures = {
     requests: report.requests,

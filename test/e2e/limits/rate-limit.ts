@@ -4,10 +4,10 @@ import { createServer, get, Agent as HttpAgent } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Agent, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { measureWithRetries } from "../harness/measure.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const LIMIT = 200;
@@ -21,7 +21,10 @@ const MEASURE_MS = 8_000;
 const SMALL = { share: 0.25, measureMs: 3_000 };
 
 /** Checks that three agents with unequal demand, each at a different replica, enforce one shared rate limit. */
-export function runRateLimitScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRateLimitScenario(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   const { share, measureMs } = scale.isSmall ? SMALL : { share: 1, measureMs: MEASURE_MS };
   const limit = share * LIMIT;
   const errorOf = ({ allowed }: Counts) => Math.abs(allowed.reduce((a, b) => a + b) / limit - 1);
@@ -104,7 +107,7 @@ class Load {
   #refused = 0;
   #isStopped = false;
 
-  constructor(agents: readonly Agent[]) {
+  constructor(agents: readonly AgentProcess[]) {
     this.#senders = agents.map(({ origin }) => ({ origin, rate: 0, due: 0, allowed: 0 }));
     let lastMs = performance.now();
     this.#timer = setInterval(() => {

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Machine } from "../cluster/network.ts";
+import type { SimulatedMachine } from "../cluster/network.ts";
 import { formatHttpOutcome, httpCall } from "./http-call.ts";
-import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
+import { type NemesisMesh, SERVICE_NAMES } from "./mesh.ts";
 import { SupervisedTestProgram } from "./supervised.ts";
 import { PORTS } from "./zones.ts";
 
@@ -23,7 +23,7 @@ export const STAMP_HEADER = "x-stamp";
 /** An agent or a gateway that sends requests to all services. */
 export interface Caller {
   readonly name: string;
-  readonly machine: Machine;
+  readonly machine: SimulatedMachine;
   readonly process: SupervisedTestProgram;
   readonly origin: string;
   readonly adminOrigin: string;
@@ -34,7 +34,7 @@ export interface Caller {
 }
 
 /** Starts an agent in each zone, and a gateway in the last zone. */
-export function startCallers(mesh: Mesh): Promise<Caller[]> {
+export function startCallers(mesh: NemesisMesh): Promise<Caller[]> {
   const starts = mesh.zones.flatMap(({ callerMachine: machine }, zone) => {
     const listen = `${machine.ip}:${PORTS.proxy}`;
     const id = `web-${zone + 1}`;
@@ -65,7 +65,7 @@ export function startCallers(mesh: Mesh): Promise<Caller[]> {
 }
 
 /** Sends an open-loop load at a fixed rate until the run ends. */
-export function sendLoad({ recorder }: Mesh, { name, origin, domain }: Caller): void {
+export function sendLoad({ recorder }: NemesisMesh, { name, origin, domain }: Caller): void {
   const send = async (service: string) => {
     const record = await recorder.timed(async () => {
       const headers = { host: `${service}.${domain}` };
@@ -85,7 +85,7 @@ export function sendLoad({ recorder }: Mesh, { name, origin, domain }: Caller): 
 }
 
 async function start(
-  mesh: Mesh,
+  mesh: NemesisMesh,
   zone: number,
   command: string,
   caller: Omit<Caller, "process" | "adminOrigin">,

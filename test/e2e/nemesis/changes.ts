@@ -1,14 +1,14 @@
 import type { Random } from "../../../src/shared/core/random.ts";
 import { STAMP_HEADER } from "./callers.ts";
 import type { RouteStampRecord } from "./history.ts";
-import type { Mesh } from "./mesh.ts";
+import type { NemesisMesh } from "./mesh.ts";
 import { pick, ZONES } from "./schedule.ts";
 
 /** The services whose Routes change. The Route of `orders` is only replaced; that of `mail` is also deleted. */
 const CHANGED = ["orders", "mail"] as const;
 
 /** Applies or deletes a Route with the CLI, and records the change. */
-export async function changeRoute(mesh: Mesh, random: Random): Promise<void> {
+export async function changeRoute(mesh: NemesisMesh, random: Random): Promise<void> {
   const { changes } = mesh.recorder.history;
   const service = pick(random, CHANGED);
   const last = changes.findLast((one) => one.service === service);
@@ -28,7 +28,7 @@ export async function changeRoute(mesh: Mesh, random: Random): Promise<void> {
 }
 
 /** Reads the version stamps of the changed Routes from each replica. */
-export async function readRouteStamps(mesh: Mesh): Promise<RouteStampRecord[]> {
+export async function readRouteStamps(mesh: NemesisMesh): Promise<RouteStampRecord[]> {
   const readings = mesh.replicas.map(async (replica) => {
     const { exit, stdout, startMs, endMs } = await mesh.recorder.timed(() =>
       mesh.command(["get", "Route", "-o", "json"], [replica.address("grpc")]),

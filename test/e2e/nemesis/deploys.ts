@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Random } from "../../../src/shared/core/random.ts";
-import { type Instance, startInstance } from "./instance.ts";
-import { type Mesh, SERVICES } from "./mesh.ts";
+import { type NemesisInstance, startInstance } from "./instance.ts";
+import { type NemesisMesh, SERVICE_REGISTRATIONS } from "./mesh.ts";
 import { pick, ZONES } from "./schedule.ts";
 
 /** The maximum time for which two processes with the same id run concurrently. */
@@ -19,15 +19,15 @@ const STRATEGIES: Readonly<Record<string, readonly Strategy[]>> = {
 };
 
 /** Starts the instances of one service, and replaces them in rolling deploys. */
-export class Deployment {
-  readonly #mesh: Mesh;
+export class RollingDeployer {
+  readonly #mesh: NemesisMesh;
   readonly #service: string;
   readonly #random: Random;
   /** The instances that deploys replace, oldest first. */
-  readonly #rolling: Instance[] = [];
+  readonly #rolling: NemesisInstance[] = [];
   #ids = 0;
 
-  constructor(mesh: Mesh, service: string, random: Random) {
+  constructor(mesh: NemesisMesh, service: string, random: Random) {
     this.#mesh = mesh;
     this.#service = service;
     this.#random = random;
@@ -35,7 +35,7 @@ export class Deployment {
 
   /** Starts the instances: two if agents register them, otherwise one plus a permanent instance in each zone. */
   async start(): Promise<void> {
-    const way = SERVICES[this.#service];
+    const way = SERVICE_REGISTRATIONS[this.#service];
     const staying = (way === "agent" ? [] : ZONES).map((zone) => {
       const placement = { service: this.#service, id: this.#newId(), zone };
       return startInstance(this.#mesh, { ...placement, isPinned: way === "consul-ttl" });

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { Machine } from "../cluster/network.ts";
+import type { SimulatedMachine } from "../cluster/network.ts";
 import type { Caller } from "./callers.ts";
 import type { FaultRecord } from "./history.ts";
-import type { Mesh } from "./mesh.ts";
+import type { NemesisMesh } from "./mesh.ts";
 import { rebuildCluster } from "./rebuild.ts";
 import type { FaultKind, PlannedFault } from "./schedule.ts";
 import type { Backups } from "./security/backups.ts";
@@ -19,7 +19,7 @@ const BEHIND_SECONDS = 480;
 const MONTHS_SECONDS = 75 * 86_400;
 
 interface FaultContext {
-  readonly mesh: Mesh;
+  readonly mesh: NemesisMesh;
   readonly callers: readonly Caller[];
   readonly probes: CredentialProber;
   readonly backups: Backups;
@@ -38,11 +38,14 @@ type Fault = (
 ) => Promise<Omit<FaultRecord, "name" | "startMs" | "endMs"> | undefined>;
 
 /** A one-way network block: packets from the machines in `from` do not reach those in `to`. */
-type Cut = readonly [from: readonly Pick<Machine, "ip">[], to: readonly Machine[]];
+type Cut = readonly [
+  from: readonly Pick<SimulatedMachine, "ip">[],
+  to: readonly SimulatedMachine[],
+];
 
 const control = ({ replica, spareMachine }: Zone) => [replica.machine, spareMachine];
 const whole = (zone: Zone) => [...control(zone), zone.callerMachine];
-const apart = (a: readonly Machine[], b: readonly Machine[]): Cut[] => [
+const apart = (a: readonly SimulatedMachine[], b: readonly SimulatedMachine[]): Cut[] => [
   [a, b],
   [b, a],
 ];
@@ -224,7 +227,7 @@ function partition(cutsOf: (target: Target) => readonly Cut[]): Fault {
     );
     await hold();
     for (const repair of repairs) repair();
-    const isCut = (a: Machine, b: Machine) =>
+    const isCut = (a: SimulatedMachine, b: SimulatedMachine) =>
       cuts.some(([from, to]) => from.includes(a) && to.includes(b));
     const cutOff = callers.filter(({ machine }) => {
       const lost = mesh.replicas.filter(

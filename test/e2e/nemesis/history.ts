@@ -1,6 +1,6 @@
 /** The recorded history of a nemesis run. Times are monotonic milliseconds since the run's start. */
 
-export interface Span {
+export interface TimeSpan {
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -9,7 +9,7 @@ export interface Span {
 export type RegistrationMechanism = "agent" | "consul-ttl" | "consul-http" | "eureka" | "nacos";
 
 /** A fault. The span covers its injection, duration and repair. */
-export interface FaultRecord extends Span {
+export interface FaultRecord extends TimeSpan {
   readonly name: string;
   /** The callers that the fault cuts off from most replicas. */
   readonly cutsOff?: readonly string[];
@@ -27,7 +27,7 @@ export interface FaultRecord extends Span {
 export const ANY_REPLICA = "any";
 
 /** A call that a replica confirmed. */
-export interface Confirmation extends Span {
+export interface ConfirmedCall extends TimeSpan {
   readonly replica: string;
 }
 
@@ -44,15 +44,15 @@ export interface ProcessRecord {
   /** When the agent's `/serving` first succeeded, or the first registration was confirmed. */
   readyMs?: number;
   /** The confirmed registrations and heartbeats. Empty for agents, whose calls are not observable. */
-  readonly reports: Confirmation[];
+  readonly reports: ConfirmedCall[];
   /** When the process began to shut down, or crashed. */
   stoppedMs?: number;
   /** The confirmed deregistration. Not set if an unanswered registration may still take effect. */
-  deregistered?: Confirmation;
+  deregistered?: ConfirmedCall;
 }
 
 /** One reading of a service's instance list from a replica or a caller. */
-export interface ViewRecord extends Span {
+export interface InstanceListRecord extends TimeSpan {
   readonly viewer: string;
   readonly registry: string;
   readonly service: string;
@@ -67,12 +67,12 @@ export interface ViewRecord extends Span {
 }
 
 /** A replica's "unknown instance" response to a client's heartbeat. */
-export interface DenialRecord extends Confirmation {
+export interface UnknownInstanceRecord extends ConfirmedCall {
   readonly port: number;
 }
 
 /** A request through an agent or the gateway. */
-export interface RequestRecord extends Span {
+export interface RequestRecord extends TimeSpan {
   readonly caller: string;
   readonly service: string;
   readonly failure?: string;
@@ -81,7 +81,7 @@ export interface RequestRecord extends Span {
 }
 
 /** A change of a service's Route. An unconfirmed change may take effect at any later time. */
-export interface ChangeRecord extends Span {
+export interface RouteChangeRecord extends TimeSpan {
   readonly service: string;
   /** The Route's version stamp, or 0 for a deletion. */
   readonly stamp: number;
@@ -89,14 +89,14 @@ export interface ChangeRecord extends Span {
 }
 
 /** The version stamp of a service's Route, as read from one replica. */
-export interface RouteStampRecord extends Span {
+export interface RouteStampRecord extends TimeSpan {
   readonly viewer: string;
   readonly service: string;
   readonly stamp?: number;
 }
 
 /** An operator's credential or CA change at one replica. An unconfirmed change may take effect at any later time. */
-export interface TrustChangeRecord extends Confirmation {
+export interface TrustChangeRecord extends ConfirmedCall {
   /** The kind of change. For `expire`, the token expires at the end of the span. */
   readonly action: "issue" | "delete" | "revoke" | "expire" | "rotate";
   /** The ids of the affected tokens and certificate holders. */
@@ -110,7 +110,7 @@ export interface TrustChangeRecord extends Confirmation {
 export const NO_IDENTITY = "a caller without an identity";
 
 /** The outcome of presenting a credential at one port of a replica or an agent. */
-export interface ProbeRecord extends Span {
+export interface ProbeRecord extends TimeSpan {
   readonly viewer: string;
   readonly door: string;
   /** The id of a token or of a certificate holder. */
@@ -120,13 +120,13 @@ export interface ProbeRecord extends Span {
 }
 
 /** The active root CA, as seen by a replica or a member. */
-export interface RootRecord extends Span {
+export interface ActiveRootRecord extends TimeSpan {
   readonly viewer: string;
   readonly pin: string;
 }
 
 /** The trust bundle that a member has saved to disk. */
-export interface TrustRecord extends RootRecord {
+export interface SavedTrustRecord extends ActiveRootRecord {
   readonly generation: number;
   readonly revoked: readonly string[];
   /** Whether the member's certificate was issued by the current CA generation. */
@@ -141,7 +141,7 @@ export interface ExitRecord {
 }
 
 /** A step that the cluster must complete after it has lost a machine. */
-interface RecoveryRecord extends Span {
+interface RecoveryRecord extends TimeSpan {
   readonly name: string;
   readonly failure?: string;
 }
@@ -150,24 +150,27 @@ interface RecoveryRecord extends Span {
 export interface History {
   readonly faults: FaultRecord[];
   readonly processes: ProcessRecord[];
-  readonly views: ViewRecord[];
-  readonly denials: DenialRecord[];
+  readonly views: InstanceListRecord[];
+  readonly denials: UnknownInstanceRecord[];
   readonly requests: RequestRecord[];
-  readonly changes: ChangeRecord[];
+  readonly changes: RouteChangeRecord[];
   readonly trustChanges: TrustChangeRecord[];
   readonly probes: ProbeRecord[];
-  readonly trusts: TrustRecord[];
+  readonly trusts: SavedTrustRecord[];
   readonly recoveries: RecoveryRecord[];
   readonly exits: ExitRecord[];
   /** The periods in which the test process, which hosts all instances, was starved of CPU. */
-  readonly stalls: Span[];
+  readonly stalls: TimeSpan[];
   /** The final readings, taken after all faults are repaired. */
-  last: { readonly views: readonly ViewRecord[]; readonly stamps: readonly RouteStampRecord[] };
+  last: {
+    readonly views: readonly InstanceListRecord[];
+    readonly stamps: readonly RouteStampRecord[];
+  };
   lastTrust: {
     /** The operator's final attempts to create a token, one per replica. */
     readonly attempts: readonly TrustChangeRecord[];
-    readonly roots: readonly RootRecord[];
-    readonly members: readonly TrustRecord[];
+    readonly roots: readonly ActiveRootRecord[];
+    readonly members: readonly SavedTrustRecord[];
   };
 }
 

@@ -6,14 +6,14 @@ import { startAgentRegistrar } from "./clients/agent-registrar.ts";
 import { HttpRegistrar } from "./clients/http-registrar.ts";
 import { NacosRegistrar } from "./clients/nacos-registrar.ts";
 import { consulProtocol, eurekaProtocol } from "./clients/protocols.ts";
-import { LEASE_MS, type Registrant, type Registrar } from "./clients/registrar.ts";
+import { LEASE_MS, type Registrar, type RegistrarOptions } from "./clients/registrar.ts";
 import type { ProcessRecord, RegistrationMechanism } from "./history.ts";
-import { type Mesh, SERVICES } from "./mesh.ts";
+import { type NemesisMesh, SERVICE_REGISTRATIONS } from "./mesh.ts";
 
 const REGISTRARS: Readonly<
   Record<
     RegistrationMechanism,
-    (registrant: Registrant, programPort: number) => Registrar | Promise<Registrar>
+    (registrant: RegistrarOptions, programPort: number) => Registrar | Promise<Registrar>
   >
 > = {
   agent: startAgentRegistrar,
@@ -24,13 +24,13 @@ const REGISTRARS: Readonly<
 };
 
 /** Where an instance registers. */
-export interface Placement extends Pick<Registrant, "zone" | "isPinned"> {
+export interface Placement extends Pick<RegistrarOptions, "zone" | "isPinned"> {
   readonly service: string;
   readonly id: string;
 }
 
 /** A server that responds with the name of its service, together with its registrar. */
-export interface Instance {
+export interface NemesisInstance {
   readonly record: ProcessRecord;
   readonly registrar: Registrar;
   /** @returns whether the instance became ready before the run ended */
@@ -40,11 +40,11 @@ export interface Instance {
 
 /** Starts an instance in the test process, which every zone can reach. */
 export async function startInstance(
-  mesh: Mesh,
+  mesh: NemesisMesh,
   { service, id, ...where }: Placement,
-): Promise<Instance> {
+): Promise<NemesisInstance> {
   const { recorder, network, stage } = mesh;
-  const way = SERVICES[service] ?? "agent";
+  const way = SERVICE_REGISTRATIONS[service] ?? "agent";
   const hasLease = way !== "agent" && way !== "consul-http";
   const record: ProcessRecord = {
     service,

@@ -3,7 +3,7 @@ import { Agent } from "node:https";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { Network } from "../cluster/network.ts";
+import { SimulatedNetwork } from "../cluster/network.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { RegistrationMechanism } from "./history.ts";
 import {
@@ -12,14 +12,14 @@ import {
   httpCall,
   KEEP_ALIVE_OPTIONS,
 } from "./http-call.ts";
-import type { Recorder } from "./recorder.ts";
+import type { HistoryRecorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
 import { MACHINES_PER_ZONE, startZones, type Zone, type ZoneReplica } from "./zones.ts";
 
 const SETUP_TIMEOUT_MS = 120_000;
 
 /** The services, and how their instances register. */
-export const SERVICES: Readonly<Record<string, RegistrationMechanism>> = {
+export const SERVICE_REGISTRATIONS: Readonly<Record<string, RegistrationMechanism>> = {
   orders: "agent",
   ledger: "agent",
   mail: "consul-ttl",
@@ -28,13 +28,13 @@ export const SERVICES: Readonly<Record<string, RegistrationMechanism>> = {
   stock: "nacos",
 };
 
-export const SERVICE_NAMES = Object.keys(SERVICES);
+export const SERVICE_NAMES = Object.keys(SERVICE_REGISTRATIONS);
 
 /** A strict-mode cluster in three zones, with the operator's tokens and commands. */
-export class Mesh {
+export class NemesisMesh {
   readonly stage: Stage;
-  readonly recorder: Recorder;
-  readonly network: Network;
+  readonly recorder: HistoryRecorder;
+  readonly network: SimulatedNetwork;
   readonly zones: readonly Zone[];
   readonly replicas: readonly ZoneReplica[];
   /** Tokens that are created in advance, because creating a token needs NATS. */
@@ -42,7 +42,12 @@ export class Mesh {
   #nextPort = 10_000;
   #tls = new Agent();
 
-  private constructor(stage: Stage, recorder: Recorder, network: Network, zones: readonly Zone[]) {
+  private constructor(
+    stage: Stage,
+    recorder: HistoryRecorder,
+    network: SimulatedNetwork,
+    zones: readonly Zone[],
+  ) {
     this.stage = stage;
     this.recorder = recorder;
     this.network = network;
@@ -53,12 +58,12 @@ export class Mesh {
   /** Sets up the cluster as described in docs/tasks/security.md. */
   static async start(
     stage: Stage,
-    recorder: Recorder,
+    recorder: HistoryRecorder,
     serverArgs: readonly string[],
     hasOwnNats: boolean,
-  ): Promise<Mesh> {
-    const network = Network.create(stage, ZONES.length * MACHINES_PER_ZONE);
-    const mesh = new Mesh(
+  ): Promise<NemesisMesh> {
+    const network = SimulatedNetwork.create(stage, ZONES.length * MACHINES_PER_ZONE);
+    const mesh = new NemesisMesh(
       stage,
       recorder,
       network,
@@ -178,8 +183,8 @@ export class Mesh {
   }
 
   async #admitClients(): Promise<void> {
-    const foreign = SERVICE_NAMES.filter((name) => SERVICES[name] !== "agent");
-    const own = SERVICE_NAMES.filter((name) => SERVICES[name] === "agent");
+    const foreign = SERVICE_NAMES.filter((name) => SERVICE_REGISTRATIONS[name] !== "agent");
+    const own = SERVICE_NAMES.filter((name) => SERVICE_REGISTRATIONS[name] === "agent");
     await this.renewReplicaToken();
     const options = {
       bearer: ["--bearer", "--role=reader", "--name=registries"],

@@ -7,25 +7,25 @@ import { installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { COMPILE_CACHE } from "../../support/programs/weir-process.ts";
 import { findLibfaketime } from "../alarms/faked-time.ts";
-import { Network } from "../cluster/network.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { SimulatedNetwork } from "../cluster/network.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type Caller, sendLoad, startCallers } from "./callers.ts";
 import { changeRoute, readRouteStamps } from "./changes.ts";
-import { checkHistory, summarise } from "./checker/check-history.ts";
-import { finalStateViolations, neverReady } from "./checker/end-laws.ts";
-import { PROPAGATION_ALLOWANCE_MS, RECOVERY_MS, Timeline } from "./checker/timeline.ts";
+import { checkHistory, summariseViolations } from "./checker/check-history.ts";
+import { finalStateViolations, neverReadyViolations } from "./checker/end-laws.ts";
+import { GuaranteeTimeline, PROPAGATION_ALLOWANCE_MS, RECOVERY_MS } from "./checker/timeline.ts";
 import { finalTrustViolations } from "./checker/trust-laws.ts";
-import { Deployment } from "./deploys.ts";
+import { RollingDeployer } from "./deploys.ts";
 import { injectScheduledFaults } from "./faults.ts";
 import type { History } from "./history.ts";
-import { Mesh, SERVICE_NAMES } from "./mesh.ts";
-import { Recorder } from "./recorder.ts";
-import { SMALL_SCHEDULE, scheduleOf } from "./schedule.ts";
-import { Operator } from "./security/operator.ts";
+import { NemesisMesh, SERVICE_NAMES } from "./mesh.ts";
+import { HistoryRecorder } from "./recorder.ts";
+import { faultScheduleForSeed, SMALL_SCHEDULE } from "./schedule.ts";
+import { SecurityOperator } from "./security/operator.ts";
 import { CredentialProber } from "./security/probes.ts";
-import { observeTrust, readRoots, readTrust } from "./security/trust-readings.ts";
-import { pollView, readAllViews, type View, viewsOf } from "./views.ts";
+import { observeTrust, readActiveRoots, readSavedTrust } from "./security/trust-readings.ts";
+import { type InstanceListView, pollView, readAllViews, viewsOf } from "./views.ts";
 
 /** The mean intervals between a service's deploys, and between operator actions of each kind. */
 const PAUSES_MS = {
@@ -46,25 +46,28 @@ const BUSY_TIMEOUT_MS = 300_000;
 const START_TIMEOUT_MS = 120_000;
 
 /** @returns the reason why this machine cannot run the nemesis test, or `undefined` if it can */
-export function whyNoNemesis(): string | undefined {
+export function whyNemesisCannotRun(): string | undefined {
   return findLibfaketime() === undefined
     ? "wrong clocks need the package faketime"
-    : Network.whyNot();
+    : SimulatedNetwork.whyNot();
 }
 
-export function runNemesis(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runNemesis(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const { seed, hasOwnNats = false } = scale.nemesis;
     if (!Number.isSafeInteger(seed) || seed < 0) throw new Error("--seed must be a whole number");
-    const whyNot = whyNoNemesis();
+    const whyNot = whyNemesisCannotRun();
     if (whyNot !== undefined) throw new Error(whyNot);
     // Enables the compile cache, because a run starts about 200 commands and agents.
     process.env["NODE_COMPILE_CACHE"] ??= COMPILE_CACHE;
-    const recorder = new Recorder(stage);
+    const recorder = new HistoryRecorder(stage);
     try {
       const serverArgs = scale.settleAfter ? [`--settle-after=${scale.settleAfter}`] : [];
       if (hasOwnNats) serverArgs.push(`--nats-program=${await installProgram(NATS_SERVER)}`);
-      await exercise(await Mesh.start(stage, recorder, serverArgs, hasOwnNats), scale.nemesis);
+      await exercise(
+        await NemesisMesh.start(stage, recorder, serverArgs, hasOwnNats),
+        scale.nemesis,
+      );
     } finally {
       recorder.end();
     }
@@ -74,21 +77,21 @@ export function runNemesis(scale: Scale, say: (line: string) => void): Promise<R
 }
 
 async function exercise(
-  mesh: Mesh,
-  { seed, isSmall, hasOwnNats }: Scale["nemesis"],
+  mesh: NemesisMesh,
+  { seed, isSmall, hasOwnNats }: RunScale["nemesis"],
 ): Promise<void> {
   const { stage, recorder } = mesh;
   // Each activity has its own random sequence, so the timing of other activities cannot affect it.
   const randomOf = (activity: number) => seededRandom(seed * 100 + activity);
   const deployments = SERVICE_NAMES.map(
-    (service, at) => new Deployment(mesh, service, randomOf(at)),
+    (service, at) => new RollingDeployer(mesh, service, randomOf(at)),
   );
   const patience = setTimeout(() => recorder.end(), START_TIMEOUT_MS);
   for (const deployment of deployments) await deployment.start();
   clearTimeout(patience);
   if (recorder.isOver) throw new Error("the first instances did not become ready");
   const callers = await startCallers(mesh);
-  const operator = new Operator(mesh, randomOf(22));
+  const operator = new SecurityOperator(mesh, randomOf(22));
   await Promise.all([mesh.settled(), operator.prepare()]);
   const probes = new CredentialProber(mesh, operator.tried, randomOf(23));
   for (const replica of mesh.replicas) probes.atReplica(replica);
@@ -121,7 +124,7 @@ async function exercise(
     keep(26, PAUSES_MS.backup, () => operator.backups.make()),
   ]);
   recorder.background(work);
-  const schedule = isSmall ? SMALL_SCHEDULE : scheduleOf(seed, hasOwnNats);
+  const schedule = isSmall ? SMALL_SCHEDULE : faultScheduleForSeed(seed, hasOwnNats);
   try {
     await injectScheduledFaults({ mesh, callers, probes, backups: operator.backups }, schedule);
   } finally {
@@ -135,22 +138,22 @@ function lastChangeMs({ changes, trustChanges }: History): number {
 }
 
 async function lookLast(
-  mesh: Mesh,
-  views: readonly View[],
+  mesh: NemesisMesh,
+  views: readonly InstanceListView[],
   callers: readonly Caller[],
-  operator: Operator,
+  operator: SecurityOperator,
 ): Promise<Pick<History, "last" | "lastTrust">> {
   const stamps = await readRouteStamps(mesh);
-  const [attempts, roots] = [await operator.tryEverywhere(), await readRoots(mesh)];
+  const [attempts, roots] = [await operator.tryEverywhere(), await readActiveRoots(mesh)];
   return {
-    lastTrust: { attempts, roots, members: readTrust(mesh, callers) },
+    lastTrust: { attempts, roots, members: readSavedTrust(mesh, callers) },
     last: { stamps, views: await readAllViews(mesh, views) },
   };
 }
 
 /** Polls the final state until it is correct or the time is up. A reading during a CPU stall is repeated. */
 async function awaitEnd(
-  mesh: Mesh,
+  mesh: NemesisMesh,
   work: Promise<unknown>,
   look: () => Promise<Partial<History>>,
 ): Promise<void> {
@@ -163,9 +166,9 @@ async function awaitEnd(
   for (;;) {
     const { startMs, endMs, ...last } = await recorder.timed(look);
     Object.assign(history, last);
-    const timeline = new Timeline(history);
+    const timeline = new GuaranteeTimeline(history);
     if (
-      [finalStateViolations, finalTrustViolations, neverReady].every(
+      [finalStateViolations, finalTrustViolations, neverReadyViolations].every(
         (law) => law(timeline).length === 0,
       )
     )
@@ -177,7 +180,11 @@ async function awaitEnd(
   }
 }
 
-async function verdict(stage: Stage, { history, startedAt }: Recorder, seed: number): Promise<Run> {
+async function verdict(
+  stage: Stage,
+  { history, startedAt }: HistoryRecorder,
+  seed: number,
+): Promise<RunOutcome> {
   const violations = checkHistory(history);
   if (violations.length > 0) {
     const report = JSON.stringify({ seed, startedAt, violations, ...history });
@@ -200,5 +207,5 @@ async function verdict(stage: Stage, { history, startedAt }: Recorder, seed: num
     withdrawals: confirmed("delete") + confirmed("revoke"),
     rotations: confirmed("rotate"),
   };
-  return buildRunOutcome("nemesis", figures, summarise(violations));
+  return buildRunOutcome("nemesis", figures, summariseViolations(violations));
 }

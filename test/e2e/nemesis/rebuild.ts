@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { Mesh } from "./mesh.ts";
+import type { NemesisMesh } from "./mesh.ts";
 import type { ZoneReplica } from "./zones.ts";
 
 /** How long to wait for a revoked replica to exit. Long enough for two revoked NATS servers to elect a leader. */
@@ -9,7 +9,7 @@ const EXIT_TIMEOUT_MS = 30_000;
  * Two machines are lost, and the operator rebuilds the cluster from the third as docs/tasks/recovery.md describes.
  * The lost machines then return with their old state, and finally join again with empty disks.
  */
-export async function rebuildCluster(mesh: Mesh, survivor: ZoneReplica): Promise<void> {
+export async function rebuildCluster(mesh: NemesisMesh, survivor: ZoneReplica): Promise<void> {
   const { recorder, stage } = mesh;
   const lost = mesh.replicas.filter((replica) => replica !== survivor);
   const startMs = recorder.nowMs();
@@ -41,7 +41,7 @@ export async function rebuildCluster(mesh: Mesh, survivor: ZoneReplica): Promise
 }
 
 /** @throws Error unless the revoked replica exits with an error before it accepts a change */
-async function expectRefusal(mesh: Mesh, replica: ZoneReplica): Promise<void> {
+async function expectRefusal(mesh: NemesisMesh, replica: ZoneReplica): Promise<void> {
   const name = `written-at-${replica.name}`;
   const file = await mesh.file(name, { kind: "Policy", name, spec: { balancing: "random" } });
   const deadlineMs = mesh.recorder.nowMs() + EXIT_TIMEOUT_MS;

@@ -1,12 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Stage } from "../harness/stage.ts";
-import { emptyHistory, type Span } from "./history.ts";
+import { emptyHistory, type TimeSpan } from "./history.ts";
 
 /** The threshold for recording a stall. A shorter delay exceeds no client or health check timeout. */
 const STALL_MS = 1_500;
 
 /** The clock and the history of a run, and the loops that fill it. */
-export class Recorder {
+export class HistoryRecorder {
   readonly history = emptyHistory();
   /** The wall-clock time at time 0, for correlating the history with the logs. */
   readonly startedAt = new Date();
@@ -34,7 +34,7 @@ export class Recorder {
   }
 
   /** @returns the result of `action`, with its start and end times */
-  async timed<T extends object>(action: () => Promise<T>): Promise<T & Span> {
+  async timed<T extends object>(action: () => Promise<T>): Promise<T & TimeSpan> {
     const startMs = this.nowMs();
     const result = await action();
     return { ...result, startMs, endMs: this.nowMs() };

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
-import { FAULT_KINDS, scheduleOf } from "./schedule.ts";
+import { FAULT_KINDS, faultScheduleForSeed } from "./schedule.ts";
 
-const inBothModes = (seed: number) => [...scheduleOf(seed), ...scheduleOf(seed, true)];
+const inBothModes = (seed: number) => [
+  ...faultScheduleForSeed(seed),
+  ...faultScheduleForSeed(seed, true),
+];
 
 test("the schedules of seeds 1 to 5 include every fault kind, and a fault longer than five minutes", () => {
   const faults = [1, 2, 3, 4, 5].flatMap(inBothModes);
@@ -17,7 +20,7 @@ test("every generated fault schedule ends within seven minutes", () => {
 test("a fault schedule gives a cluster with built-in NATS time to recover between two disk losses", () => {
   for (let seed = 0; seed < 500; seed++) {
     let losses = 0;
-    for (const { kind, awaitsRedundancy } of scheduleOf(seed, true)) {
+    for (const { kind, awaitsRedundancy } of faultScheduleForSeed(seed, true)) {
       if (awaitsRedundancy) losses = 0;
       if (/^(wipe|restore|rebuild)/.test(kind)) expect(++losses, `seed ${seed}`).toBe(1);
     }

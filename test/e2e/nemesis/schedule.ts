@@ -122,7 +122,7 @@ const REBUILD_MS = 50_000;
  * Generates the faults of a seed. If `seed % 3` is 2, they include a partition that outlasts every timeout. If it is 0
  * and NATS is self-managed, they begin with a rebuild of the cluster.
  */
-export function scheduleOf(seed: number, hasOwnNats = false): readonly PlannedFault[] {
+export function faultScheduleForSeed(seed: number, hasOwnNats = false): readonly PlannedFault[] {
   const kept = KEPT_SCHEDULES[seed];
   if (kept !== undefined) return kept;
   const random = seededRandom(seed);

@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Program, ProgramSignal } from "../harness/stage.ts";
 import { httpCall } from "./http-call.ts";
-import type { Recorder } from "./recorder.ts";
+import type { HistoryRecorder } from "./recorder.ts";
 
 /** The timeout is generous, because a joining replica may have to wait for three partitions in a row. */
 const START_TIMEOUT_MS = 300_000;
@@ -12,13 +12,13 @@ const RESTART_MS = 2_000;
 
 /** A program that is restarted when it exits unexpectedly, as under a service manager. */
 export class SupervisedTestProgram {
-  readonly #recorder: Recorder;
+  readonly #recorder: HistoryRecorder;
   readonly #launch: () => Program;
   readonly #probeUrl: () => string;
   #program: Program | undefined;
 
   /** @param probeUrl a URL that returns 200 once the program has started */
-  constructor(recorder: Recorder, probeUrl: string | (() => string), launch: () => Program) {
+  constructor(recorder: HistoryRecorder, probeUrl: string | (() => string), launch: () => Program) {
     this.#recorder = recorder;
     this.#probeUrl = typeof probeUrl === "string" ? () => probeUrl : probeUrl;
     this.#launch = launch;

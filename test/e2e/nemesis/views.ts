@@ -1,8 +1,8 @@
 import type { Caller } from "./callers.ts";
 import { NacosConnection } from "./clients/nacos-connection.ts";
-import type { ViewRecord } from "./history.ts";
+import type { InstanceListRecord } from "./history.ts";
 import { formatHttpOutcome, type HttpCallOutcome, httpCall } from "./http-call.ts";
-import { type Mesh, SERVICE_NAMES } from "./mesh.ts";
+import { type NemesisMesh, SERVICE_NAMES } from "./mesh.ts";
 import type { ZoneReplica } from "./zones.ts";
 
 /** Each view of each service is read every four seconds. */
@@ -11,10 +11,10 @@ const PAUSE_MS = 650;
 /** The timeout is generous, so that a slow response on a busy machine is not recorded as a failure. */
 const READ_TIMEOUT_MS = 8_000;
 
-type Listing = Pick<ViewRecord, "serving" | "failing" | "refusal" | "isPartial">;
+type Listing = Pick<InstanceListRecord, "serving" | "failing" | "refusal" | "isPartial">;
 
 /** One way to ask one replica or caller for the instances of a service. */
-export interface View {
+export interface InstanceListView {
   readonly viewer: string;
   readonly registry: string;
   read(service: string): Promise<Listing>;
@@ -35,7 +35,7 @@ interface EurekaList {
 }
 
 /** Returns a view for every registry API of every replica, and for each agent's endpoint list. */
-export function viewsOf(mesh: Mesh, callers: readonly Caller[]): View[] {
+export function viewsOf(mesh: NemesisMesh, callers: readonly Caller[]): InstanceListView[] {
   const agents = callers
     .filter(({ name }) => name !== "gateway")
     .map(({ name, adminOrigin }) => ({
@@ -53,7 +53,7 @@ export function viewsOf(mesh: Mesh, callers: readonly Caller[]): View[] {
 }
 
 /** Polls the services in turn and records the results in the history, until the run ends. */
-export function pollView(mesh: Mesh, view: View): void {
+export function pollView(mesh: NemesisMesh, view: InstanceListView): void {
   const { recorder } = mesh;
   let turn = 0;
   recorder.repeat(PAUSE_MS, async () => {
@@ -63,28 +63,31 @@ export function pollView(mesh: Mesh, view: View): void {
 }
 
 /** Reads every service through every view. */
-export async function readAllViews(mesh: Mesh, views: readonly View[]): Promise<ViewRecord[]> {
-  const records: ViewRecord[] = [];
+export async function readAllViews(
+  mesh: NemesisMesh,
+  views: readonly InstanceListView[],
+): Promise<InstanceListRecord[]> {
+  const records: InstanceListRecord[] = [];
   for (const service of SERVICE_NAMES)
     records.push(...(await Promise.all(views.map((view) => look(mesh, view, service)))));
   return records;
 }
 
 async function look(
-  { recorder }: Mesh,
-  { viewer, registry, read }: View,
+  { recorder }: NemesisMesh,
+  { viewer, registry, read }: InstanceListView,
   service: string,
-): Promise<ViewRecord> {
+): Promise<InstanceListRecord> {
   return { viewer, registry, service, ...(await recorder.timed(() => read(service))) };
 }
 
-function registriesOf(mesh: Mesh, replica: ZoneReplica): View[] {
+function registriesOf(mesh: NemesisMesh, replica: ZoneReplica): InstanceListView[] {
   const read = <Body>(
     port: "admin" | "consul" | "eureka",
     path: string,
     parse: (body: Body) => Listing,
   ) => readJson(mesh.call(replica, port, path, { timeoutMs: READ_TIMEOUT_MS }), parse);
-  const readers: Record<string, View["read"]> = {
+  const readers: Record<string, InstanceListView["read"]> = {
     weir: (service) => read("admin", `/endpoints?service=${service}`, weirListing),
     consul: (service) =>
       read("consul", `/v1/health/service/${service}`, (list: ConsulList) =>
@@ -108,7 +111,7 @@ function registriesOf(mesh: Mesh, replica: ZoneReplica): View[] {
   }));
 }
 
-function nacosReader({ stage }: Mesh, replica: ZoneReplica): View["read"] {
+function nacosReader({ stage }: NemesisMesh, replica: ZoneReplica): InstanceListView["read"] {
   let connection: NacosConnection | undefined;
   stage.onClose(() => connection?.close() as undefined);
   return async (serviceName) => {

@@ -2,11 +2,11 @@ import { cp, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { FakedTime } from "../alarms/faked-time.ts";
-import type { Machine, Network } from "../cluster/network.ts";
+import type { SimulatedMachine, SimulatedNetwork } from "../cluster/network.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import { Disk } from "./disk.ts";
 import { SupervisedNats } from "./own-nats.ts";
-import type { Recorder } from "./recorder.ts";
+import type { HistoryRecorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
 import { SupervisedTestProgram } from "./supervised.ts";
 
@@ -34,7 +34,7 @@ const NATS_PINGS = 'ping_interval: "2s"\nping_max: 2';
 /** A replica on its machine, with a clock and a disk of its own. */
 export class ZoneReplica {
   readonly name: string;
-  readonly machine: Machine;
+  readonly machine: SimulatedMachine;
   readonly clock: FakedTime;
   readonly process: SupervisedTestProgram;
   /** Starts the replica once, without supervision. */
@@ -44,13 +44,13 @@ export class ZoneReplica {
   hostName: string;
   #joinToken: string | undefined;
   readonly stateDir: string;
-  readonly #sibling: (name: string, machine: Machine) => ZoneReplica;
+  readonly #sibling: (name: string, machine: SimulatedMachine) => ZoneReplica;
 
   constructor(
     stage: Stage,
-    recorder: Recorder,
+    recorder: HistoryRecorder,
     name: string,
-    machine: Machine,
+    machine: SimulatedMachine,
     more: readonly string[],
   ) {
     this.name = name;
@@ -105,7 +105,7 @@ export class ZoneReplica {
   }
 
   /** Creates an unstarted replica from a copy of this replica's disk, like a snapshot of a running machine. */
-  async copy(name: string, machine: Machine): Promise<ZoneReplica> {
+  async copy(name: string, machine: SimulatedMachine): Promise<ZoneReplica> {
     const copy = this.#sibling(name, machine);
     this.process.signal("SIGSTOP");
     try {
@@ -125,22 +125,22 @@ export class ZoneReplica {
 export interface Zone {
   readonly replica: ZoneReplica;
   readonly nats: Pick<NatsServerProcess, "kill" | "start" | "wipe" | "signal">;
-  readonly natsMachine: Machine;
+  readonly natsMachine: SimulatedMachine;
   /** A machine for a clone of the replica. Most partitions leave this machine on the replica's side. */
-  readonly spareMachine: Machine;
-  readonly callerMachine: Machine;
+  readonly spareMachine: SimulatedMachine;
+  readonly callerMachine: SimulatedMachine;
 }
 
 /** Creates the zones and starts their NATS servers. The replicas start later, once they have identities. */
 export function startZones(
   stage: Stage,
-  recorder: Recorder,
-  network: Network,
+  recorder: HistoryRecorder,
+  network: SimulatedNetwork,
   serverArgs: readonly string[],
   hasOwnNats: boolean,
 ): Promise<Zone[]> {
   const machine = (zone: number, role: number) =>
-    network.machines[zone * MACHINES_PER_ZONE + role] as Machine;
+    network.machines[zone * MACHINES_PER_ZONE + role] as SimulatedMachine;
   const urls = (port: number) => ZONES.map((zone) => `nats://${machine(zone, 1).ip}:${port}`);
   const starts = ZONES.map(async (zone): Promise<Zone> => {
     const natsMachine = machine(zone, 1);

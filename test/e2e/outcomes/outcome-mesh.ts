@@ -4,7 +4,7 @@ import { Mesh } from "../../../src/apps/library/main.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { trackWeirAlarms } from "../alarms/alert-trackers.ts";
-import { type Agent, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { CallerEntryPoints } from "./counting-client.ts";
 import { startInstances } from "./instances.ts";
@@ -21,13 +21,13 @@ export interface OutcomeMesh {
   /** A bearer token with the reader role. */
   readonly token: string;
   /** The agent that registers the instances that stop before the measurement. */
-  readonly leaving: Agent;
+  readonly leaving: AgentProcess;
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
 }
 
 /** Starts a strict mesh with the test cases' services, and an agent, a gateway and the library as callers. */
-export async function startMesh(
+export async function startOutcomeMesh(
   stage: Stage,
   cells: readonly OutcomeTestCase[],
 ): Promise<OutcomeMesh> {
@@ -61,7 +61,7 @@ export async function startMesh(
   await weir("apply", "-f", resources);
 
   const ports = await startInstances(stage);
-  const provide = async (id: string, own: readonly OutcomeTestCase[]): Promise<Agent> => {
+  const provide = async (id: string, own: readonly OutcomeTestCase[]): Promise<AgentProcess> => {
     const instances = own.map(({ service, protocol }) => ({
       service,
       id,
@@ -72,7 +72,7 @@ export async function startMesh(
     return startAgent(stage, { id, controlPlane, config: { join, instances } });
   };
   const groups = Map.groupBy(cells, ({ situation, way }) => (situation.isGone ? "leaving" : way));
-  const providers = new Map<string, Agent>();
+  const providers = new Map<string, AgentProcess>();
   for (const [name, own] of groups) providers.set(name, await provide(`at-${name}`, own));
 
   const servicesBy = (way: OutcomeTestCase["way"]) =>
@@ -105,7 +105,7 @@ export async function startMesh(
   return {
     listeners: { agent: new URL(agent.origin).host, gateway: edge, dispatcher: library.dispatcher },
     token: await weir("token", "create", "--role", "reader", "--name", "monitor", "--bearer"),
-    leaving: providers.get("leaving") as Agent,
+    leaving: providers.get("leaving") as AgentProcess,
     admin,
     weir,
   };

@@ -2,10 +2,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Prometheus } from "../../support/third-party/prometheus.ts";
 import { startAlertPrometheus } from "../alarms/alert-trackers.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { CountingClient } from "./counting-client.ts";
-import { type OutcomeMesh, startMesh, WAIT_TIMEOUT_MS } from "./outcome-mesh.ts";
+import { type OutcomeMesh, startOutcomeMesh, WAIT_TIMEOUT_MS } from "./outcome-mesh.ts";
 import { OUTCOME_CALLER_KINDS, outcomeTestCasesOf } from "./situations.ts";
 
 const MAX_ERROR = 0.02;
@@ -44,10 +44,13 @@ interface Shown {
  * Runs all failure situations concurrently, and checks that `weir stat`, the metrics, the alerts and the alarms agree
  * with the outcomes that the clients count.
  */
-export function runOutcomesScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runOutcomesScenario(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const cells = outcomeTestCasesOf(scale.isSmall ? ["agent"] : OUTCOME_CALLER_KINDS);
-    const mesh = await startMesh(stage, cells);
+    const mesh = await startOutcomeMesh(stage, cells);
     const clients = cells.map((cell) => new CountingClient(cell, mesh.listeners));
     stage.onClose(async () => {
       for (const client of clients) client.close();

@@ -3,7 +3,7 @@
 /** The behaviour that a request selects at the instance. `Flaky` fails the first attempt of each request. */
 export type InstanceBehaviour = "Ok" | "Fail" | "Missing" | "Hang" | "Flaky";
 
-export interface Situation {
+export interface FailureSituation {
   readonly name: string;
   /** The behaviours that callers request, in a cycle. */
   readonly pattern: readonly InstanceBehaviour[];
@@ -14,7 +14,7 @@ export interface Situation {
 
 const RARE = { name: "all", perSecond: 0.01, burst: 1 };
 
-export const SITUATIONS: readonly Situation[] = [
+export const FAILURE_SITUATIONS: readonly FailureSituation[] = [
   {
     name: "access",
     pattern: ["Ok"],
@@ -46,14 +46,14 @@ export const OUTCOME_CALLER_KINDS = ["agent", "gateway", "library"] as const;
 /** A test case with its own service: one combination of situation, protocol and kind of caller. */
 export interface OutcomeTestCase {
   readonly service: string;
-  readonly situation: Situation;
+  readonly situation: FailureSituation;
   readonly protocol: "http1" | "grpc";
   readonly way: (typeof OUTCOME_CALLER_KINDS)[number];
 }
 
 export function outcomeTestCasesOf(ways: readonly OutcomeTestCase["way"][]): OutcomeTestCase[] {
   return ways.flatMap((way) =>
-    SITUATIONS.flatMap((situation) =>
+    FAILURE_SITUATIONS.flatMap((situation) =>
       (["http1", "grpc"] as const).map((protocol) => ({
         service: `${situation.name}-${protocol}-${way}`,
         situation,

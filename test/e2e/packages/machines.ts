@@ -3,7 +3,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, symlinkSync }
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
-import { type Machine, Network } from "../cluster/network.ts";
+import { type SimulatedMachine, SimulatedNetwork } from "../cluster/network.ts";
 import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 
 /** The uid of `nobody`, which exists on every Linux system. */
@@ -16,12 +16,18 @@ const TOOLS = ["sh", "bash", "cat", "mkdir", "readlink", "seq", "sleep", "curl",
 export class PackagedMachine {
   readonly name: string;
   readonly home: string;
-  readonly machine: Machine;
+  readonly machine: SimulatedMachine;
   readonly #stage: Stage;
-  readonly #network: Network;
+  readonly #network: SimulatedNetwork;
   readonly #prefix: readonly string[];
 
-  constructor(stage: Stage, network: Network, name: string, machine: Machine, path: string) {
+  constructor(
+    stage: Stage,
+    network: SimulatedNetwork,
+    name: string,
+    machine: SimulatedMachine,
+    path: string,
+  ) {
     this.name = name;
     this.home = join(stage.directory, name);
     this.machine = machine;
@@ -84,18 +90,18 @@ export function packagedMachines<const Name extends string>(
   names: readonly Name[],
   install: (root: string) => void = unpackDeb,
 ): Record<Name, PackagedMachine> {
-  const whyNot = Network.whyNot();
+  const whyNot = SimulatedNetwork.whyNot();
   if (whyNot !== undefined) throw new Error(whyNot);
   const [root, tools] = [join(stage.directory, "root"), join(stage.directory, "tools")];
   chmodSync(stage.directory, 0o755);
   install(root);
   mkdirSync(tools);
   for (const tool of TOOLS) symlinkSync(`/usr/bin/${tool}`, join(tools, tool));
-  const network = Network.create(stage, names.length);
+  const network = SimulatedNetwork.create(stage, names.length);
   const path = `${root}/usr/bin:${tools}`;
   const entries = names.map((name, at) => [
     name,
-    new PackagedMachine(stage, network, name, network.machines[at] as Machine, path),
+    new PackagedMachine(stage, network, name, network.machines[at] as SimulatedMachine, path),
   ]);
   return Object.fromEntries(entries);
 }

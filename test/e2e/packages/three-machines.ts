@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type PackagedMachine, packagedMachines } from "./machines.ts";
 
@@ -84,7 +84,7 @@ class Site {
   }
 }
 
-export function runThreeMachines(say: (line: string) => void): Promise<Run> {
+export function runThreeMachines(say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const site = new Site(stage);
     const { a } = site.machines;

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { findProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
-import { Network } from "../cluster/network.ts";
+import { SimulatedNetwork } from "../cluster/network.ts";
 import { runTutorial } from "./tutorial.ts";
 
 /** Arranges the current build as the tarball does, which saves the minutes that packaging takes. */
@@ -25,7 +25,9 @@ function installBuild(root: string): void {
 test("the tutorial creates a cluster with two joins, which survives the loss of a machine", {
   timeout: 400_000,
 }, async (context) => {
-  const whyNot = findProgram(NATS_SERVER) ? Network.whyNot() : "nats-server is not installed";
+  const whyNot = findProgram(NATS_SERVER)
+    ? SimulatedNetwork.whyNot()
+    : "nats-server is not installed";
   context.skip(whyNot !== undefined, whyNot);
   const { shortfalls } = await runTutorial(() => undefined, installBuild);
   expect(shortfalls).toEqual([]);

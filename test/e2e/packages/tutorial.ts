@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import { type SpawnedProgram, Stage } from "../harness/stage.ts";
 import { packagedMachines } from "./machines.ts";
 
@@ -23,7 +23,7 @@ const STEP =
 export function runTutorial(
   say: (line: string) => void,
   install?: (root: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const machines = packagedMachines(stage, NAMES, install);
     const shells = new Map(

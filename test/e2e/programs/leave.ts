@@ -2,22 +2,22 @@ import { connect } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
-import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, fetchRetryCount, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  LOADED_SERVICE,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
@@ -37,20 +37,23 @@ interface Setting {
   readonly stage: Stage;
   readonly plane: ControlPlane;
   readonly load: LoadGenerator;
-  readonly front: Agent;
+  readonly front: AgentProcess;
 }
 
 /**
  * Replaces several kinds of programs under load, without retries, using only SIGTERM to `weir agent -- COMMAND`. No
  * request may fail, and no program's port may stay in use.
  */
-export function runSigtermDeploy(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runSigtermDeploy(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const { withInstalled, deploys } = scale.leave;
     const webs = withInstalled ? await webPrograms() : PLAIN_PROGRAMS;
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     const config = {
-      subscribe: [SERVICE],
+      subscribe: [LOADED_SERVICE],
       policy: "round_robin",
       retries: { attempts: 0 },
       // On a busy machine, a newly started program is slow to accept connections.
@@ -66,8 +69,8 @@ export function runSigtermDeploy(scale: Scale, say: (line: string) => void): Pro
       requestsPerSecond,
       postShare: POST_SHARE,
       slowShare: SLOW_SHARE,
-      bodyBytes: BODY_BYTES,
-      host: HOST,
+      bodyBytes: POST_BODY_BYTES,
+      host: SERVICE_HOST,
     });
     stage.onClose(() => load.stop() as undefined);
     const setting = { stage, plane, load, front };
@@ -81,7 +84,7 @@ export function runSigtermDeploy(scale: Scale, say: (line: string) => void): Pro
       }
       running = replacements;
     }
-    const retries = await retriesOf([front]);
+    const retries = await fetchRetryCount([front]);
     const report = await load.finish();
     const figures = {
       requests: report.requests,
@@ -93,8 +96,8 @@ export function runSigtermDeploy(scale: Scale, say: (line: string) => void): Pro
       latency_ms_p99: report.latencyMs.p99,
     };
     return buildRunOutcome("leave", figures, [
-      ...failureLines(report),
-      ...rateShortfall(report, requestsPerSecond * 0.9),
+      ...loadFailureLines(report),
+      ...checkRequestRate(report, requestsPerSecond * 0.9),
       ...leftBehind.map((name) => `${name} still listened when its agent had ended`),
     ]);
   });
@@ -110,13 +113,13 @@ async function start(
   const name = `${web.kind}-${deploy}`;
   const agent = stage.weir(name, [
     ...["agent", "--control-plane", address, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"],
-    ...["--service", SERVICE, "--instance", name, "--port", `${port}`, "--health", "/"],
+    ...["--service", LOADED_SERVICE, "--instance", name, "--port", `${port}`, "--health", "/"],
     ...["--", "env", `NAME=${name}`, `PORT=${port}`, ...web.command(port)],
   ]);
   return { web, port, agent };
 }
 
-async function waitUntilKnown(front: Agent, programs: readonly Running[]): Promise<void> {
+async function waitUntilKnown(front: AgentProcess, programs: readonly Running[]): Promise<void> {
   const names = programs.map(({ agent }) => agent.name);
   await waitUntil(`the agent knows ${names.join(", ")}`, async () => {
     const page = await (await fetch(`${front.adminOrigin}/endpoints`)).text();

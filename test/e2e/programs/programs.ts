@@ -3,18 +3,18 @@ import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
-import { retriesOf, startAgent } from "../harness/agents.ts";
+import { fetchRetryCount, startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  LOADED_SERVICE,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
-  SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
@@ -31,10 +31,17 @@ const STEADY_MS = 3_000;
  * Reloads and then stops nginx, gunicorn and a Node server under load, each by its own signals to `weir agent -- COMMAND`.
  * No request may fail, every reload must take effect, and every agent must end with its program's exit code 0.
  */
-export function runProgramSignalChecks(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runProgramSignalChecks(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
-    const config = { subscribe: [SERVICE], policy: "round_robin", timeouts: { connect: "10s" } };
+    const config = {
+      subscribe: [LOADED_SERVICE],
+      policy: "round_robin",
+      timeouts: { connect: "10s" },
+    };
     const front = await startAgent(stage, { id: "front", controlPlane: plane.address, config });
     // An extra program serves the requests after all the others have stopped.
     const makers = [...SIGNALLED_PROGRAMS, ...SIGNALLED_PROGRAMS.slice(-1)];
@@ -50,8 +57,8 @@ export function runProgramSignalChecks(scale: Scale, say: (line: string) => void
       requestsPerSecond,
       postShare: POST_SHARE,
       slowShare: SLOW_SHARE,
-      bodyBytes: BODY_BYTES,
-      host: HOST,
+      bodyBytes: POST_BODY_BYTES,
+      host: SERVICE_HOST,
     });
     stage.onClose(() => load.stop() as undefined);
     const serves = async (name: string): Promise<void> => {
@@ -72,13 +79,17 @@ export function runProgramSignalChecks(scale: Scale, say: (line: string) => void
       );
       if (exit !== 0) wrongExits.push(`the agent of ${program.kind} ended with ${exit}`);
     }
-    const retries = await retriesOf([front]);
+    const retries = await fetchRetryCount([front]);
     const report = await load.finish();
     const { requests, failed, posts } = report;
     return buildRunOutcome(
       "programs",
       { programs: tried.length, requests, failed, posts, retries },
-      [...failureLines(report), ...rateShortfall(report, requestsPerSecond * 0.9), ...wrongExits],
+      [
+        ...loadFailureLines(report),
+        ...checkRequestRate(report, requestsPerSecond * 0.9),
+        ...wrongExits,
+      ],
     );
   });
 }
@@ -98,7 +109,7 @@ async function start(stage: Stage, controlPlane: string, make: ProgramMaker, ind
       "--admin",
       "127.0.0.1:0",
     ],
-    ...["--service", SERVICE, "--instance", name, "--port", `${port}`, "--health", "/"],
+    ...["--service", LOADED_SERVICE, "--instance", name, "--port", `${port}`, "--health", "/"],
     ...["--forward-sighup", "--", ...program.command],
   ]);
   return { program, agent };

@@ -7,9 +7,9 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { startReplica, waitUntilAllSettled } from "../harness/cluster.ts";
-import { condaProgram } from "../harness/conda-program.ts";
+import { installCondaProgram } from "../harness/conda-program.ts";
 import { measureWithRetries } from "../harness/measure.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3"];
@@ -21,9 +21,12 @@ const TAKEOVER_MS = 60_000;
 const NOTICED_MS = 4_000;
 const STEADY_MS = 5_000;
 
-export const traefikBinary = () => condaProgram("traefik", "3.7.1");
+export const traefikBinary = () => installCondaProgram("traefik", "3.7.1");
 
-export function runRegistryFailover(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runRegistryFailover(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   const steadyMs = scale.isSmall ? 2_000 : STEADY_MS;
   return Stage.run(say, async (stage) => {
     const { replicas, ports } = await startReplicas(stage, scale);
@@ -118,7 +121,7 @@ class ListCheck {
   }
 }
 
-async function startReplicas(stage: Stage, { settleAfter }: Scale) {
+async function startReplicas(stage: Stage, { settleAfter }: RunScale) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
   const ports = [await freePort(), await freePort(), await freePort()] as const;

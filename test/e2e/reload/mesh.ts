@@ -15,7 +15,7 @@ import type { ListedInstanceRecord } from "./observation.ts";
 export const WAIT_TIMEOUT_MS = 60_000;
 
 /** A strict mesh with the services that the agent under test calls. */
-export interface Mesh {
+export interface ReloadMesh {
   readonly controlPlane: string;
   /** The request port of an agent that calls the services of the agent under test. */
   readonly frontPort: number;
@@ -27,11 +27,11 @@ export interface Mesh {
 }
 
 /** @param programs the ports of the called services */
-export async function startMesh(
+export async function startReloadMesh(
   stage: Stage,
   name: string,
   programs: Readonly<Record<string, number>>,
-): Promise<Mesh> {
+): Promise<ReloadMesh> {
   const [controlPlane, admin, frontPort] = [
     loopbackAddressAt(await freePort()),
     loopbackAddressAt(await freePort()),

@@ -1,8 +1,8 @@
 /** A model of an agent's settings, with random mutations and conversion to a settings file. */
 import type { Random } from "../../../src/shared/core/random.ts";
 
-export const ROLES = ["standalone", "workers", "sidecar", "gateway", "machine"] as const;
-export type Role = (typeof ROLES)[number];
+export const AGENT_ROLES = ["standalone", "workers", "sidecar", "gateway", "machine"] as const;
+export type AgentRole = (typeof AGENT_ROLES)[number];
 
 /** The services that the agent under test calls, with their protocols. */
 export const CALLED_SERVICE_PROTOCOLS = {
@@ -33,7 +33,7 @@ export interface PortAssignment {
   service: CalledServiceName;
 }
 
-export interface Instance {
+export interface InstanceModel {
   /** Selects which of two backend servers the instance points to. */
   program: 0 | 1;
   hasFixedInbound: boolean;
@@ -46,7 +46,7 @@ export interface SettingsModel {
   owners: Partial<
     Record<
       OwnServiceName,
-      { route: CalledServiceName | undefined; instances: Record<string, Instance> }
+      { route: CalledServiceName | undefined; instances: Record<string, InstanceModel> }
     >
   >;
   admin: 0 | 1;
@@ -56,7 +56,7 @@ export interface SettingsModel {
 }
 
 /** The actual ports, directories and addresses with which an agent runs a settings model. */
-export interface AgentResources {
+export interface AgentEnvironment {
   readonly ports: readonly number[];
   readonly stateDir: string;
   readonly controlPlane: string;
@@ -66,14 +66,14 @@ export interface AgentResources {
   readonly takenPort: number;
 }
 
-const newInstance = (): Instance => ({
+const newInstance = (): InstanceModel => ({
   program: 0,
   hasFixedInbound: false,
   weight: 100,
   probeSeconds: 2,
 });
 
-export function initialSettings(role: Role): SettingsModel {
+export function initialSettings(role: AgentRole): SettingsModel {
   const model: SettingsModel = {
     slots: [
       { kind: "listen", owner: "web", service: "pages" },
@@ -98,7 +98,7 @@ export function initialSettings(role: Role): SettingsModel {
 
 /** Applies one to three random edits. One change in five also contains a fault. */
 export function mutateSettingsModel(
-  role: Role,
+  role: AgentRole,
   former: SettingsModel,
   random: Random,
 ): SettingsModel {
@@ -205,13 +205,17 @@ export function mutateSettingsModel(
 
 export const loopbackAddressAt = (port: number | undefined) => `127.0.0.1:${port}`;
 
-export const adminAddressOf = (model: SettingsModel, { ports }: AgentResources) =>
+export const adminAddressOf = (model: SettingsModel, { ports }: AgentEnvironment) =>
   loopbackAddressAt(ports[SLOT_COUNT + model.admin]);
 
 /** The host name of a named upstream. */
 export const upstreamHostName = ({ service }: PortAssignment) => `${service}-host`;
 
-export function settingsOf(role: Role, model: SettingsModel, site: AgentResources): object {
+export function settingsFileOf(
+  role: AgentRole,
+  model: SettingsModel,
+  site: AgentEnvironment,
+): object {
   const { stateDir, controlPlane, join, ports, takenPort } = site;
   const { fault } = model;
   const shared = {
@@ -263,7 +267,7 @@ export function settingsOf(role: Role, model: SettingsModel, site: AgentResource
 function applicationOf(
   owner: OwnServiceName,
   model: SettingsModel,
-  { ports, programs }: AgentResources,
+  { ports, programs }: AgentEnvironment,
 ) {
   const own = model.slots.flatMap((slot, i) =>
     slot?.owner === owner ? { ...slot, port: ports[i] } : [],

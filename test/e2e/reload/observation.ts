@@ -5,16 +5,16 @@ import { existsSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import {
-  type AgentResources,
+  type AgentEnvironment,
+  type AgentRole,
   adminAddressOf,
   CALLED_SERVICE_PROTOCOLS,
   type OwnServiceName,
   type PortAssignment,
-  type Role,
   type SettingsModel,
   upstreamHostName,
 } from "./model.ts";
-import { askOnce, type CallTarget } from "./traffic.ts";
+import { type CallTarget, callOnce } from "./traffic.ts";
 
 /** A call that must succeed under the settings. Its name contains every setting that the call depends on. */
 export interface ExpectedCall {
@@ -25,9 +25,9 @@ export interface ExpectedCall {
 }
 
 export function expectedCallsOf(
-  role: Role,
+  role: AgentRole,
   model: SettingsModel,
-  site: AgentResources,
+  site: AgentEnvironment,
 ): ExpectedCall[] {
   return model.slots.flatMap((slot, i) => {
     if (slot === undefined) return [];
@@ -64,24 +64,24 @@ export function expectedCallsOf(
 }
 
 export function hostsFileOf(
-  role: Role,
+  role: AgentRole,
   owner: OwnServiceName,
-  { stateDir }: AgentResources,
+  { stateDir }: AgentEnvironment,
 ): string {
   return join(stateDir, role === "machine" ? `programs/${owner}.default` : "", "hosts");
 }
 
 function upstreamHosts(
-  role: Role,
+  role: AgentRole,
   owner: OwnServiceName,
-  site: AgentResources,
+  site: AgentEnvironment,
 ): [string, string][] {
   const path = hostsFileOf(role, owner, site);
   const lines = existsSync(path) ? readFileSync(path, "utf8").matchAll(/^(\S+) (\w+-host)$/gm) : [];
   return Array.from(lines, ([, address = "", name = ""]) => [name, address]);
 }
 
-function addressOf(role: Role, slot: PortAssignment, site: AgentResources): string {
+function addressOf(role: AgentRole, slot: PortAssignment, site: AgentEnvironment): string {
   const address = new Map(upstreamHosts(role, slot.owner, site)).get(upstreamHostName(slot));
   if (!address?.startsWith("127."))
     throw new Error(`the hosts file gives ${upstreamHostName(slot)} the address ${address}`);
@@ -105,14 +105,14 @@ export interface ListedInstanceRecord {
 
 /** Describes an agent's observable state as sorted lines, with ports and paths normalized for comparison. */
 export async function describeAgentState(
-  role: Role,
+  role: AgentRole,
   model: SettingsModel,
-  site: AgentResources,
+  site: AgentEnvironment,
   listed: (owner: OwnServiceName) => Promise<ListedInstanceRecord[]>,
 ): Promise<string[]> {
   const admin = adminAddressOf(model, site);
   const answers = expectedCallsOf(role, model, site).map(
-    async ({ name, call }) => `${name}: ${await askOnce(call())}`,
+    async ({ name, call }) => `${name}: ${await callOnce(call())}`,
   );
   const ports = site.ports.map(async (port, i) => {
     const socket = connect(port, "127.0.0.1");

@@ -6,11 +6,13 @@ import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
-import { type Mesh, startMesh } from "./mesh.ts";
+import { type ReloadMesh, startReloadMesh } from "./mesh.ts";
 import {
-  type AgentResources,
+  AGENT_ROLES,
+  type AgentEnvironment,
+  type AgentRole,
   adminAddressOf,
   CALLED_SERVICE_PROTOCOLS,
   INSTANCE_IDS,
@@ -19,10 +21,8 @@ import {
   OWN_SERVICES,
   type OwnServiceName,
   PORT_COUNT,
-  ROLES,
-  type Role,
   type SettingsModel,
-  settingsOf,
+  settingsFileOf,
 } from "./model.ts";
 import {
   describeAgentState,
@@ -31,7 +31,7 @@ import {
   fetchAdminPageText,
   hostsFileOf,
 } from "./observation.ts";
-import { Flow, startProgram, type TrafficCounts } from "./traffic.ts";
+import { RepeatedCall, startNamedServer, type TrafficCounts } from "./traffic.ts";
 
 const RELOADS_PER_ROLE = { full: 40, small: 4 };
 
@@ -54,19 +54,19 @@ interface Results extends TrafficCounts {
  * mesh, and both must look the same.
  */
 export function runReloadScenario(
-  { nemesis: { seed, isSmall }, only }: Scale,
+  { nemesis: { seed, isSmall }, only }: RunScale,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const programs: Record<string, number> = {};
     for (const [name, protocol] of Object.entries(CALLED_SERVICE_PROTOCOLS))
-      programs[name] = await startProgram(stage, name, protocol);
+      programs[name] = await startNamedServer(stage, name, protocol);
     for (const name of INSTANCE_IDS.flatMap((id) => [`${id}-0`, `${id}-1`]))
-      programs[name] = await startProgram(stage, name, "http1");
-    const takenPort = await startProgram(stage, "stranger", "tcp");
+      programs[name] = await startNamedServer(stage, name, "http1");
+    const takenPort = await startNamedServer(stage, "stranger", "tcp");
     const [mesh, referenceMesh] = [
-      await startMesh(stage, "reloaded", programs),
-      await startMesh(stage, "fresh", programs),
+      await startReloadMesh(stage, "reloaded", programs),
+      await startReloadMesh(stage, "fresh", programs),
     ];
     const results: Results = {
       reloads: 0,
@@ -79,11 +79,11 @@ export function runReloadScenario(
       heapGrowth: 0,
       problems: [],
     };
-    for (const role of ROLES.filter((one) => (only ?? one) === one)) {
+    for (const role of AGENT_ROLES.filter((one) => (only ?? one) === one)) {
       const siteIn = async (
-        { controlPlane, token }: Mesh,
+        { controlPlane, token }: ReloadMesh,
         name: string,
-      ): Promise<AgentResources> => ({
+      ): Promise<AgentEnvironment> => ({
         ports: await Promise.all(Array.from({ length: PORT_COUNT }, freePort)),
         stateDir: join(stage.directory, name),
         controlPlane,
@@ -96,7 +96,7 @@ export function runReloadScenario(
       const trial = new Trial(stage, role, subject, reference, results);
       await trial.run(
         RELOADS_PER_ROLE[isSmall ? "small" : "full"],
-        seededRandom(seed * ROLES.length + ROLES.indexOf(role)),
+        seededRandom(seed * AGENT_ROLES.length + AGENT_ROLES.indexOf(role)),
       );
     }
     const {
@@ -125,22 +125,22 @@ export function runReloadScenario(
 }
 
 interface Place {
-  readonly mesh: Mesh;
-  readonly site: AgentResources;
+  readonly mesh: ReloadMesh;
+  readonly site: AgentEnvironment;
 }
 
 /** Runs and checks the reloads of one agent role. */
 class Trial {
   readonly #stage: Stage;
-  readonly #role: Role;
+  readonly #role: AgentRole;
   readonly #subject: Place;
   readonly #reference: Place;
   readonly #results: Results;
   readonly #agent: Program;
-  readonly #flows = new Map<string, Flow>();
+  readonly #flows = new Map<string, RepeatedCall>();
   #model: SettingsModel;
 
-  constructor(stage: Stage, role: Role, subject: Place, reference: Place, results: Results) {
+  constructor(stage: Stage, role: AgentRole, subject: Place, reference: Place, results: Results) {
     this.#stage = stage;
     this.#role = role;
     this.#subject = subject;
@@ -285,7 +285,7 @@ class Trial {
     const [model, results] = [this.#model, this.#results];
     for (const { name, call, answer } of this.#expectations(model))
       if (!this.#flows.has(name))
-        this.#flows.set(name, new Flow(`${this.#role}, ${name}`, call(), answer, results));
+        this.#flows.set(name, new RepeatedCall(`${this.#role}, ${name}`, call(), answer, results));
     // The balancer picks an instance per connection, so name the flow after the instance that responds first.
     for (const owner of ownersWithInstances(model)) {
       const call = {
@@ -294,7 +294,7 @@ class Trial {
         port: this.#subject.mesh.frontPort,
         authority: `${owner}.weir`,
       } as const;
-      const flow = new Flow(
+      const flow = new RepeatedCall(
         `${this.#role}, WebSocket to ${owner}`,
         call,
         /^(base|canary|blue)-\d$/,
@@ -364,9 +364,9 @@ class Trial {
   }
 
   /** Writes the settings file. @returns the arguments that start an agent with it */
-  #write(model: SettingsModel, site: AgentResources): string[] {
+  #write(model: SettingsModel, site: AgentEnvironment): string[] {
     const file = `${site.stateDir}.json`;
-    writeFileSync(file, JSON.stringify(settingsOf(this.#role, model, site)));
+    writeFileSync(file, JSON.stringify(settingsFileOf(this.#role, model, site)));
     return [this.#role === "gateway" ? "gateway" : "agent", "--config", file];
   }
 }

@@ -13,7 +13,7 @@ const TIMEOUT_MS = 20_000;
 const PAUSE_MS = 40;
 
 /** Starts a server that responds with `name`, and over HTTP also with the calling service. @returns its port */
-export async function startProgram(
+export async function startNamedServer(
   stage: Stage,
   name: string,
   protocol: "http1" | "grpc" | "tcp",
@@ -128,7 +128,7 @@ async function askWithin(caller: Caller): Promise<string> {
 }
 
 /** Makes one call on a new connection. */
-export function askOnce(call: CallTarget): Promise<string> {
+export function callOnce(call: CallTarget): Promise<string> {
   const caller = callerOf(call);
   return askWithin(caller).finally(caller.close);
 }
@@ -141,7 +141,7 @@ export interface TrafficCounts {
 }
 
 /** Repeats a call until it is stopped. A WebSocket or TCP flow uses one connection for its whole life. */
-export class Flow {
+export class RepeatedCall {
   /** The first response, which identifies the instance that serves the connection. */
   readonly first: Promise<string>;
   readonly #running: Promise<void>;

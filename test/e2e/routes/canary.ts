@@ -7,13 +7,19 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { startInstance } from "../harness/grpc-instances.ts";
-import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { startGrpcInstance } from "../harness/grpc-instances.ts";
+import { buildGoGrpcPrograms, installPythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { buildRunOutcome, HOST, type Run, type Scale, SERVICE } from "../harness/scale.ts";
+import {
+  buildRunOutcome,
+  LOADED_SERVICE,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
+} from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
-import { applyRoutes, labelsOf, startVersion } from "./versions.ts";
+import { applyRoutes, labelsOf, startVersionInstance } from "./versions.ts";
 
 const GRPC_SERVICE = "echo";
 const INSTANCES = ["v1-a", "v1-b", "v2-a"];
@@ -95,7 +101,10 @@ class Caller {
 }
 
 /** Moves traffic to a new version and back, while every kind of client sends requests, through three replicas. */
-export function runCanaryScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runCanaryScenario(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const { replicas } = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(replicas);
@@ -105,7 +114,7 @@ export function runCanaryScenario(scale: Scale, say: (line: string) => void): Pr
       const spec = {
         backends: weights.map(([version, weight]) => ({ subset: { version }, weight })),
       };
-      return applyRoutes(stage, first.address, { [SERVICE]: spec, [GRPC_SERVICE]: spec });
+      return applyRoutes(stage, first.address, { [LOADED_SERVICE]: spec, [GRPC_SERVICE]: spec });
     };
     await startInstances(stage, first, scale.grpc.withGo);
     await split(0);
@@ -138,33 +147,35 @@ function shareError(share: number, wanted: number): number {
 }
 
 async function startInstances(stage: Stage, replica: Replica, withGo: boolean): Promise<void> {
-  const http = new Registrar(stage, replica, SERVICE);
+  const http = new Registrar(stage, replica, LOADED_SERVICE);
   const grpc = new Registrar(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
-  const programs = await (withGo ? goPrograms().catch(pythonPrograms) : pythonPrograms());
+  const programs = await (withGo
+    ? buildGoGrpcPrograms().catch(installPythonPrograms)
+    : installPythonPrograms());
   for (const name of INSTANCES) {
-    await http.register(await startVersion(stage, name));
-    await startInstance(stage, grpc, programs, name, { metadata: labelsOf(name) });
+    await http.register(await startVersionInstance(stage, name));
+    await startGrpcInstance(stage, grpc, programs, name, { metadata: labelsOf(name) });
   }
 }
 
-async function startCallers(stage: Stage, replicas: readonly Replica[], scale: Scale) {
+async function startCallers(stage: Stage, replicas: readonly Replica[], scale: RunScale) {
   const [first, second, third] = replicas as [Replica, Replica, Replica];
   const agent = await startAgent(stage, { id: "agent", controlPlane: first.address });
-  const subscribe = [SERVICE, GRPC_SERVICE];
+  const subscribe = [LOADED_SERVICE, GRPC_SERVICE];
   const mesh = await Mesh.connect({ controlPlane: [second.address], subscribe });
   stage.onClose(() => mesh.close(0));
   const listen = `127.0.0.1:${await freePort()}`;
-  const gateway = { gateway: "edge", listen, routes: [{ service: SERVICE }] };
+  const gateway = { gateway: "edge", listen, routes: [{ service: LOADED_SERVICE }] };
   await startEnvoy(stage, second, JSON.stringify(gateway));
   await waitUntil("envoy answers", async () => (await fetch(`http://${listen}`)).ok);
-  const hasGo = scale.grpc.withGo && (await goPrograms().then(Boolean, () => false));
+  const hasGo = scale.grpc.withGo && (await buildGoGrpcPrograms().then(Boolean, () => false));
   const languages = ["python", "node", ...(hasGo ? ["go"] : [])];
   const xds = await startXdsClients(stage, third, GRPC_SERVICE, languages);
   const client = new Client(`weir:${GRPC_SERVICE}`, credentials.createInsecure());
   stage.onClose(() => client.close() as undefined);
   return [
     new Caller("agent", overHttp(new Pool(agent.origin), agent.origin)),
-    new Caller("library", overHttp(mesh.dispatcher, `http://${HOST}`)),
+    new Caller("library", overHttp(mesh.dispatcher, `http://${SERVICE_HOST}`)),
     new Caller(
       "library-grpc",
       inTurns(() => callEcho(client)),
@@ -176,7 +187,7 @@ async function startCallers(stage: Stage, replicas: readonly Replica[], scale: S
 
 function overHttp(dispatcher: Dispatcher, origin: string): Send {
   return inTurns(async () => {
-    const request = { origin, path: "/", method: "GET", headers: { host: HOST } };
+    const request = { origin, path: "/", method: "GET", headers: { host: SERVICE_HOST } };
     const { statusCode, body } = await dispatcher.request(request);
     const text = await body.text();
     if (statusCode !== 200) throw new Error(`${statusCode} ${text}`);

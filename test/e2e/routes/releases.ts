@@ -4,11 +4,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { RegistrableProcess, Registrar } from "../harness/registrar.ts";
 import type { Stage } from "../harness/stage.ts";
-import { startVersion } from "./versions.ts";
+import { startVersionInstance } from "./versions.ts";
 
 /** Release scenarios, each with its own service. A scenario throws if its outcome is wrong. */
 
-type Version = Parameters<typeof startVersion>[2];
+type Version = Parameters<typeof startVersionInstance>[2];
 
 export interface ReleaseScenarioContext {
   readonly stage: Stage;
@@ -37,7 +37,7 @@ async function deploy(
   name: string,
   version: Version = BASELINE_VERSION_BEHAVIOUR,
 ): Promise<RegistrableProcess> {
-  const process = await startVersion(stage, name, version);
+  const process = await startVersionInstance(stage, name, version);
   await registrar.register(process);
   return process;
 }
@@ -82,7 +82,7 @@ async function checkShare(
 }
 
 /** Builds a scenario that runs `weir rollout start --wait` under load, and expects the state `wanted`. */
-export function releaseScenario(
+export function buildReleaseScenario(
   fresh: Version,
   wanted: "promoted" | "rolled-back",
   old: Version = BASELINE_VERSION_BEHAVIOUR,
@@ -114,19 +114,19 @@ async function halfWay(team: ReleaseScenarioContext, steps: string): Promise<Reg
 }
 
 export const RELEASE_SCENARIOS = {
-  good: releaseScenario(BASELINE_VERSION_BEHAVIOUR, "promoted"),
-  errors: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.05 }, "rolled-back"),
-  slow: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, delayMs: 90 }, "rolled-back"),
-  hangs: releaseScenario(
+  good: buildReleaseScenario(BASELINE_VERSION_BEHAVIOUR, "promoted"),
+  errors: buildReleaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.05 }, "rolled-back"),
+  slow: buildReleaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, delayMs: 90 }, "rolled-back"),
+  hangs: buildReleaseScenario(
     { ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.33, fault: "hang" },
     "rolled-back",
   ),
-  "not-found": releaseScenario({ failedShare: 1, fault: "404" }, "rolled-back"),
-  repair: releaseScenario(BASELINE_VERSION_BEHAVIOUR, "promoted", {
+  "not-found": buildReleaseScenario({ failedShare: 1, fault: "404" }, "rolled-back"),
+  repair: buildReleaseScenario(BASELINE_VERSION_BEHAVIOUR, "promoted", {
     ...BASELINE_VERSION_BEHAVIOUR,
     failedShare: 0.6,
   }),
-  "one-operation": releaseScenario(
+  "one-operation": buildReleaseScenario(
     { ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.25, faultyPath: "/pay" },
     "rolled-back",
     BASELINE_VERSION_BEHAVIOUR,

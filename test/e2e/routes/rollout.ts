@@ -1,6 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Pool } from "undici";
-import { RELEASES as GENERATED, type ReleaseKind } from "../../simulation/simulated-release.ts";
+import {
+  RELEASES as GENERATED,
+  type ReleaseScenarioName,
+} from "../../simulation/simulated-release.ts";
 import { simulateRollouts } from "../../simulation/simulated-rollout.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
@@ -11,20 +14,23 @@ import {
   waitUntilAllSettled,
 } from "../harness/cluster.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import {
   BASELINE_VERSION_BEHAVIOUR,
+  buildReleaseScenario,
   RELEASE_SCENARIOS,
   type ReleaseScenario,
-  releaseScenario,
 } from "./releases.ts";
 
 /** The small run's releases. The latency threshold is relaxed, because a busy machine distorts latency. */
 const SMALL = {
   releases: {
-    good: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0 }, "promoted"),
-    errors: releaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.5 }, "rolled-back"),
+    good: buildReleaseScenario({ ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0 }, "promoted"),
+    errors: buildReleaseScenario(
+      { ...BASELINE_VERSION_BEHAVIOUR, failedShare: 0.5 },
+      "rolled-back",
+    ),
   },
   plan: ["--steps=20,50,100", "--step-time=10s", "--latency-ratio=10"],
 };
@@ -49,9 +55,9 @@ interface End {
 
 /** Runs the release scenarios on three replicas, killing the leader early on, and then simulates random releases. */
 export async function runRolloutScenario(
-  { isSmall }: Scale,
+  { isSmall }: RunScale,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   const { releases, plan } = isSmall ? SMALL : FULL;
   const all: End[] = [];
   await Stage.run(say, async (stage) => {
@@ -123,9 +129,9 @@ function callerOf(pool: Pool, own: string) {
   return { ask, underLoad };
 }
 
-function resultOf(ends: readonly End[], count: number, say: (line: string) => void): Run {
+function resultOf(ends: readonly End[], count: number, say: (line: string) => void): RunOutcome {
   const problems = ends.flatMap(({ problem }) => problem ?? []);
-  const simulated = (Object.keys(GENERATED) as ReleaseKind[]).map((kind) => {
+  const simulated = (Object.keys(GENERATED) as ReleaseScenarioName[]).map((kind) => {
     const verdicts = simulateRollouts(count, kind);
     if (count > 0) say(`generated, ${kind}: ${JSON.stringify(verdicts)}`);
     return { ...verdicts, kind, verdict: GENERATED[kind].verdict };

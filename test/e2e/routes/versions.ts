@@ -12,7 +12,7 @@ export function labelsOf(name: string): Map<string, string> {
 }
 
 /** Starts an HTTP instance without registering it. `fault` is an HTTP status or `hang`. */
-export async function startVersion(
+export async function startVersionInstance(
   stage: Stage,
   name: string,
   { failedShare = 0, delayMs = 0, fault = "500", faultyPath = "" } = {},

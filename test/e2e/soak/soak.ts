@@ -7,7 +7,7 @@ import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { instanceToWire } from "../../../src/shared/wire/instance.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-import { type Agent, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,
   startControlPlane,
@@ -17,11 +17,11 @@ import { measureWithRetries } from "../harness/measure.ts";
 import { Registrar } from "../harness/registrar.ts";
 import {
   buildRunOutcome,
-  failureLines,
-  HOST,
-  type Run,
-  type Scale,
-  SERVICE,
+  LOADED_SERVICE,
+  loadFailureLines,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { type Program, type SpawnedProgram, Stage } from "../harness/stage.ts";
 
@@ -42,13 +42,13 @@ const MAX_GROWTH = 1.1;
  * Creates and removes services, like preview environments, under a steady load, and checks all heaps for leaks. One
  * agent watches all services, and another subscribes on demand.
  */
-export function runSoakScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runSoakScenario(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   const rounds = scale.soakNames / ROUND.names;
   return Stage.run(say, async (stage) => {
     const flags = ["--retention", `${RETENTION_MS}ms`];
     const plane = await startControlPlane(stage, { settleAfter: "1s", flags, within: PROBED });
     const nginx = await stage.nginx({ name: "app" });
-    await new Registrar(stage, plane, SERVICE).register(nginx);
+    await new Registrar(stage, plane, LOADED_SERVICE).register(nginx);
     const common = { controlPlane: plane.address, within: PROBED };
     const agents = [
       await startAgent(stage, { ...common, id: "gateway", config: { subscribe: ["*"] } }),
@@ -56,7 +56,7 @@ export function runSoakScenario(scale: Scale, say: (line: string) => void): Prom
     ];
     await waitUntilSettled(plane);
     const targets = agents.map(({ id, origin }) => ({ name: id, origin }));
-    const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: HOST };
+    const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: SERVICE_HOST };
     const load = new LoadGenerator({ targets, requestsPerSecond: 200, ...shape });
     stage.onClose(() => load.stop() as undefined);
     const previews = new Previews(stage, scale, plane, agents, nginx.port);
@@ -91,7 +91,7 @@ export function runSoakScenario(scale: Scale, say: (line: string) => void): Prom
     const grown =
       Math.max(server, ...ofAgents) <= MAX_GROWTH ? [] : ["a heap grew by more than a tenth"];
     return buildRunOutcome("soak", figures, [
-      ...failureLines(report),
+      ...loadFailureLines(report),
       ...previews.failures.slice(0, 5),
       ...grown,
     ]);
@@ -111,15 +111,15 @@ class Previews {
   requests = 0;
   readonly failures: string[] = [];
   readonly #stream: ReturnType<ControlPlane["registry"]["attach"]>;
-  readonly #agents: readonly Agent[];
+  readonly #agents: readonly AgentProcess[];
   readonly #port: number;
-  readonly #scale: Scale;
+  readonly #scale: RunScale;
 
   constructor(
     stage: Stage,
-    scale: Scale,
+    scale: RunScale,
     plane: ControlPlane,
-    agents: readonly Agent[],
+    agents: readonly AgentProcess[],
     port: number,
   ) {
     this.#scale = scale;
@@ -164,7 +164,7 @@ class Previews {
     });
   }
 
-  async #ask({ id, origin }: Agent, name: string): Promise<void> {
+  async #ask({ id, origin }: AgentProcess, name: string): Promise<void> {
     this.requests += 1;
     const ask = async () => {
       const { statusCode, body } = await request(origin, { headers: { host: `${name}.weir` } });

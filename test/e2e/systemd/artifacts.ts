@@ -18,7 +18,7 @@ import { promisify } from "node:util";
 import { sha256 } from "../../../scripts/release-archive.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import type { Stage } from "../harness/stage.ts";
-import { checkOut } from "../upgrade/upgrade-release.ts";
+import { checkOutCommit } from "../upgrade/upgrade-release.ts";
 
 const OLD_COMMIT = "05138394";
 const CACHE = repositoryFile("node_modules/.cache/weir-systemd");
@@ -27,20 +27,20 @@ const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox";
 const run = promisify(execFile);
 
 /** The directories that a container is made from. */
-export interface Artifacts {
+export interface ContainerArtifacts {
   readonly image: string;
   readonly oldPackages: string;
   readonly newPackages: string;
 }
 
 /** Builds whatever is not cached. */
-export async function buildArtifacts(stage: Stage): Promise<Artifacts> {
+export async function buildArtifacts(stage: Stage): Promise<ContainerArtifacts> {
   const image = await cached(stage, "bookworm", (target) =>
     run("debootstrap", ["--variant=minbase", `--include=${INCLUDED}`, "bookworm", target]),
   );
   const oldPackages = await cached(stage, OLD_COMMIT, (target) => {
     const checkout = mkdtempSync(join(stage.directory, "checkout-"));
-    checkOut(OLD_COMMIT, checkout);
+    checkOutCommit(OLD_COMMIT, checkout);
     return buildPackages(stage, checkout, [`--out=${target}`]);
   });
   const newPackages = join(stage.directory, "packages");

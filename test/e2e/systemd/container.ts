@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Machine } from "../cluster/network.ts";
+import type { SimulatedMachine } from "../cluster/network.ts";
 import type { SpawnedProgram, Stage } from "../harness/stage.ts";
-import type { Artifacts } from "./artifacts.ts";
+import type { ContainerArtifacts } from "./artifacts.ts";
 
 /** The timeout of every wait. Longer than the job timeouts of the systemd units. */
 export const WAIT_TIMEOUT_MS = 180_000;
@@ -34,7 +34,12 @@ export class Container {
   #nspawn: SpawnedProgram | undefined;
   #initPid: number | undefined;
 
-  constructor(stage: Stage, artifacts: Artifacts, name: string, machine: Machine) {
+  constructor(
+    stage: Stage,
+    artifacts: ContainerArtifacts,
+    name: string,
+    machine: SimulatedMachine,
+  ) {
     this.name = name;
     this.ip = machine.ip;
     this.#stage = stage;

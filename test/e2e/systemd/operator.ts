@@ -15,7 +15,7 @@ const PAGES = [
 const RETRY_MS = 1_500;
 
 /** Runs commands and runbooks, and remembers which changes the cluster has acknowledged. */
-export class Operator {
+export class RunbookOperator {
   steps = 0;
   readonly lost = new Set<string>();
   readonly #runbooks = new Map(

@@ -1,13 +1,13 @@
 /** `npm run e2e -- systemd`: tests the lifecycle of a packaged cluster under a real systemd. See README.md. */
 
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
-import { type Machine, Network } from "../cluster/network.ts";
-import { buildRunOutcome, type Run } from "../harness/scale.ts";
+import { type SimulatedMachine, SimulatedNetwork } from "../cluster/network.ts";
+import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { buildArtifacts } from "./artifacts.ts";
 import { Container } from "./container.ts";
 import { GatewayLoad } from "./load.ts";
-import { Operator } from "./operator.ts";
+import { RunbookOperator } from "./operator.ts";
 
 type Three = readonly [Container, Container, Container];
 
@@ -15,7 +15,7 @@ type Three = readonly [Container, Container, Container];
 interface Site {
   readonly machines: Three;
   readonly spares: Three;
-  readonly operator: Operator;
+  readonly operator: RunbookOperator;
   readonly load: GatewayLoad;
 }
 
@@ -38,15 +38,18 @@ const PHASES = [
 ];
 
 /** Runs the phases in order, and stops at the first failed step. */
-export function runSystemdScenario(say: (line: string) => void): Promise<Run> {
+export function runSystemdScenario(say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const whyNot = Network.whyNot();
+    const whyNot = SimulatedNetwork.whyNot();
     if (whyNot !== undefined) throw new Error(whyNot);
     const artifacts = await buildArtifacts(stage);
-    const network = Network.create(stage, 6);
+    const network = SimulatedNetwork.create(stage, 6);
     const at = (n: number): Container =>
-      new Container(stage, artifacts, `cp-${n}`, network.machines[n - 1] as Machine);
-    const [operator, load] = [new Operator(stage), new GatewayLoad((line) => stage.note(line))];
+      new Container(stage, artifacts, `cp-${n}`, network.machines[n - 1] as SimulatedMachine);
+    const [operator, load] = [
+      new RunbookOperator(stage),
+      new GatewayLoad((line) => stage.note(line)),
+    ];
     const site: Site = {
       machines: [at(1), at(2), at(3)],
       spares: [at(4), at(5), at(6)],
@@ -78,7 +81,7 @@ export function runSystemdScenario(say: (line: string) => void): Promise<Run> {
 }
 
 async function provision(
-  operator: Operator,
+  operator: RunbookOperator,
   machines: Three,
   release: "old" | "new",
 ): Promise<void> {

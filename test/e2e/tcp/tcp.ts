@@ -5,7 +5,7 @@ import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { PostgresServers } from "../../support/third-party/postgres.ts";
-import { type Agent, fetchMetrics, startAgent } from "../harness/agents.ts";
+import { type AgentProcess, fetchMetrics, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,
   startControlPlane,
@@ -13,7 +13,7 @@ import {
 } from "../harness/control-plane.ts";
 import { type DrainStats, drainAndKill, type KillableInstance } from "../harness/drain-and-kill.ts";
 import { type RegistrableProcess, Registrar } from "../harness/registrar.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { SessionLoad } from "./sessions.ts";
 import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
@@ -35,7 +35,7 @@ interface Fleet {
  * Replaces PostgreSQL and WebSocket servers under load, killing each as soon as `weir drain` reports SAFE. No new
  * connection may fail, and no session may be cut off.
  */
-export function runTcpScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runTcpScenario(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const databases = await PostgresServers.create();
@@ -96,7 +96,7 @@ async function startFleet(
 interface Setting {
   readonly stage: Stage;
   readonly plane: ControlPlane;
-  readonly agent: Agent;
+  readonly agent: AgentProcess;
   readonly fleet: Fleet;
 }
 
@@ -134,7 +134,10 @@ async function startChat(name: string): Promise<Instance> {
   return { name, port, pid: process.pid, kill };
 }
 
-function summarise({ requests, failed, errors }: SessionLoad, drains: readonly DrainStats[]): Run {
+function summarise(
+  { requests, failed, errors }: SessionLoad,
+  drains: readonly DrainStats[],
+): RunOutcome {
   const figures = {
     requests,
     failed,

@@ -2,13 +2,13 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 import {
   appendToFileScript,
+  documentedAgentSetup,
   documentedCommands,
   type ServerUnderTest,
-  subjectFieldsFromRecipe,
   tcpConnectCheckScript,
 } from "./subject.ts";
 
-export const SOCKET_IO = ["socket.io@4.8.1", "socket.io-client@4.8.1"];
+export const SOCKET_IO_PACKAGES = ["socket.io@4.8.1", "socket.io-client@4.8.1"];
 
 const RABBITMQ_SETTINGS = `
 listeners.tcp.1 = 127.0.0.1:5672
@@ -94,7 +94,7 @@ const natsClient = (code: string, pass = "secret") =>
   );
 
 const nats = (): ServerUnderTest => ({
-  ...subjectFieldsFromRecipe("nats"),
+  ...documentedAgentSetup("nats"),
   install: "",
   // A NATS server listens on one address only, so direct and mesh clients get separate servers.
   servers: ["127.0.0.1", "10.0.0.7"].map(
@@ -162,4 +162,4 @@ const socketIo = (): ServerUnderTest => ({
   },
 });
 
-export const brokers = (): ServerUnderTest[] => [rabbitmq(), nats(), socketIo()];
+export const brokersUnderTest = (): ServerUnderTest[] => [rabbitmq(), nats(), socketIo()];

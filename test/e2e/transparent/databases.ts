@@ -2,9 +2,9 @@
 import { findPostgres } from "../../support/third-party/postgres.ts";
 import {
   appendToFileScript,
+  documentedAgentSetup,
   documentedCommands,
   type ServerUnderTest,
-  subjectFieldsFromRecipe,
   tcpConnectCheckScript,
 } from "./subject.ts";
 
@@ -20,7 +20,7 @@ function postgres(
 ): ServerUnderTest {
   const [bin, data] = [findPostgres(), `$HOME/${service}-data`];
   return {
-    ...subjectFieldsFromRecipe(service),
+    ...documentedAgentSetup(service),
     install: `install -d -o postgres ${data}; cd ${data}; ${AS_POSTGRES} ${bin}/initdb --no-sync -D .\n${prepare}`,
     servers: [`${AS_POSTGRES} ${bin}/postgres -D ${data} -k ${data} -c fsync=off ${settings}`],
     stopSignal: "SIGINT",
@@ -64,7 +64,7 @@ const MANAGED = `${appendToFileScript("pg_hba.conf", "hostssl all all 10.0.0.0/8
 ${AS_POSTGRES} openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=db.example.com -keyout server.key -out server.crt`;
 
 const mariadb = (): ServerUnderTest => ({
-  ...subjectFieldsFromRecipe("mariadb"),
+  ...documentedAgentSetup("mariadb"),
   install: `${appendToFileScript("my.cnf", documentedCommands("settings", "mariadb"))}mariadb-install-db --no-defaults --user=mysql --datadir=$HOME/mariadb-data`,
   servers: [
     "mariadbd --defaults-file=my.cnf --user=mysql --datadir=$HOME/mariadb-data --socket=$HOME/mariadb-data/socket --bind-address=127.0.0.1,10.0.0.7",
@@ -119,7 +119,7 @@ function redisClients(host: string, scenarios: ServerUnderTest["scenarios"]) {
 const REDIS = "--requirepass secret --save '' --repl-diskless-sync-delay 0";
 
 const redis = (): ServerUnderTest => ({
-  ...subjectFieldsFromRecipe("redis"),
+  ...documentedAgentSetup("redis"),
   install: "",
   servers: [`redis-server ${REDIS} --bind 127.0.0.1 10.0.0.7`],
   isUp: tcpConnectCheckScript("redis", 6379),
@@ -140,7 +140,7 @@ const forNode = (text: string, n: number) =>
   text.replaceAll("cache-1", `cache-${n}`).replaceAll("10.0.0.11", `10.0.0.1${n}`);
 
 const redisCluster = (): ServerUnderTest => ({
-  ...subjectFieldsFromRecipe("cache"),
+  ...documentedAgentSetup("cache"),
   agents: NODES.map((n) => forNode(documentedCommands("server", "cache"), n)),
   install: NODES.map((n) =>
     appendToFileScript(`cache-${n}.conf`, forNode(documentedCommands("settings", "cache"), n)),
@@ -169,7 +169,7 @@ print(sum(cluster.incr(f'$WAY{i}') for i in range(300)), sorted(node.host for no
     "cli set a 1 | grep -q OK && cli set b 1 | grep -q OK && cli set c 42 >/dev/null && cli get c",
 });
 
-export const databases = (): ServerUnderTest[] => [
+export const databasesUnderTest = (): ServerUnderTest[] => [
   postgres(
     "postgres",
     "postgres",

@@ -24,7 +24,7 @@ const HOSTS = {
 
 export type ConnectionPath = "direct" | "mesh";
 
-export interface Shell extends SpawnedProgram {
+export interface RunningScript extends SpawnedProgram {
   output(): string;
 }
 
@@ -64,7 +64,7 @@ export async function startEnvironment(stage: Stage) {
   );
 
   /** Starts a script. Direct and mesh runs differ only in the hosts file and in `$WAY`, which separates their data. */
-  const start = (name: string, script: string, way: ConnectionPath = "direct"): Shell => {
+  const start = (name: string, script: string, way: ConnectionPath = "direct"): RunningScript => {
     const hosts = way === "direct" ? "hosts" : "web/hosts";
     const prelude = `mount --bind ${hosts} /etc/hosts || exit; exec 2>&1 </dev/null`;
     const environment = [

@@ -1,7 +1,7 @@
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 
 /** A client's shell script and its expected output, which keeps two identical failures from passing. */
-export type Scenario = readonly [script: string, expected: RegExp];
+export type ClientScenario = readonly [script: string, expected: RegExp];
 
 /** A server under test, with its real clients. The commands are shell scripts. */
 export interface ServerUnderTest {
@@ -25,8 +25,8 @@ export interface ServerUnderTest {
   /** A script that sends `$COUNT` messages on one connection, `$GAP` seconds apart, and prints the reply count. */
   readonly hold: string;
   /** A scenario whose client prints `connected`, and then waits until the server stops. */
-  readonly interrupted: Scenario;
-  readonly scenarios: Readonly<Record<string, Scenario>>;
+  readonly interrupted: ClientScenario;
+  readonly scenarios: Readonly<Record<string, ClientScenario>>;
 }
 
 /** Returns a code block of docs/tasks/databases.md, so that the run tests the documented commands. */
@@ -36,7 +36,7 @@ export function documentedCommands(kind: "server" | "client" | "settings", name:
   return text;
 }
 
-export const subjectFieldsFromRecipe = (service: string) => ({
+export const documentedAgentSetup = (service: string) => ({
   service,
   agents: [documentedCommands("server", service)],
   client: documentedCommands("client", service),

@@ -2,18 +2,18 @@ import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { runProgramIn } from "../../support/programs/npm.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { brokers, SOCKET_IO } from "./brokers.ts";
-import { databases } from "./databases.ts";
+import { brokersUnderTest, SOCKET_IO_PACKAGES } from "./brokers.ts";
+import { databasesUnderTest } from "./databases.ts";
 import {
   CERTIFICATE_SECONDS,
-  type Shell,
+  type RunningScript,
   startEnvironment,
   type TestEnvironment,
   WAIT_TIMEOUT_MS,
 } from "./site.ts";
-import type { Scenario, ServerUnderTest } from "./subject.ts";
+import type { ClientScenario, ServerUnderTest } from "./subject.ts";
 
 const PACKAGES = [
   "postgresql",
@@ -41,12 +41,15 @@ interface Results {
 }
 
 /** Runs each client script directly and through a strict mesh that follows docs/tasks/databases.md, and compares the output. */
-export function runTransparencyChecks({ only }: Scale, say: (line: string) => void): Promise<Run> {
+export function runTransparencyChecks(
+  { only }: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   if (process.getuid?.() !== 0 || spawnSync("dpkg", ["--status", ...PACKAGES]).status !== 0)
     throw new Error(
       `this run needs root, and: apt-get install --no-install-recommends ${PACKAGES.join(" ")}`,
     );
-  const all = [...databases(), ...brokers()];
+  const all = [...databasesUnderTest(), ...brokersUnderTest()];
   const subjects = all.filter(({ service }) => only?.split(",").includes(service) ?? true);
   if (subjects.length === 0)
     throw new Error(`--only takes: ${all.map(({ service }) => service).join(", ")}`);
@@ -57,7 +60,7 @@ export function runTransparencyChecks({ only }: Scale, say: (line: string) => vo
       ".",
       "--no-audit",
       "--no-fund",
-      ...SOCKET_IO,
+      ...SOCKET_IO_PACKAGES,
     ]);
     const site = await startEnvironment(stage);
     const upstreams = subjects.flatMap(({ client }) => client.match(/--upstream \S+/g) ?? []);
@@ -87,7 +90,7 @@ class Trial {
   readonly #site: TestEnvironment;
   readonly #stage: Stage;
   readonly #results: Results;
-  #servers: Shell[] = [];
+  #servers: RunningScript[] = [];
 
   constructor(subject: ServerUnderTest, site: TestEnvironment, stage: Stage, results: Results) {
     this.#subject = subject;
@@ -99,7 +102,7 @@ class Trial {
 
   async startLate(): Promise<void> {
     const { service, install, agents, initialise } = this.#subject;
-    const down: Scenario = ["is_up", /Connection refused|xhr poll error/];
+    const down: ClientScenario = ["is_up", /Connection refused|xhr poll error/];
     await this.#compare("before its machine is up", down);
     await this.#site.run(`install-${service}`, install);
     for (const [i, command] of agents.entries())
@@ -176,8 +179,8 @@ class Trial {
 
   async #compare(
     name: string,
-    [script, expected]: Scenario,
-    meanwhile?: (clients: Shell[]) => Promise<void>,
+    [script, expected]: ClientScenario,
+    meanwhile?: (clients: RunningScript[]) => Promise<void>,
   ): Promise<void> {
     const { service, prelude, isUp } = this.#subject;
     const text = [FUNCTIONS, prelude, `is_up() {\n${isUp}\n}`, script].join("\n");
@@ -197,7 +200,7 @@ class Trial {
 }
 
 /** Returns a client's output and exit code. Masks IP addresses, which differ between direct and mesh runs. */
-async function seenBy(client: Shell): Promise<string> {
+async function seenBy(client: RunningScript): Promise<string> {
   const exit = await Promise.race([
     client.exited,
     sleep(WAIT_TIMEOUT_MS, "none: it hangs", { ref: false }),

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { findProgram, NATS_SERVER, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
-import { waitForMetaGroup, withNatsState } from "../harness/nats-meta-group.ts";
+import { waitForMetaGroup, withNatsDiagnostics } from "../harness/nats-meta-group.ts";
 import { buildRunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
@@ -66,7 +66,7 @@ test
           stored = now;
         };
         const findings = async () => (await weir("check")).stdout;
-        await withNatsState(nats, async () => {
+        await withNatsDiagnostics(nats, async () => {
           await addResource();
           expect(await findings()).toContain("Version 2.10.27 has known defects");
           for (const group of order === "all at once" ? [nats] : nats.map((server) => [server])) {

@@ -3,20 +3,20 @@ import { Mesh } from "../../../src/apps/library/main.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
-import { type Run, type Scale, SERVICE } from "../harness/scale.ts";
+import { LOADED_SERVICE, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { UpgradeLedger } from "./upgrade-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
 import {
+  createAgent,
+  createReplica,
   findStorageProblems,
-  newAgent,
-  newReplica,
   requestJsonOrThrow,
   type UpgradedAgent,
   type UpgradedReplica,
   upgradeOrderOf,
 } from "./upgrade-processes.ts";
-import { type Release, releaseAt } from "./upgrade-release.ts";
+import { type Release, readRelease } from "./upgrade-release.ts";
 
 /** How long a confirmed change may take to arrive everywhere, on a busy machine. */
 const SPREAD_LIMIT_MS = 20_000;
@@ -35,7 +35,11 @@ interface Fleet {
  * Upgrades three replicas and two agents one by one under load, and then downgrades them. Each replaced replica
  * receives a drain, a policy and a Consul registration, so that each release reads the other's data.
  */
-export async function runPlainUpgrade(stage: Stage, earlier: Release, scale: Scale): Promise<Run> {
+export async function runPlainUpgrade(
+  stage: Stage,
+  earlier: Release,
+  scale: RunScale,
+): Promise<RunOutcome> {
   const fleet = await startFleet(stage, earlier);
   const { ledger, replicas, agents } = fleet;
   const finish = startLoad(stage, scale, agents);
@@ -43,7 +47,7 @@ export async function runPlainUpgrade(stage: Stage, earlier: Release, scale: Sca
   const order = upgradeOrderOf(scale, replicas, agents);
   const shortfalls: string[] = [];
   for (const [way, release] of [
-    ["up", releaseAt(WEIR_BUNDLE_PATH)],
+    ["up", readRelease(WEIR_BUNDLE_PATH)],
     ["back", earlier],
   ] as const) {
     for (const one of order) {
@@ -66,7 +70,7 @@ async function startFleet(stage: Stage, release: Release): Promise<Fleet> {
   stage.onClose(() => nats.stop());
   const ledger = new UpgradeLedger(stage);
   const replicas = await Promise.all(
-    [1, 2, 3].map((n) => newReplica(stage, `replica-${n}`, nats.url)),
+    [1, 2, 3].map((n) => createReplica(stage, `replica-${n}`, nats.url)),
   );
   await Promise.all(replicas.map((replica) => replica.run(release)));
   const controlPlane = replicas.map(({ grpc }) => grpc);
@@ -74,20 +78,22 @@ async function startFleet(stage: Stage, release: Release): Promise<Fleet> {
   const program = await Mesh.connect({ controlPlane, log });
   stage.onClose(() => program.close(0));
   for (const id of ["library-1", "library-2", "library-3"]) {
-    await program.register({ service: SERVICE, id, port: await ledger.instance(id) });
+    await program.register({ service: LOADED_SERVICE, id, port: await ledger.instance(id) });
   }
   const agents: UpgradedAgent[] = [];
   for (const id of ["agent-1", "agent-2"]) {
     const probe = { http: "/healthz", interval: "500ms" };
     const instances = [
-      { service: SERVICE, id: `of-${id}`, port: await ledger.instance(`of-${id}`), probe },
+      { service: LOADED_SERVICE, id: `of-${id}`, port: await ledger.instance(`of-${id}`), probe },
     ];
-    agents.push(await newAgent(stage, id, { controlPlane, subscribe: [SERVICE], instances }));
+    agents.push(
+      await createAgent(stage, id, { controlPlane, subscribe: [LOADED_SERVICE], instances }),
+    );
   }
   await Promise.all(agents.map((agent) => agent.run(release)));
   const [first] = replicas as [UpgradedReplica];
   for (const replica of replicas) await ledger.registerWithConsul(replica, `consul-${replica.id}`);
-  await ledger.applyPolicy(first, SERVICE, "round_robin");
+  await ledger.applyPolicy(first, LOADED_SERVICE, "round_robin");
   const fleet = { stage, ledger, replicas, agents };
   await spread(fleet);
   for (const id of ["library-3", "consul-replica-3"]) await ledger.drain(first, id);

@@ -7,11 +7,11 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
-import { SERVICE } from "../harness/scale.ts";
+import { LOADED_SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import {
-  newAgent,
-  newReplica,
+  createAgent,
+  createReplica,
   type UpgradedAgent,
   type UpgradedReplica,
 } from "./upgrade-processes.ts";
@@ -77,7 +77,7 @@ export class SecuredFleet {
     stage.onClose(() => nats.stop());
     await this.#run(["init", "--state-dir", "replica-1"]);
     const add = async (id: string, joinToken?: string): Promise<void> => {
-      const replica = await newReplica(stage, id, nats.url, {
+      const replica = await createReplica(stage, id, nats.url, {
         joinToken,
         bearer: () => this.bearer(),
       });
@@ -94,16 +94,16 @@ export class SecuredFleet {
     // The join token stays in the settings after its single use.
     const agent = async (id: string, service: string, settings: object) => {
       const join = await this.weir(["token", "create", "--service", service]);
-      const one = await newAgent(this.stage, id, { controlPlane, join, ...settings });
+      const one = await createAgent(this.stage, id, { controlPlane, join, ...settings });
       await one.run(this.release);
       return one;
     };
     for (const id of ["server-1", "server-2"]) {
       const instances = await Promise.all(VERSIONS.map((version) => this.#instance(id, version)));
-      this.servers.push(await agent(id, SERVICE, { instances }));
+      this.servers.push(await agent(id, LOADED_SERVICE, { instances }));
     }
     for (const id of ["caller-1", "caller-2"])
-      this.callers.push(await agent(id, "web", { subscribe: [SERVICE] }));
+      this.callers.push(await agent(id, "web", { subscribe: [LOADED_SERVICE] }));
   }
 
   /** Starts an HTTP server. @returns its entry for an agent's `instances` setting */
@@ -121,6 +121,6 @@ export class SecuredFleet {
     this.instanceIds.push(id);
     const { port } = server.address() as AddressInfo;
     const probe = { http: "/healthz", interval: "500ms", timeout: "5s" };
-    return { service: SERVICE, id, port, probe, metadata: { version } };
+    return { service: LOADED_SERVICE, id, port, probe, metadata: { version } };
   }
 }

@@ -1,5 +1,5 @@
 /** Tracks the changes confirmed during the upgrade of a strict cluster, and checks that they stay in effect. */
-import { HOST, SERVICE } from "../harness/scale.ts";
+import { LOADED_SERVICE, SERVICE_HOST } from "../harness/scale.ts";
 import { type HttpCallOutcome, httpCall } from "../nemesis/http-call.ts";
 import type { SecuredFleet } from "./secured-fleet.ts";
 import {
@@ -53,16 +53,16 @@ export class SecuredLedger {
   async begin(): Promise<void> {
     const fleet = this.#fleet;
     await fleet.apply([
-      { kind: "Limits", name: SERVICE, spec: LIMITS },
-      { kind: "Access", name: SERVICE, spec: ACCESS },
+      { kind: "Limits", name: LOADED_SERVICE, spec: LIMITS },
+      { kind: "Access", name: LOADED_SERVICE, spec: ACCESS },
     ]);
     for (const kind of ["Limits", "Access", "Route", "Rollout"])
-      this.#resources.set(`${kind} ${SERVICE}`, true);
+      this.#resources.set(`${kind} ${LOADED_SERVICE}`, true);
     await this.change(fleet.replicas[0] as UpgradedReplica, "first");
     const steps = Array.from({ length: 20 }, (_, at) => 5 * (at + 1));
     // The latency threshold is relaxed, because a busy machine distorts latency.
     const plan = [`--steps=${steps}`, "--step-time=1m", "--latency-ratio=10"];
-    await fleet.weir(["rollout", "start", SERVICE, "--to", "version=v2", ...plan]);
+    await fleet.weir(["rollout", "start", LOADED_SERVICE, "--to", "version=v2", ...plan]);
   }
 
   /** Makes changes at `replica`: replaces the Route, adds and deletes Access rules and tokens, and revokes a holder. */
@@ -80,7 +80,7 @@ export class SecuredLedger {
     this.#revoked.push(holder);
     const closed = [name, `${name}-gone`].map((name) => ({ name, spec: { allow: [] } }));
     const rule = { name: "stamp", responseHeaders: { set: { "x-stamp": name } } };
-    const route = { kind: "Route", name: SERVICE, spec: { rules: [rule] } };
+    const route = { kind: "Route", name: LOADED_SERVICE, spec: { rules: [rule] } };
     await this.#fleet.apply(
       [route, ...closed.map((one) => ({ kind: "Access", ...one }))],
       [replica],
@@ -93,7 +93,7 @@ export class SecuredLedger {
   async rollout({ admin }: UpgradedReplica): Promise<RolloutView | undefined> {
     const { text } = await this.#get(
       admin,
-      `/routes?service=${SERVICE}`,
+      `/routes?service=${LOADED_SERVICE}`,
       await this.#fleet.bearer(),
     );
     return JSON.parse(text).rollout;
@@ -116,7 +116,7 @@ export class SecuredLedger {
       httpCall(origin + path, {
         method,
         timeoutMs: ANSWER_LIMIT_MS,
-        headers: { host: HOST, connection: "close" },
+        headers: { host: SERVICE_HOST, connection: "close" },
       });
     const { headers, text } = await send("/");
     // Three requests, because two processes share the port during a takeover, and each has its own token bucket.
@@ -142,7 +142,7 @@ export class SecuredLedger {
       JSON.parse(await fleet.weir([...args, "-o", "json"], [replica]));
     const { resources }: { resources: { kind: string; name: string }[] } = await read("get");
     const { mode, revoked }: { mode: string; revoked: string[] } = await read("ca", "status");
-    const path = `/instances?service=${SERVICE}`;
+    const path = `/instances?service=${LOADED_SERVICE}`;
     const instances = await requestJsonOrThrow<{ id: string }[]>(
       replica.admin,
       path,

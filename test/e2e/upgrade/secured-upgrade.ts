@@ -1,13 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
-import { type Run, type Scale, SERVICE } from "../harness/scale.ts";
+import { LOADED_SERVICE, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { SecuredFleet } from "./secured-fleet.ts";
 import { SecuredLedger } from "./secured-ledger.ts";
 import { startLoad } from "./upgrade-load.ts";
 import { findStorageProblems, type UpgradedReplica, upgradeOrderOf } from "./upgrade-processes.ts";
-import { type Release, releaseAt } from "./upgrade-release.ts";
+import { type Release, readRelease } from "./upgrade-release.ts";
 
 /** How long a confirmed change may take to arrive everywhere, on a busy machine. */
 const SPREAD_LIMIT_MS = 20_000;
@@ -26,8 +26,8 @@ const STEP_LIMIT_MS = 180_000;
 export async function runSecuredUpgrade(
   stage: Stage,
   earlier: Release,
-  scale: Scale,
-): Promise<Run> {
+  scale: RunScale,
+): Promise<RunOutcome> {
   const fleet = await SecuredFleet.start(stage, earlier);
   const { replicas, callers, servers } = fleet;
   const ledger = new SecuredLedger(fleet);
@@ -39,7 +39,7 @@ export async function runSecuredUpgrade(
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);
   const order = upgradeOrderOf(scale, replicas, agents);
   for (const [way, release] of [
-    ["up", releaseAt(WEIR_BUNDLE_PATH)],
+    ["up", readRelease(WEIR_BUNDLE_PATH)],
     ["back", earlier],
   ] as const) {
     for (const one of order) {
@@ -55,7 +55,7 @@ export async function runSecuredUpgrade(
     }
     if (!scale.isSmall) await nextStep(fleet, ledger, `after all went ${way}`);
   }
-  await fleet.weir(["rollout", "promote", SERVICE, "--deadline=60s"]);
+  await fleet.weir(["rollout", "promote", LOADED_SERVICE, "--deadline=60s"]);
   const bearer = await fleet.bearer();
   const problems = await Promise.all(replicas.map((one) => findStorageProblems(one, bearer)));
   return finish(ledger, problems.flat());

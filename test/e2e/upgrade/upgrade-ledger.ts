@@ -1,7 +1,7 @@
 /** Tracks the changes confirmed during an upgrade, and checks that the mesh does not lose them. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { SERVICE } from "../harness/scale.ts";
+import { LOADED_SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import {
   requestJsonOrThrow,
@@ -57,7 +57,7 @@ export class UpgradeLedger {
   async registerWithConsul(replica: UpgradedReplica, id: string): Promise<void> {
     const Port = await this.instance(id);
     const Check = { HTTP: `http://127.0.0.1:${Port}/healthz`, Interval: "2s", Status: "passing" };
-    const service = { ID: id, Name: SERVICE, Address: "127.0.0.1", Port, Check };
+    const service = { ID: id, Name: LOADED_SERVICE, Address: "127.0.0.1", Port, Check };
     await requestJsonOrThrow(replica.consul, "/v1/agent/service/register", "PUT", service);
     this.#kept.set(id, replica);
   }
@@ -65,7 +65,7 @@ export class UpgradeLedger {
   /** Drains the instance and waits for SAFE. Any later request to the instance is recorded as a lost drain. */
   async drain({ admin }: UpgradedReplica, instance: string): Promise<void> {
     const answer = await requestJsonOrThrow<{ outcome: string }>(admin, "/drain", "POST", {
-      service: SERVICE,
+      service: LOADED_SERVICE,
       instance,
     });
     if (answer.outcome !== "safe")
@@ -88,7 +88,7 @@ export class UpgradeLedger {
   async missingAtReplica(replica: UpgradedReplica): Promise<string[]> {
     const listed = await requestJsonOrThrow<{ id: string; draining: boolean }[]>(
       replica.admin,
-      `/instances?service=${SERVICE}`,
+      `/instances?service=${LOADED_SERVICE}`,
     );
     const missing = this.#missing(new Map(listed.map(({ id, draining }) => [id, draining])));
     for (const [service, balancing] of this.#policies) {
@@ -107,13 +107,19 @@ export class UpgradeLedger {
   /** @returns what the agent lacks now */
   async missingAtAgent({ admin }: UpgradedAgent): Promise<string[]> {
     const [service] = (
-      await requestJsonOrThrow<AgentEndpoints>(admin, `/endpoints?service=default/${SERVICE}`)
+      await requestJsonOrThrow<AgentEndpoints>(
+        admin,
+        `/endpoints?service=default/${LOADED_SERVICE}`,
+      )
     ).services;
     const states = (service?.endpoints ?? []).map(
       ({ id, state }) => [id, state === "draining"] as const,
     );
-    const isInForce = service?.policy === this.#policies.get(SERVICE);
-    return [...this.#missing(new Map(states)), ...(isInForce ? [] : [`policy of ${SERVICE}`])];
+    const isInForce = service?.policy === this.#policies.get(LOADED_SERVICE);
+    return [
+      ...this.#missing(new Map(states)),
+      ...(isInForce ? [] : [`policy of ${LOADED_SERVICE}`]),
+    ];
   }
 
   #missing(isDraining: ReadonlyMap<string, boolean>): string[] {

@@ -1,13 +1,13 @@
 import { LoadGenerator } from "../../support/load/load.ts";
 import {
-  BODY_BYTES,
   buildRunOutcome,
-  failureLines,
-  HOST,
+  checkRequestRate,
+  loadFailureLines,
+  POST_BODY_BYTES,
   POST_SHARE,
-  type Run,
-  rateShortfall,
-  type Scale,
+  type RunOutcome,
+  type RunScale,
+  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
@@ -25,26 +25,26 @@ interface Losses {
 /** Starts a load through the agents. @returns a function that stops the load and builds the run's result */
 export function startLoad(
   stage: Stage,
-  scale: Scale,
+  scale: RunScale,
   agents: readonly UpgradedAgent[],
-): (losses: Losses, shortfalls: readonly string[]) => Promise<Run> {
+): (losses: Losses, shortfalls: readonly string[]) => Promise<RunOutcome> {
   const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_REQUESTS_PER_SECOND);
   const load = new LoadGenerator({
     targets: agents.map(({ id, origin }) => ({ name: id, origin })),
     requestsPerSecond,
     postShare: POST_SHARE,
     slowShare: SLOW_SHARE,
-    bodyBytes: BODY_BYTES,
-    host: HOST,
+    bodyBytes: POST_BODY_BYTES,
+    host: SERVICE_HOST,
   });
   stage.onClose(() => void load.stop());
   return async ({ lost, size }, shortfalls) => {
     const report = await load.finish();
     const { requests, failed } = report;
     return buildRunOutcome("upgrade", { requests, failed, lost: lost.size, checked: size }, [
-      ...failureLines(report),
+      ...loadFailureLines(report),
       ...Array.from(lost, ([what, where]) => `lost ${what}: ${where}`),
-      ...(scale.isSmall ? [] : rateShortfall(report, 0.9 * requestsPerSecond)),
+      ...(scale.isSmall ? [] : checkRequestRate(report, 0.9 * requestsPerSecond)),
       ...shortfalls,
     ]);
   };

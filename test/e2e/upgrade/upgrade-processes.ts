@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Scale } from "../harness/scale.ts";
+import type { RunScale } from "../harness/scale.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import type { Release } from "./upgrade-release.ts";
 
@@ -64,7 +64,7 @@ export interface UpgradableProcess {
 
 /** @returns the processes in upgrade order. A small run upgrades only one replica and two agents. */
 export function upgradeOrderOf(
-  { isSmall, upgrade }: Scale,
+  { isSmall, upgrade }: RunScale,
   replicas: readonly UpgradableProcess[],
   agents: readonly UpgradableProcess[],
 ): UpgradableProcess[] {
@@ -85,7 +85,7 @@ interface Secured {
   readonly bearer: () => Promise<string>;
 }
 
-export async function newReplica(
+export async function createReplica(
   stage: Stage,
   id: string,
   nats: string,
@@ -150,7 +150,11 @@ export interface UpgradedAgent extends UpgradableProcess {
   readonly origin: string;
 }
 
-export async function newAgent(stage: Stage, id: string, settings: object): Promise<UpgradedAgent> {
+export async function createAgent(
+  stage: Stage,
+  id: string,
+  settings: object,
+): Promise<UpgradedAgent> {
   const listen = await address();
   const config = join(stage.directory, `${id}.yaml`);
   writeFileSync(

@@ -23,7 +23,7 @@ export interface Release {
 }
 
 /** @param main the path of the bundled CLI, at `dist/apps/cli/main.js` in its package */
-export function releaseAt(main: string): Release {
+export function readRelease(main: string): Release {
   const { version } = JSON.parse(
     readFileSync(join(dirname(main), "../../../package.json"), "utf8"),
   );
@@ -31,7 +31,7 @@ export function releaseAt(main: string): Release {
 }
 
 /** @param checkout a checkout with its packages installed, which is not modified. Default: a cached build of `commit`. */
-export function earlierRelease(
+export function buildEarlierRelease(
   stage: Pick<Stage, "directory" | "note">,
   commit: string,
   checkout: string | undefined,
@@ -52,18 +52,18 @@ export function earlierRelease(
     const sources = mkdtempSync(join(tmpdir(), "weir-release-"));
     const fresh = `${cached}.${process.pid}`;
     try {
-      checkOut(commit, sources);
+      checkOutCommit(commit, sources);
       build(sources, fresh);
       renameSync(fresh, cached);
     } finally {
       for (const folder of [sources, fresh]) rmSync(folder, { recursive: true, force: true });
     }
   }
-  return releaseAt(join(cached, PROGRAM));
+  return readRelease(join(cached, PROGRAM));
 }
 
 /** Unpacks a commit into an empty directory, and installs its dependencies. */
-export function checkOut(commit: string, directory: string): void {
+export function checkOutCommit(commit: string, directory: string): void {
   execFileSync("tar", ["-x", "-C", directory], { input: archive(commit) });
   execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], {
     cwd: directory,
@@ -98,5 +98,5 @@ function build(checkout: string, target: string): Release {
     join(checkout, "scripts/build-program.mjs"),
     join(target, "dist"),
   ]);
-  return releaseAt(join(target, PROGRAM));
+  return readRelease(join(target, PROGRAM));
 }

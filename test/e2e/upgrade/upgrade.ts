@@ -1,9 +1,9 @@
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { runPlainUpgrade } from "./plain-upgrade.ts";
 import { runSecuredUpgrade } from "./secured-upgrade.ts";
-import { earlierRelease, isInHistory, releaseAt } from "./upgrade-release.ts";
+import { buildEarlierRelease, isInHistory, readRelease } from "./upgrade-release.ts";
 
 /** The upgrade scenarios, each with the commit of the release that it starts from. */
 const PARTS = [
@@ -12,7 +12,10 @@ const PARTS = [
 ] as const;
 
 /** Upgrades from earlier releases to this build and back, under load. Sums the figures of all scenarios. */
-export async function runUpgradeScenarios(scale: Scale, say: (line: string) => void): Promise<Run> {
+export async function runUpgradeScenarios(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   const parts = PARTS.filter(({ name }) => name === (scale.only ?? name));
   if (parts.length === 0) throw new Error("--only must be plain or secured");
   const figures: Record<string, number> = {};
@@ -24,7 +27,7 @@ export async function runUpgradeScenarios(scale: Scale, say: (line: string) => v
     const part = await Stage.run(say, (stage) =>
       run(
         stage,
-        isOwn ? releaseAt(WEIR_BUNDLE_PATH) : earlierRelease(stage, commit, checkout),
+        isOwn ? readRelease(WEIR_BUNDLE_PATH) : buildEarlierRelease(stage, commit, checkout),
         scale,
       ),
     );

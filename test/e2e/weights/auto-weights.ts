@@ -6,9 +6,9 @@ import { fileURLToPath } from "node:url";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startHaproxy } from "../haproxy/haproxy.ts";
 import type { Cluster, Replica } from "../harness/cluster.ts";
-import type { Scale } from "../harness/scale.ts";
+import type { RunScale } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
-import { OpenLoop } from "./open-loop.ts";
+import { OpenLoopLoad } from "./open-loop.ts";
 import { runWeirOnCluster, type WeightsPartResult } from "./part.ts";
 
 const INSTANCES = fileURLToPath(new URL("queue-instances.ts", import.meta.url));
@@ -38,7 +38,7 @@ type Weights = readonly number[];
 export async function runAutoWeights(
   stage: Stage,
   cluster: Cluster,
-  scale: Scale,
+  scale: RunScale,
 ): Promise<WeightsPartResult> {
   const servers = cluster.addresses.join(",");
   const args = [servers, SERVICE, ...[SLOTS, ...TIMES_MS].map(String)];
@@ -54,9 +54,13 @@ export async function runAutoWeights(
 
   if (scale.isSmall) {
     await runWeirOnCluster(stage, cluster, ["apply", "-f", file]);
-    return slowOneLosesWeight(stage, cluster, new OpenLoop(origin, SMALL_UTILISATION * capacity));
+    return slowOneLosesWeight(
+      stage,
+      cluster,
+      new OpenLoopLoad(origin, SMALL_UTILISATION * capacity),
+    );
   }
-  const load = new OpenLoop(origin, UTILISATION * capacity);
+  const load = new OpenLoopLoad(origin, UTILISATION * capacity);
   stage.onClose(() => load.finish());
   const startedAtMs = performance.now();
   await delay(WINDOW_MS);
@@ -92,7 +96,7 @@ export async function runAutoWeights(
 async function slowOneLosesWeight(
   stage: Stage,
   cluster: Cluster,
-  load: OpenLoop,
+  load: OpenLoopLoad,
 ): Promise<WeightsPartResult> {
   stage.onClose(() => load.finish());
   const slowWeight = await waitUntil(

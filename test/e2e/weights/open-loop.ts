@@ -2,7 +2,7 @@ import { Pool } from "undici";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
 /** Sends requests at random times, without waiting for earlier responses. Times use `performance.now()`. */
-export class OpenLoop {
+export class OpenLoopLoad {
   requests = 0;
   readonly failures: string[] = [];
   readonly #pool: Pool;

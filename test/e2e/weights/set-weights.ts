@@ -7,11 +7,11 @@ import { startHaproxy } from "../haproxy/haproxy.ts";
 import { startAgent } from "../harness/agents.ts";
 import type { Cluster, Replica } from "../harness/cluster.ts";
 import type { GrpcCaller } from "../harness/grpc-caller.ts";
-import { startInstance } from "../harness/grpc-instances.ts";
-import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { startGrpcInstance } from "../harness/grpc-instances.ts";
+import { installPythonPrograms } from "../harness/grpc-programs.ts";
 import { measureWithRetries } from "../harness/measure.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { failureLines, HOST, type Scale, SERVICE } from "../harness/scale.ts";
+import { LOADED_SERVICE, loadFailureLines, type RunScale, SERVICE_HOST } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
 import { runWeirOnCluster, type WeightsPartResult } from "./part.ts";
@@ -40,14 +40,14 @@ type Counts = Map<string, number>;
 export async function runManualWeights(
   stage: Stage,
   cluster: Cluster,
-  scale: Scale,
+  scale: RunScale,
 ): Promise<WeightsPartResult> {
   const { changes, requests, requestsPerSecond } = scale.isSmall ? SMALL : FULL;
   const [first, second, third] = cluster.replicas as [Replica, Replica, Replica];
   await startInstances(stage, first);
   const targets = await startProxies(stage, second, third);
   const [caller] = (await startXdsClients(stage, third, GRPC_SERVICE, ["python"])) as [GrpcCaller];
-  const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: HOST };
+  const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: SERVICE_HOST };
   const load = new LoadGenerator({ targets, requestsPerSecond, ...shape });
   stage.onClose(() => load.stop() as undefined);
   const calls = keepCalling(caller);
@@ -58,7 +58,7 @@ export async function runManualWeights(
   };
   const errors: number[] = [];
   for (const { args, weights } of changes) {
-    for (const service of [SERVICE, GRPC_SERVICE])
+    for (const service of [LOADED_SERVICE, GRPC_SERVICE])
       await runWeirOnCluster(stage, cluster, ["weight", service, ...args]);
     await delay(1_000);
     const found = await measureWithRetries(
@@ -78,30 +78,30 @@ export async function runManualWeights(
     failures,
     figures,
     shortfalls: [
-      ...failureLines(report),
+      ...loadFailureLines(report),
       ...(isOff ? ["a share is off by more than a fifth"] : []),
     ],
   };
 }
 
 async function startInstances(stage: Stage, replica: Replica): Promise<void> {
-  const http = new Registrar(stage, replica, SERVICE);
+  const http = new Registrar(stage, replica, LOADED_SERVICE);
   const grpc = new Registrar(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
-  const python = await pythonPrograms();
+  const python = await installPythonPrograms();
   for (const [name, version] of Object.entries(VERSIONS)) {
     const metadata = new Map([["version", version]]);
     const { port, pid } = await stage.nginx({ name });
     await http.register({ name, port, pid, metadata });
-    await startInstance(stage, grpc, python, name, { metadata });
+    await startGrpcInstance(stage, grpc, python, name, { metadata });
   }
 }
 
 async function startProxies(stage: Stage, one: Replica, other: Replica) {
   const agent = await startAgent(stage, { id: "agent", controlPlane: one.address });
   const listen = `127.0.0.1:${await freePort()}`;
-  const gateway = { gateway: "edge", listen, routes: [{ service: SERVICE }] };
+  const gateway = { gateway: "edge", listen, routes: [{ service: LOADED_SERVICE }] };
   await startEnvoy(stage, other, JSON.stringify(gateway));
-  const haproxy = await startHaproxy(stage, one, SERVICE);
+  const haproxy = await startHaproxy(stage, one, LOADED_SERVICE);
   for (const origin of [`http://${listen}`, haproxy])
     await waitUntil(`${origin} answers`, async () => (await fetch(origin)).ok);
   const origins = [agent.origin, `http://${listen}`, haproxy];

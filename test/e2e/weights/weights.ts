@@ -1,5 +1,5 @@
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { runAutoWeights } from "./auto-weights.ts";
 import type { WeightsPartResult } from "./part.ts";
@@ -8,7 +8,10 @@ import { runManualWeights } from "./set-weights.ts";
 const PARTS = { set: runManualWeights, auto: runAutoWeights };
 
 /** Tests manual and load-based weights with three replicas. `--only set|auto` runs one part. */
-export function runWeightsScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runWeightsScenario(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   const { only } = scale;
   const chosen = Object.entries(PARTS).filter(([name]) => only === undefined || name === only);
   if (chosen.length === 0) throw new Error(`--only is set or auto, not ${only}`);

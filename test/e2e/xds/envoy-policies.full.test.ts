@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { envoyBinary } from "../harness/envoy-binary.ts";
-import { EnvoyFleet } from "../harness/envoy-fleet.ts";
+import { installEnvoy } from "../harness/envoy-binary.ts";
+import { EnvoyTestMesh } from "../harness/envoy-fleet.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
 import { buildRunOutcome } from "../harness/scale.ts";
 import { runSmallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
 import { Stage } from "../harness/stage.ts";
 
-function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Promise<void>) {
+function withEnvoy(name: string, body: (fleet: EnvoyTestMesh, stage: Stage) => Promise<void>) {
   test(name, async (context) => {
-    await installProgramsOrSkip(context, envoyBinary);
+    await installProgramsOrSkip(context, installEnvoy);
     await Stage.run(
       () => undefined,
       async (stage) => {
-        await body(await EnvoyFleet.start(stage, ["app", "cart"]), stage);
+        await body(await EnvoyTestMesh.start(stage, ["app", "cart"]), stage);
         return buildRunOutcome(name, {}, []);
       },
     );
@@ -29,7 +29,7 @@ async function respondingInstances(request: (i: number) => Promise<{ body: strin
   return [...names].sort().join();
 }
 
-function aBrowser(fleet: EnvoyFleet) {
+function aBrowser(fleet: EnvoyTestMesh) {
   const jar = new Map<string, string>();
   const get = async (path = "/app", headers: Record<string, string> = {}) => {
     const response = await fleet.get(path, { ...headers, cookie: [...jar.values()].join("; ") });
@@ -41,7 +41,7 @@ function aBrowser(fleet: EnvoyFleet) {
   return { jar, get };
 }
 
-async function aBrowserAt(fleet: EnvoyFleet, name: string) {
+async function aBrowserAt(fleet: EnvoyTestMesh, name: string) {
   const browser = aBrowser(fleet);
   await until(`a session at ${name}`, async () => {
     browser.jar.clear();
@@ -51,7 +51,7 @@ async function aBrowserAt(fleet: EnvoyFleet, name: string) {
 }
 
 test("no request fails while one of three instances has crashed and is still listed", async (context) => {
-  await installProgramsOrSkip(context, envoyBinary);
+  await installProgramsOrSkip(context, installEnvoy);
   expect(await runSmallFleetEnvoy()).toEqual({ requests: 1_000, failed: 0 });
 });
 

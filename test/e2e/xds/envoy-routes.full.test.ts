@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
-import { askHttp1, countResults } from "../../support/mesh/routed-mesh.ts";
+import { countResults, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
-import { envoyBinary } from "../harness/envoy-binary.ts";
+import { installEnvoy } from "../harness/envoy-binary.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
 import { buildRunOutcome } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
-import { applyRoutes, startVersion } from "../routes/versions.ts";
+import { applyRoutes, startVersionInstance } from "../routes/versions.ts";
 
 const v = (version: string) => ({ subset: { version } });
 const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }], ...rule });
@@ -38,7 +38,7 @@ const RULES = [
 ];
 
 test("no request fails while Envoy applies a change to a service's route rules", async (context) => {
-  await installProgramsOrSkip(context, envoyBinary);
+  await installProgramsOrSkip(context, installEnvoy);
   await Stage.run(() => undefined, scenario);
 });
 
@@ -46,15 +46,15 @@ async function scenario(stage: Stage) {
   const plane = await startControlPlane(stage, { settleAfter: "1s" });
   await waitUntilSettled(plane);
   const orders = new Registrar(stage, plane, "orders");
-  for (const name of ["v1", "v2"]) await orders.register(await startVersion(stage, name));
-  await orders.register(await startVersion(stage, "v3", { failedShare: 0.5 }));
-  await new Registrar(stage, plane, "carts").register(await startVersion(stage, "carts"));
+  for (const name of ["v1", "v2"]) await orders.register(await startVersionInstance(stage, name));
+  await orders.register(await startVersionInstance(stage, "v3", { failedShare: 0.5 }));
+  await new Registrar(stage, plane, "carts").register(await startVersionInstance(stage, "carts"));
   const apply = (rules: object[]) =>
     applyRoutes(stage, plane.address, { orders: { backends: [v("v1")], rules } });
   await apply(RULES);
   const listen = `127.0.0.1:${await freePort()}`;
   await startEnvoy(stage, plane, JSON.stringify({ gateway: "edge", listen, rules_of: "orders" }));
-  const ask = (path: string, asked = {}) => askHttp1(listen, path, asked);
+  const ask = (path: string, asked = {}) => sendRoutedHttp1(listen, path, asked);
   const body = async (path: string, asked = {}) => (await ask(path, asked)).body;
   const seen = async (path: string) =>
     JSON.parse(`${(await ask(path, { headers: { "x-set": "a" } })).headers["x-seen"]}`);

@@ -7,8 +7,8 @@ import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { applyPolicy } from "../harness/apply-policy.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
-import { startInstance } from "../harness/grpc-instances.ts";
-import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { startGrpcInstance } from "../harness/grpc-instances.ts";
+import { installPythonPrograms } from "../harness/grpc-programs.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
 import { buildRunOutcome } from "../harness/scale.ts";
@@ -17,7 +17,7 @@ import { Stage } from "../harness/stage.ts";
 const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
 test("Python's gRPC client follows header hashing and session affinity settings through xDS", async (context) => {
-  await installProgramsOrSkip(context, pythonPrograms);
+  await installProgramsOrSkip(context, installPythonPrograms);
   await Stage.run(() => undefined, scenario);
 });
 
@@ -26,7 +26,7 @@ async function scenario(stage: Stage) {
   await waitUntilSettled(plane);
   const registrar = new Registrar(stage, plane, "echo", Protocol.PROTOCOL_GRPC);
   for (const name of ["a", "b"])
-    await startInstance(stage, registrar, await pythonPrograms(), name);
+    await startGrpcInstance(stage, registrar, await installPythonPrograms(), name);
   await applyPolicy(stage, plane, "echo", "source_hash?hashOn=header:X-User");
   const call = await aClient(stage, plane.address);
   const reached = async (metadata: (i: number) => object) => {
@@ -58,7 +58,7 @@ async function aClient(stage: Stage, server: string) {
     bootstrap,
     (await stage.command(["xds", "bootstrap", "--server", server])).stdout,
   );
-  const command = (await pythonPrograms())
+  const command = (await installPythonPrograms())
     .call("xds:///echo", "")
     .map((word) => word.replace(/client\.py$/, "keyed.py"));
   const { child } = stage.spawnCommand("client", [

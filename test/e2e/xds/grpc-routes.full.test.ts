@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
-import { startInstance } from "../harness/grpc-instances.ts";
-import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { startGrpcInstance } from "../harness/grpc-instances.ts";
+import { buildGoGrpcPrograms, installPythonPrograms } from "../harness/grpc-programs.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
 import { buildRunOutcome } from "../harness/scale.ts";
@@ -14,7 +14,7 @@ import { applyRoutes, labelsOf } from "../routes/versions.ts";
 const v = (version: string) => ({ subset: { version } });
 
 test("gRPC xDS clients follow the route rules that they support, and ignore the other rules", async (context) => {
-  await installProgramsOrSkip(context, pythonPrograms);
+  await installProgramsOrSkip(context, installPythonPrograms);
   await Stage.run(() => undefined, scenario);
 });
 
@@ -23,10 +23,10 @@ async function scenario(stage: Stage) {
   await waitUntilSettled(plane);
   const registrar = new Registrar(stage, plane, "echo", Protocol.PROTOCOL_GRPC);
   for (const name of ["v1", "v2"])
-    await startInstance(stage, registrar, await pythonPrograms(), name, {
+    await startGrpcInstance(stage, registrar, await installPythonPrograms(), name, {
       metadata: labelsOf(name),
     });
-  const hasGo = await goPrograms().then(Boolean, () => false);
+  const hasGo = await buildGoGrpcPrograms().then(Boolean, () => false);
   const callers = await startXdsClients(stage, plane, "echo", [
     "python",
     "node",

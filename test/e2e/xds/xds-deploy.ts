@@ -1,10 +1,14 @@
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import type { DrainStats } from "../harness/drain-and-kill.ts";
-import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
-import { pythonPrograms } from "../harness/grpc-programs.ts";
+import {
+  type GrpcInstance,
+  replaceInstance,
+  startGrpcInstance,
+} from "../harness/grpc-instances.ts";
+import { installPythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
 
@@ -14,14 +18,17 @@ const SERVICE = "echo";
  * xDS clients make unary and streaming calls to a service while its instances are drained and replaced one by one. The
  * client libraries do not retry, and no call may fail.
  */
-export function xdsDeploy(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runXdsDeployScenario(
+  scale: RunScale,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const python = await pythonPrograms();
+    const python = await installPythonPrograms();
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
     const registrar = new Registrar(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
     const olds: GrpcInstance[] = [];
     for (let number = 1; number <= scale.xds.instances; number++)
-      olds.push(await startInstance(stage, registrar, python, `old-${number}`));
+      olds.push(await startGrpcInstance(stage, registrar, python, `old-${number}`));
     await waitUntilSettled(plane);
     const callers = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
     for (const caller of callers) await caller.start();

@@ -7,7 +7,7 @@ import type { ControlPlane } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** Runs the example programs as described in docs/tasks/xds.md. @returns the problems found */
-export async function runExamples(
+export async function runXdsExamples(
   stage: Stage,
   plane: ControlPlane,
   languages: readonly string[],

@@ -8,13 +8,13 @@ import {
 } from "../harness/control-plane.ts";
 import { drainAndKill } from "../harness/drain-and-kill.ts";
 import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
-import { type GrpcInstance, startInstance } from "../harness/grpc-instances.ts";
-import { type GrpcPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { type GrpcInstance, startGrpcInstance } from "../harness/grpc-instances.ts";
+import { type GrpcPrograms, installPythonPrograms } from "../harness/grpc-programs.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { buildRunOutcome, type Run, type Scale } from "../harness/scale.ts";
+import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
-import { runExamples } from "./xds-examples.ts";
+import { runXdsExamples } from "./xds-examples.ts";
 
 const SERVICE = "echo";
 
@@ -44,12 +44,12 @@ type Shares = Readonly<Record<string, number>>;
  * Unmodified xDS clients follow a service through its lifecycle: it starts, scales up, changes weights, fails over,
  * drains, disappears and returns, and its control plane crashes.
  */
-export function runXdsScenario(scale: Scale, say: (line: string) => void): Promise<Run> {
+export function runXdsScenario(scale: RunScale, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     await waitUntilSettled(plane);
     const registrar = new Registrar(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
-    const python = await pythonPrograms();
+    const python = await installPythonPrograms();
     const clients = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
     const setting: Setting = {
       stage,
@@ -66,7 +66,7 @@ export function runXdsScenario(scale: Scale, say: (line: string) => void): Promi
     await losesItsControlPlane(setting);
     await hashes(setting);
     const { situations, shortfalls } = setting;
-    shortfalls.push(...(await runExamples(stage, plane, scale.xds.clients)));
+    shortfalls.push(...(await runXdsExamples(stage, plane, scale.xds.clients)));
     const figures = { clients: clients.length, situations, failed: shortfalls.length };
     return buildRunOutcome("xds", figures, shortfalls);
   });
@@ -146,9 +146,9 @@ async function losesItsControlPlane(setting: Setting): Promise<void> {
 function start(
   { stage, registrar, python }: Setting,
   name: string,
-  more: Parameters<typeof startInstance>[4] = {},
+  more: Parameters<typeof startGrpcInstance>[4] = {},
 ): Promise<GrpcInstance> {
-  return startInstance(stage, registrar, python, name, more);
+  return startGrpcInstance(stage, registrar, python, name, more);
 }
 
 function apply({ stage, plane }: Setting, balancing: string): Promise<void> {

@@ -6,15 +6,15 @@ import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import {
   closedPort,
-  endpointAt,
+  endpointAtPort,
   startProxy,
   startServer,
   type TestProxy,
 } from "../../support/proxy/proxy.ts";
 import { proxyEchoClient } from "../../support/proxy/relayed-grpc.ts";
 import { readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
-import { openListener } from "../../support/proxy/tcp-test-listener.ts";
-import { connectThrough } from "../../support/proxy/tunnel.ts";
+import { openTestTcpListener } from "../../support/proxy/tcp-test-listener.ts";
+import { connectViaProxy } from "../../support/proxy/tunnel.ts";
 
 /** A protocol's client and the service that it calls. Every service responds with "alive". */
 interface ProtocolCase {
@@ -65,7 +65,7 @@ const PROTOCOL_CASES: readonly ProtocolCase[] = [
     protocol: "tcp",
     serve: serveTcp,
     client: async (proxy) => async () => {
-      const { socket } = await connectThrough(proxy.port, "orders.weir:80");
+      const { socket } = await connectViaProxy(proxy.port, "orders.weir:80");
       return readUntilText(socket, "alive");
     },
   },
@@ -74,7 +74,7 @@ const PROTOCOL_CASES: readonly ProtocolCase[] = [
     protocol: "tcp",
     serve: serveTcp,
     async client(proxy) {
-      const listener = await openListener(proxy);
+      const listener = await openTestTcpListener(proxy);
       return async () => {
         const socket = listener.open();
         const text = readUntilText(socket, "alive");
@@ -91,7 +91,7 @@ test.each(PROTOCOL_CASES)(
     const alive = await serve();
     const dead = [await closedPort(), await closedPort(), await closedPort()];
     const endpoints = [...dead, alive].map((port, i) =>
-      endpointAt(`orders-${i}`, port, undefined, protocol),
+      endpointAtPort(`orders-${i}`, port, undefined, protocol),
     );
     const proxy = await startProxy(endpoints, { settings: { policy: "random" } });
     onTestFinished(() => proxy.stop());

@@ -10,7 +10,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { aJoinedMesh, closeAfterTest } from "../../support/mesh/joined-mesh.ts";
+import { aMeshWithIdentities, closeAfterTest } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -24,7 +24,7 @@ async function aGateway(controlPlane: string, settings: object) {
 }
 
 test("each gateway port uses its own Route, whose backends can be named ports or fixed statuses", async () => {
-  const plane = await aJoinedMesh();
+  const plane = await aMeshWithIdentities();
   const api = connectApi(plane.address);
   onTestFinished(() => api.close());
   const ports = await Promise.all(
@@ -78,7 +78,7 @@ test("each gateway port uses its own Route, whose backends can be named ports or
 });
 
 test("a gateway without an identity identifies itself by its Route's name", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   await mesh.apply("Route", { rules: [{ backends: [{ service: "orders" }] }] }, { name: "edge" });
   await mesh.beside(undefined, (await aServer((_, response) => void response.end())).port);
   const [port = 0] = await aGateway(mesh.address, { route: "edge", http: "127.0.0.1:0" });
@@ -98,7 +98,7 @@ test("a gateway without an identity identifies itself by its Route's name", asyn
 });
 
 test("a certificate with a `host` setting is served only for that host, regardless of its subject names", async () => {
-  const plane = await aJoinedMesh();
+  const plane = await aMeshWithIdentities();
   const ca = new TestCa(scratchFolder());
   const certificates = [undefined, "*.example.com", "a.example.com"].map((host, i) => ({
     ...ca.issue({ commonName: `${i}`, names: "DNS:*.example.com,DNS:a.example.com" }),

@@ -9,13 +9,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { AcmeFolder } from "../../../src/apps/agent/gateway/certificates/io/acme-folder.ts";
 import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
-import { proxyHeader } from "../../../src/proxy/tcp/proxy-protocol.ts";
+import { encodeProxyHeader } from "../../../src/proxy/tcp/proxy-protocol.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
-import { aJoinedMesh, closeAfterTest } from "../../support/mesh/joined-mesh.ts";
+import { aMeshWithIdentities, closeAfterTest } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 
@@ -24,7 +24,7 @@ const RSA = { sigalgs: "rsa_pss_rsae_sha256" };
 const ECDSA = { sigalgs: "ecdsa_secp256r1_sha256" };
 
 async function aGateway(settings: object, stateDir = scratchFolder()) {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const rules = [{ matches: [{ host: HOST }], backends: [{ service: "orders" }] }];
   await mesh.apply("Route", { rules }, { name: "edge" });
   const any = { admin: "127.0.0.1:0", http: "127.0.0.1:0", https: "127.0.0.1:0" };
@@ -161,7 +161,7 @@ test("a gateway takes the client address from a PROXY header only if a listed lo
   const socket: Socket = closeAfterTest(connect(gateway.https, "127.0.0.1"));
   const place = { address: "2001:db8::7", port: 4711 };
   await new Promise((sent) =>
-    socket.write(proxyHeader({ source: place, destination: place }), sent),
+    socket.write(encodeProxyHeader({ source: place, destination: place }), sent),
   );
   const options = { socket, servername: HOST, rejectUnauthorized: false, ALPNProtocols: ["h2"] };
   const session = connectHttp2(`https://${HOST}`, { createConnection: () => connectTls(options) });

@@ -14,7 +14,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  aJoinedMesh,
+  aMeshWithIdentities,
   closeAfterTest,
   spiffeIdOf,
   waitForClose,
@@ -47,7 +47,7 @@ const CLAIMS = {
 const mesh = await testAuthority();
 
 async function aGateway(more: object = {}) {
-  const plane = await aJoinedMesh();
+  const plane = await aMeshWithIdentities();
   await plane.apply("Route", ROUTE, { name: "edge" });
   await (
     await plane.beside(await mesh.identity("orders"), (await aServer(echoRequestAsJson)).port)
@@ -178,24 +178,21 @@ test("a gateway disconnects slow and idle clients", async () => {
   expect(answer).toContain("408");
 });
 
-test.runIf(IS_LINUX)(
-  "both workers of a gateway apply the gateway's routes",
-  async () => {
-    const { plain } = await aGateway({ workers: 2, redirect: false });
-    for (let i = 0; i < 20; i++) {
-      const status = async (host: string) =>
-        (await plain({ path: "/api", headers: { host } })).status;
-      expect([await status(HOST), await status("orders.weir")]).toEqual([200, 404]);
-    }
-  },
-);
+test.runIf(IS_LINUX)("both workers of a gateway apply the gateway's routes", async () => {
+  const { plain } = await aGateway({ workers: 2, redirect: false });
+  for (let i = 0; i < 20; i++) {
+    const status = async (host: string) =>
+      (await plain({ path: "/api", headers: { host } })).status;
+    expect([await status(HOST), await status("orders.weir")]).toEqual([200, 404]);
+  }
+});
 
 test("weir gateway is not ready until its Route exists", async () => {
   const terminal = aTerminal();
   const { exit, err } = await terminal.run("gateway --https 127.0.0.1:0");
   expect(exit).not.toBe(0);
   expect(err).toMatch(/--route NAME.*--https-cert FILE/s);
-  const plane = await aJoinedMesh();
+  const plane = await aMeshWithIdentities();
   const flags = `--route edge --http 127.0.0.1:0 --admin 127.0.0.1:0 --control-plane ${plane.address}`;
   const gateway = terminal.start("gateway", ...flags.split(" "));
   const [, url = ""] = await gateway.line(/public requests +(\S+)/);

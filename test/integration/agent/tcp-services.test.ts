@@ -8,7 +8,11 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, closeAfterTest, TCP_DEFAULTS_YAML } from "../../support/mesh/joined-mesh.ts";
+import {
+  aMeshWithIdentities,
+  closeAfterTest,
+  TCP_DEFAULTS_YAML,
+} from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
@@ -29,7 +33,7 @@ const page = async ({ adminAddress }: { adminAddress: string }, path: string) =>
   (await fetch(`http://${adminAddress}${path}`)).text();
 
 test("an agent's `upstream` setting selects a service's port by number or by name", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const site = async (name: string) => ({
     name,
     port: (await aServer((_, response) => response.end(name))).port,
@@ -62,7 +66,7 @@ test("an agent's `upstream` setting selects a service's port by number or by nam
 });
 
 test("an upstream that names one instance reaches only that instance", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const [first, second, local] = [
     await greeter("first"),
     await greeter("second"),
@@ -92,7 +96,7 @@ test.runIf(IS_LINUX).each([
 ])(
   "a TCP upstream's port refuses connections while the service has no instance: %s [full]",
   async (_, declare) => {
-    const [mesh, port] = [await aJoinedMesh(), await freePort()];
+    const [mesh, port] = [await aMeshWithIdentities(), await freePort()];
     const text = settings(declare(`127.0.0.1:${port}`));
     const caller = await mesh.agent(web, text);
     await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));
@@ -108,7 +112,7 @@ test.runIf(IS_LINUX).each([
 );
 
 test("an agent is not ready while another program occupies the port of one of its upstreams [full]", async () => {
-  const [mesh, port] = [await aJoinedMesh(), await freePort()];
+  const [mesh, port] = [await aMeshWithIdentities(), await freePort()];
   const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
   await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));
   const stranger = createServer().listen(port, "127.0.0.1");
@@ -127,7 +131,7 @@ test.runIf(IS_LINUX).each([
 ])(
   "with the extra settings %j, a database sees the source address %s",
   async (more, seen, label) => {
-    const [mesh, port] = [await aJoinedMesh(), await freePort()];
+    const [mesh, port] = [await aMeshWithIdentities(), await freePort()];
     const database = await startTcpService((socket) => socket.end(String(socket.remoteAddress)));
     await mesh.beside(orders, database.port, TCP_DEFAULTS_YAML + more);
     const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}`] }));
@@ -143,7 +147,7 @@ test.each([
   ["sourceAddress: '::1'", "cannot reach the application at 127.0.0.1"],
   ["sourceAddress: 0.0.0.0", "is not an IP address of this machine"],
 ])("an agent rejects the instance settings %s [full]", async (more, message) => {
-  await expect((await aJoinedMesh()).beside(orders, 1, more)).rejects.toThrow(message);
+  await expect((await aMeshWithIdentities()).beside(orders, 1, more)).rejects.toThrow(message);
 });
 
 test.each([
@@ -156,7 +160,7 @@ test.each([
 });
 
 test("an agent labels an instance with weir-not-http if its HTTP port speaks another protocol [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const port = await greeter("220 ready\r\n");
   const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));
   await waitUntil(async () =>
@@ -166,7 +170,7 @@ test("an agent labels an instance with weir-not-http if its HTTP port speaks ano
 });
 
 test("the agent loses no bytes when a transfer ends exactly on a TLS record boundary [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   await mesh.beside(orders, (await startTcpService(echoSocket)).port, TCP_DEFAULTS_YAML);
   const caller = await mesh.agent(
     web,
@@ -181,7 +185,7 @@ test("the agent loses no bytes when a transfer ends exactly on a TLS record boun
 });
 
 test("when the primary returns, connections that named the standby instance stay open [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const [primary, standby] = [await startTcpService(echoSocket), await startTcpService(echoSocket)];
   const [any, only] = [await freePort(), await freePort()];
   await mesh.beside(orders, standby.port, `${TCP_DEFAULTS_YAML}, priority: 1`);
@@ -201,7 +205,7 @@ test("when the primary returns, connections that named the standby instance stay
 });
 
 test("a TCP caller that the access rules deny counts as refused [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   await mesh.beside(orders, await greeter("hello"), TCP_DEFAULTS_YAML);
   const caller = await mesh.agent(
     web,
@@ -214,7 +218,7 @@ test("a TCP caller that the access rules deny counts as refused [full]", async (
 });
 
 test("a connection to the standby stays open while only the primary's agent, not its application, is up [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const [primaryPort, local] = [await freePort(), await freePort()];
   const standby = await startTcpService(echoSocket);
   await mesh.beside(orders, primaryPort, TCP_DEFAULTS_YAML);
@@ -237,7 +241,7 @@ test("a connection to the standby stays open while only the primary's agent, not
 test.runIf(IS_LINUX)(
   "an agent keeps an upstream's port reserved while the service has no instance [full]",
   async () => {
-    const [mesh, port] = [await aJoinedMesh(), await freePort()];
+    const [mesh, port] = [await aMeshWithIdentities(), await freePort()];
     await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
     await waitUntil(
       "the port is closed",

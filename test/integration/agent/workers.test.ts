@@ -8,7 +8,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { aRoutedMesh, askHttp1, countResults } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, countResults, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { Http2Client } from "../../support/proxy/http2-programs.ts";
 
@@ -40,7 +40,7 @@ async function twoWorkers(controlPlane: string, more: string[] = []) {
     Number(new RegExp(`^${name}(?:\\{.*\\})? (.+)$`, "m").exec(await page("/metrics"))?.[1]);
   const worker = () => Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"));
   const answers = (host = "orders.weir", path = "/") =>
-    countResults(MANY, async () => (await askHttp1(listen, path, { host })).body);
+    countResults(MANY, async () => (await sendRoutedHttp1(listen, path, { host })).body);
   return { agent, config, listen, page, metric, worker, answers };
 }
 
@@ -98,7 +98,7 @@ test("a drain is SAFE only after the worker has also acknowledged it and complet
   const { port } = await aServer((_, response) => held.push(response));
   await mesh.register("old", port, {});
   const { listen, worker, answers } = await twoWorkers(mesh.address);
-  const asked = Array.from({ length: MANY }, () => askHttp1(listen, "/"));
+  const asked = Array.from({ length: MANY }, () => sendRoutedHttp1(listen, "/"));
   await waitUntil("all requests are held", () => held.length === MANY);
   await mesh.instance("new");
   const lease = { namespace: "default", service: "orders", instanceId: "old", registrationId: "" };
@@ -188,7 +188,9 @@ test("an agent's workers share one connection limit, which a single worker may u
   const overOneConnection = await Promise.all(Array.from({ length: 6 }, () => client.ask()));
   expect(overOneConnection.map(({ status }) => status)).toEqual(Array(6).fill(200));
   holdsUntil = 1;
-  const spread = await Promise.all(Array.from({ length: MANY }, () => askHttp1(listen, "/")));
+  const spread = await Promise.all(
+    Array.from({ length: MANY }, () => sendRoutedHttp1(listen, "/")),
+  );
   expect([new Set(spread.map(({ body }) => body)), mostHeld]).toEqual([new Set(["served"]), 6]);
   expect(await agent.end()).toBe(0);
 });

@@ -8,7 +8,7 @@ import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { startInboundTo } from "../../support/proxy/inbound.ts";
 import {
   closedPort,
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   type TestProxyOptions,
@@ -22,7 +22,7 @@ import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grp
  */
 
 async function proxyTo(ports: readonly number[], options?: TestProxyOptions) {
-  const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port));
+  const endpoints = ports.map((port, i) => endpointAtPort(`orders-${i}`, port));
   const proxy = await startProxy(endpoints, options);
   onTestFinished(() => proxy.stop());
   return proxy;

@@ -5,13 +5,13 @@ import { reportLoadInterceptor } from "../../../src/apps/library/main.ts";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
+import { endpointForServer, FakeChannelMesh } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { ECHO_METHODS } from "../../support/proxy/echo-server.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { startInboundTo } from "../../support/proxy/inbound.ts";
-import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy } from "../../support/proxy/proxy.ts";
 import { proxyEchoClient } from "../../support/proxy/relayed-grpc.ts";
 
 const REPORT = "endpoint-load-metrics";
@@ -19,7 +19,7 @@ const OPTIONS = "endpoint-load-metrics-format";
 const GRPC_REPORT = "endpoint-load-metrics-bin";
 
 async function anAgent(port: number, protocol: Protocol) {
-  const endpoint = endpointAt("orders-0", port, undefined, protocol);
+  const endpoint = endpointAtPort("orders-0", port, undefined, protocol);
   const proxy = await startProxy([endpoint], { settings: { policy: "adaptive" } });
   onTestFinished(() => proxy.stop());
   return { proxy, reports: () => [...proxy.service.loads].flatMap(({ report }) => report ?? []) };
@@ -102,9 +102,9 @@ test("an agent accepts a text-format load report in gRPC trailers", async () => 
 
 test("the library's gRPC channels read load reports", async () => {
   const port = await aGrpcServer("a", 0, { interceptors: [reportLoadInterceptor()] });
-  const mesh = new ChannelMesh("adaptive");
+  const mesh = new FakeChannelMesh("adaptive");
   mesh.open();
-  mesh.setEndpoints([endpointOf({ name: "a", port })]);
+  mesh.setEndpoints([endpointForServer({ name: "a", port })]);
   expect(await new EchoClient("weir:orders").say()).toBe("a");
   expect([...mesh.upstream().loads][0]?.report).toMatchObject({ errorRate: 0 });
 });

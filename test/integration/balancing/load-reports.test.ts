@@ -5,7 +5,12 @@ import { reportLoad } from "../../../src/apps/library/main.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, registerEndpoint } from "../../support/mesh/mesh.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 const REPORT = "endpoint-load-metrics";
 const OPTIONS = "endpoint-load-metrics-format";
@@ -25,7 +30,7 @@ async function anAgent(
   zone = "",
 ) {
   const endpoints = ports.map((port, i) => ({
-    ...endpointAt(`e${i}`, port),
+    ...endpointAtPort(`e${i}`, port),
     locality: { ...NO_LOCALITY, zone: i === 0 ? "a" : "b" },
   }));
   const settings = { policy, locality: { ...NO_LOCALITY, zone } };
@@ -69,32 +74,35 @@ test("an agent requests no load reports for a policy that does not use them", as
 test.each([
   { zone: "", before: "go anywhere", least: 0 },
   { zone: "a", before: "stay in their zone", least: 90 },
-])("requests normally $before, but avoid an instance that other clients keep busy", async ({ zone, least }) => {
-  const waiting: (() => void)[] = [];
-  const counts = [0, 0, 0];
-  const ports = await Promise.all(
-    counts.map((_, i) =>
-      aLoadReportingServer((incoming, response) => {
-        if (incoming.url === "/wait") waiting.push(() => response.end());
-        else {
-          counts[i] = (counts[i] ?? 0) + 1;
-          response.end();
-        }
-      }),
-    ),
-  );
-  const { ask } = await anAgent(ports, "adaptive", zone);
-  for (let i = 0; i < 100; i++) await ask();
-  expect(counts[0]).toBeGreaterThanOrEqual(least);
-  counts.fill(0);
-  // These requests bypass the agent, as another client's requests would.
-  const busy = Array.from({ length: 20 }, () => request(`http://127.0.0.1:${ports[0]}/wait`));
-  await waitUntil(() => expect(waiting.length).toBe(20));
-  for (let i = 0; i < 100; i++) await ask();
-  expect(counts[0]).toBeLessThan(15);
-  for (const end of waiting) end();
-  await Promise.all(busy.map(async (answer) => (await answer).body.dump()));
-});
+])(
+  "requests normally $before, but avoid an instance that other clients keep busy",
+  async ({ zone, least }) => {
+    const waiting: (() => void)[] = [];
+    const counts = [0, 0, 0];
+    const ports = await Promise.all(
+      counts.map((_, i) =>
+        aLoadReportingServer((incoming, response) => {
+          if (incoming.url === "/wait") waiting.push(() => response.end());
+          else {
+            counts[i] = (counts[i] ?? 0) + 1;
+            response.end();
+          }
+        }),
+      ),
+    );
+    const { ask } = await anAgent(ports, "adaptive", zone);
+    for (let i = 0; i < 100; i++) await ask();
+    expect(counts[0]).toBeGreaterThanOrEqual(least);
+    counts.fill(0);
+    // These requests bypass the agent, as another client's requests would.
+    const busy = Array.from({ length: 20 }, () => request(`http://127.0.0.1:${ports[0]}/wait`));
+    await waitUntil(() => expect(waiting.length).toBe(20));
+    for (let i = 0; i < 100; i++) await ask();
+    expect(counts[0]).toBeLessThan(15);
+    for (const end of waiting) end();
+    await Promise.all(busy.map(async (answer) => (await answer).body.dump()));
+  },
+);
 
 test("the library removes load reports from responses unless the application asked for them", async () => {
   const { address } = await aControlPlaneServer();

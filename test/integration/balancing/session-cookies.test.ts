@@ -2,7 +2,7 @@ import { request } from "undici";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { sessionSigner } from "../../../src/shared/tls/session-signer.ts";
+import { createSessionSigner } from "../../../src/shared/tls/session-signer.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
@@ -46,7 +46,7 @@ const WAYS: Record<string, (controlPlane: string) => Promise<Send>> = {
 };
 
 /** Returns the session token that older agents store in the cookie that all services share. */
-const tokenOf = (id: string) => sessionSigner(undefined)(`default/${id.slice(0, 4)}/${id}`);
+const tokenOf = (id: string) => createSessionSigner(undefined)(`default/${id.slice(0, 4)}/${id}`);
 
 describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) => {
   async function aBrowser() {

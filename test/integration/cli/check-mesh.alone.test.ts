@@ -6,7 +6,7 @@ import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
 import type { WatchStream } from "../../../src/client/watch-source.ts";
-import type { ResourceAck, Update } from "../../../src/discovery/core/update.ts";
+import type { ResourceAck, WatchUpdate } from "../../../src/discovery/core/update.ts";
 import type { Instance, ServiceDefaults } from "../../../src/shared/core/instance.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../../src/shared/core/names.ts";
@@ -15,7 +15,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
-import { VERSION } from "../../support/programs/version.ts";
+import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
@@ -28,7 +28,7 @@ beforeEach(() => {
 
 async function aServer(listen = "127.0.0.1:0") {
   const flags = { listen, admin: "127.0.0.1:0", settleAfter: "0s" };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, VERSION);
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, WEIR_VERSION);
   let stopped: Promise<void> | undefined;
   const stop = () => {
     stopped ??= server.stop();
@@ -65,8 +65,8 @@ function anApi(address: string) {
 function aWatcher(
   address: string,
   agentId: string,
-  answer: (update: Update) => Partial<ResourceAck> | undefined,
-  softwareVersion = VERSION,
+  answer: (update: WatchUpdate) => Partial<ResourceAck> | undefined,
+  softwareVersion = WEIR_VERSION,
 ): WatchStream {
   const hello = { agentId, isDataPlane: true, locality: NO_LOCALITY, softwareVersion };
   const stream: WatchStream = grpcWatchSource().open(destinationAt(address), hello, {
@@ -90,7 +90,7 @@ function aWatcher(
 
 /** Starts an agent with the same version as the server. */
 function agentOf(controlPlane: string, fileText: string, stateDir = scratchFolder()) {
-  return anAgent(controlPlane, fileText, { stateDir }, VERSION);
+  return anAgent(controlPlane, fileText, { stateDir }, WEIR_VERSION);
 }
 
 test("weir check exits with 0 for a healthy mesh with an agent", async () => {

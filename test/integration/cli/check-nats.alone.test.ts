@@ -4,7 +4,7 @@ import { type RunningServer, runServer } from "../../../src/apps/control-plane/m
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { VERSION } from "../../support/programs/version.ts";
+import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { runWeirCheck, type WeirCheckResult } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
@@ -33,7 +33,7 @@ async function aReplica(replicaId: string, nats: string, more: Record<string, st
     stateDir: scratchFolder(),
     ...more,
   };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, VERSION);
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, WEIR_VERSION);
   onTestFinished(() => server.stop());
   return server;
 }

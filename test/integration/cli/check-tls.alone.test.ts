@@ -10,7 +10,7 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
-import { VERSION } from "../../support/programs/version.ts";
+import { WEIR_VERSION } from "../../support/programs/version.ts";
 import {
   type CheckFinding,
   runWeirCheck,
@@ -34,7 +34,7 @@ beforeEach(() => {
 async function aRunningServer(flags: Record<string, string>) {
   const common = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" };
   const { settings } = serverConfigFrom({ flags: { ...common, ...flags }, env: {} });
-  const server = await runServer(settings, VERSION);
+  const server = await runServer(settings, WEIR_VERSION);
   onTestFinished(() => server.stop());
   return server;
 }

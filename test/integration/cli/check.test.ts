@@ -2,8 +2,8 @@ import { rmSync } from "node:fs";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { weirServices } from "../../../src/api/grpc/weir-services.ts";
-import type { ServerHost } from "../../../src/api/server-host.ts";
+import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
+import type { ServerHostState } from "../../../src/api/server-host.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
@@ -16,7 +16,7 @@ import { quietLog, testResolver } from "../../support/control-plane/control-plan
 import { startTestGrpcServer } from "../../support/control-plane/grpc-test-server.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { VERSION } from "../../support/programs/version.ts";
+import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
@@ -29,7 +29,7 @@ beforeEach(() => {
   });
 });
 
-async function aServer(more: Record<string, string | boolean> = {}, version = VERSION) {
+async function aServer(more: Record<string, string | boolean> = {}, version = WEIR_VERSION) {
   const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s", ...more };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, version);
   let stopped: Promise<void> | undefined;
@@ -145,7 +145,7 @@ test("weir check reports a deleted state directory [full]", async () => {
 });
 
 test("weir check reports exhausted machine resources and a clock offset [full]", async () => {
-  const host: ServerHost = {
+  const host: ServerHostState = {
     listeners: () => [],
     finishedCalls: () => [],
     dnsAnswers: () => new Map(),
@@ -162,7 +162,7 @@ test("weir check reports exhausted machine resources and a clock offset [full]",
   };
   const plane = startControlPlane({
     replicaId: "poor",
-    softwareVersion: VERSION,
+    softwareVersion: WEIR_VERSION,
     clock: { ...systemClock, wallMs: () => systemClock.wallMs() + 60_000 },
     log: quietLog,
     store: {
@@ -177,7 +177,7 @@ test("weir check reports exhausted machine resources and a clock offset [full]",
   });
   onTestFinished(() => plane.stop());
   const health = new HealthRegistry();
-  const address = await startTestGrpcServer(weirServices({ ...plane.access, health }));
+  const address = await startTestGrpcServer(weirGrpcServices({ ...plane.access, health }));
   const run = await runWeirCheck("--server", address);
   expect(run.exit).toBe(1);
   expect(run.of("clock-offset")).toMatch(/1m ahead|59\.\ds ahead/);

@@ -4,7 +4,7 @@ import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { EXAMPLES } from "../../../src/apps/cli/help/examples.ts";
 import { commandPath } from "../../../src/apps/cli/help/help.ts";
-import type { Flags } from "../../../src/apps/cli/programs/programs.ts";
+import type { ParsedFlags } from "../../../src/apps/cli/programs/programs.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { devConfigFrom } from "../../../src/apps/dev/config.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
@@ -29,15 +29,17 @@ const VARIABLES: Record<string, string> = {
 };
 
 /** The parser passes setting values through as text. These functions validate them. */
-const SETTINGS: Record<string, (input: { flags: Flags; env: Record<string, string> }) => unknown> =
-  {
-    server: serverConfigFrom,
-    agent: agentConfigFrom,
-    capture: agentConfigFrom,
-    gateway: gatewayConfigFrom,
-    kubernetes: controllerConfigFrom,
-    dev: devConfigFrom,
-  };
+const SETTINGS: Record<
+  string,
+  (input: { flags: ParsedFlags; env: Record<string, string> }) => unknown
+> = {
+  server: serverConfigFrom,
+  agent: agentConfigFrom,
+  capture: agentConfigFrom,
+  gateway: gatewayConfigFrom,
+  kubernetes: controllerConfigFrom,
+  dev: devConfigFrom,
+};
 
 /** Splits a line as a shell does, without a trailing output redirection. */
 function wordsOf(line: string): string[] {
@@ -55,7 +57,7 @@ async function parse(line: string): Promise<void> {
   const program = await fullCommandParser();
   for (const command of commandTree(program).filter(({ commands }) => commands.length === 0)) {
     command.action(() => {
-      const { config: _file, output: _format, ...flags } = command.opts<Flags>();
+      const { config: _file, output: _format, ...flags } = command.opts<ParsedFlags>();
       SETTINGS[command.name()]?.({ flags, env: {} });
     });
   }

@@ -1,10 +1,10 @@
 import type { Command, Option } from "commander";
 import { expect, test } from "vitest";
-import { CONNECTION_OPTIONS } from "../../../src/apps/cli/connection.ts";
+import { CONNECTION_HELP_GROUP } from "../../../src/apps/cli/connection.ts";
 import { commandPath, examplesText } from "../../../src/apps/cli/help/help.ts";
 import { groupSettings, INTERNAL_GROUP } from "../../../src/apps/cli/help/setting-groups.ts";
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
-import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";
+import { COMMAND_GROUPS } from "../../../src/apps/cli/verbs.ts";
 import { type DeclaredSetting, settingsOf } from "../../../src/shared/config/setting.ts";
 import { readSnapshotLines } from "../../compat/snapshot.ts";
 import { commandTree, fullCommandParser } from "../../support/cli/command-tree.ts";
@@ -79,7 +79,7 @@ const table = (rows: readonly string[]) =>
 
 const shell = (text: string) => `\n\`\`\`sh\n${text}\n\`\`\`\n`;
 
-const isConnection = (option: Option) => option.helpGroupHeading === CONNECTION_OPTIONS;
+const isConnection = (option: Option) => option.helpGroupHeading === CONNECTION_HELP_GROUP;
 
 /** The rows of the selected flags, in the order of the help. */
 function flagRows(command: Command, isSelected: (option: Option) => boolean): string[] {
@@ -125,7 +125,7 @@ test("docs/reference/commands.md lists every command with its examples and flags
   const named = (name: string) => program.commands.find((one) => one.name() === name) as Command;
   let index = "\n| task | commands |\n|---|---|\n";
   let sections = "";
-  for (const [task, verbs] of Object.entries(VERB_GROUPS)) {
+  for (const [task, verbs] of Object.entries(COMMAND_GROUPS)) {
     const names = verbs.filter(({ description }) => description !== "").map(({ name }) => name);
     index += `| ${task} | ${names.map((name) => `[${name}](#weir-${name})`).join(", ")} |\n`;
     sections += `\n## ${task}\n${names.map(named).flatMap(commandTree).map(section).join("")}`;
@@ -171,7 +171,7 @@ test("docs/reference/metrics.md lists every metric", async () => {
   const seen = readSnapshotLines("metrics").filter(
     (line) => !/_(bucket|sum|count)\{|_route$/.test(line),
   );
-  // The recorded metrics also contain the name prefixes that programs pass to `connectionMetrics`.
+  // The recorded metrics also contain the name prefixes that programs pass to `writeConnectionMetrics`.
   const known = [...read, "source | weir_agent", "source | weir_service"];
   expect(seen.filter((line) => !known.includes(line))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { connectTestApi, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
-import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
@@ -69,10 +69,10 @@ test("weir tap and weir top show the requests of all agents through the control 
 
   const tap = weir("tap", "orders", "--server", mesh.address);
   await tap.line(/requests to default\/orders that pass the agent web:/);
-  await askHttp1(web.listenAddress, "/well?token=secret");
+  await sendRoutedHttp1(web.listenAddress, "/well?token=secret");
   await tap.line(/^\S+ out GET \/well o-1 200 [\d.]+ms via web$/m);
   mesh.statuses.push(500);
-  await askHttp1(batch.listenAddress, "/first");
+  await sendRoutedHttp1(batch.listenAddress, "/first");
   await tap.line(/^\S+ out GET \/first o-1 500 [\d.]+ms \(server error\) via batch$/m);
   expect(await tap.end("SIGINT")).toBe(130);
 

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
-import { VERSION } from "../../support/programs/version.ts";
+import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 test.skipIf(!existsSync(".git"))(
@@ -12,7 +12,7 @@ test.skipIf(!existsSync(".git"))(
     const built = new WeirProcess(["version"]);
     await Promise.all([sources.exited, built.exited]);
     expect(JSON.parse(sources.stdout)).toMatchObject({
-      version: VERSION,
+      version: WEIR_VERSION,
       commit: expect.stringContaining(head),
     });
     // Accept any commit, because the tests may reuse the build of an earlier commit with the same sources.

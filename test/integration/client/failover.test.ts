@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import type { InstanceListing } from "../../../src/api/control-plane-api.ts";
-import { weirServices } from "../../../src/api/grpc/weir-services.ts";
-import { CONNECT_WATCHDOG_MS } from "../../../src/client/connection-loop.ts";
+import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
+import { STREAM_OPEN_TIMEOUT_MS } from "../../../src/client/connection-loop.ts";
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
@@ -11,7 +11,7 @@ import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { ReplicaAddress } from "../../../src/shared/grpc/client/destination.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { openListenerSecurity } from "../../../src/shared/listener/open-listener-security.ts";
 import { REBALANCE_WINDOW_MS } from "../../../src/shared/streams/stream-turnover.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
@@ -116,7 +116,7 @@ test("an agent connects to the next replica after 5 s if the first replica is fr
   });
   onTestFinished(() => watch.stop());
   watch.start();
-  clock.advance(CONNECT_WATCHDOG_MS - 1);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS - 1);
   expect(watch.state).toMatchObject({ isConnected: false, problem: "" });
   clock.advance(1);
   expect(watch.state.problem).toBe("no answer within 5 s");
@@ -162,10 +162,10 @@ test("rebalancing can move a client to a new replica that is not in the client's
   const clock = new FakeClock();
   const peers: ReplicaAddress[] = [];
   const plane = aControlPlane(clock, { peers: () => peers });
-  const services = weirServices({ ...plane.access, health: new HealthRegistry() });
+  const services = weirGrpcServices({ ...plane.access, health: new HealthRegistry() });
   const security = openListenerSecurity({ tls: {} }, systemClock, quietLog);
   const first = await startGrpcServer("127.0.0.1:0", services, {
-    admission: new ProgramAdmission(),
+    admission: new AdmissionQueues(),
     security,
   });
   onTestFinished(async () => {

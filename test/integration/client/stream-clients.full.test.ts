@@ -4,7 +4,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import type { RegistrationResult } from "../../../src/client/attach-source.ts";
-import { CONNECT_WATCHDOG_MS } from "../../../src/client/connection-loop.ts";
+import { STREAM_OPEN_TIMEOUT_MS } from "../../../src/client/connection-loop.ts";
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { grpcAttachSource } from "../../../src/client/grpc/attach-client.ts";
@@ -12,7 +12,7 @@ import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
 import type { WatchStream } from "../../../src/client/watch-source.ts";
 import { EndpointSet } from "../../../src/discovery/core/endpoint-set.ts";
-import type { ServiceUpdate, Update } from "../../../src/discovery/core/update.ts";
+import type { ServiceUpdate, WatchUpdate } from "../../../src/discovery/core/update.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../../src/shared/core/names.ts";
 import type { StreamEnd } from "../../../src/shared/grpc/stream-end.ts";
@@ -37,7 +37,7 @@ async function aServer(settleAfter = "0s") {
 
 /** Opens a Watch stream that acknowledges every update and records all events. */
 function watched(address: string, agentId = "agent-1") {
-  const updates: Update[] = [];
+  const updates: WatchUpdate[] = [];
   const refusals: string[] = [];
   const ends: StreamEnd[] = [];
   let epoch: number | undefined;
@@ -222,7 +222,7 @@ test("a watcher fails over from a frozen server after 5 s, and closes the frozen
   watch.start();
   await waitUntil("the connection", () => sockets.length === 1);
   expect(watch.state.isConnected).toBe(false);
-  clock.advance(CONNECT_WATCHDOG_MS);
+  clock.advance(STREAM_OPEN_TIMEOUT_MS);
   clock.advance(1);
   await waitUntil("the other server's welcome", () => watch.state.isConnected);
   expect(watch.state.address).toBe(grpcAddress);

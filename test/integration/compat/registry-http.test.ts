@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import type { RegistryRequest } from "../../../src/apps/control-plane/compat/http/registry-http.ts";
+import type { RegistryHttpRequest } from "../../../src/apps/control-plane/compat/http/registry-http.ts";
 import {
   type RegistryListenerOptions,
   startRegistryHttp,
@@ -20,7 +20,7 @@ import { sendRequestTo } from "../../support/proxy/http-client.ts";
 const LARGE = Buffer.alloc(32 * 1_024 ** 2, "x");
 
 /** Responds with `<PATH BODY>`: asynchronously for `/later`, and for `/wait` only after the request is aborted. */
-function answerTo({ path, body, signal }: RegistryRequest): HttpAnswer | Promise<HttpAnswer> {
+function answerTo({ path, body, signal }: RegistryHttpRequest): HttpAnswer | Promise<HttpAnswer> {
   const answer = { status: 200, body: `<${path.join("/")} ${body}>` };
   if (path[0] === "large") return { status: 200, body: LARGE };
   if (path[0] === "later") return new Promise((resolve) => setImmediate(resolve, answer));
@@ -28,8 +28,8 @@ function answerTo({ path, body, signal }: RegistryRequest): HttpAnswer | Promise
 }
 
 async function aPort(options: Partial<RegistryListenerOptions> = {}) {
-  const seen: RegistryRequest[] = [];
-  const api = (request: RegistryRequest) => {
+  const seen: RegistryHttpRequest[] = [];
+  const api = (request: RegistryHttpRequest) => {
     seen.push(request);
     return answerTo(request);
   };

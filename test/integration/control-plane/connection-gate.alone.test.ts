@@ -2,7 +2,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ControlPlaneAccessSettings } from "../../../src/client/control-plane-access.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
-import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import type { WatchSource } from "../../../src/client/watch-source.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import { MAX_ADMITTED_PER_TURN } from "../../../src/shared/grpc/server/connection-gate.ts";
@@ -39,7 +39,7 @@ async function openAll(
   address: string,
   settings: ControlPlaneAccessSettings,
 ): Promise<Set<string>> {
-  const source = grpcWatchSource(controlPlaneAccess(settings, systemClock, quietLog));
+  const source = grpcWatchSource(openControlPlaneAccess(settings, systemClock, quietLog));
   const opened = Array.from({ length: AT_ONCE }, (_, i) => open(source, address, `agent-${i}`));
   return new Set(await Promise.all(opened));
 }

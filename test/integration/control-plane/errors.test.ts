@@ -11,10 +11,10 @@ import {
 import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import {
   type CallContext,
-  duplex,
+  duplexHandler,
   type OutgoingStream,
   type StreamListener,
-  unary,
+  unaryHandler,
 } from "../../../src/shared/grpc/server/handler.ts";
 import { fromServiceError } from "../../../src/shared/grpc/status.ts";
 import {
@@ -57,7 +57,7 @@ function deferred(): { promise: Promise<void>; resolve: () => void } {
 async function start(resolve: Resolve, open: Open = idle) {
   const unexpected: string[] = [];
   const tell = (error: unknown, path: string) => unexpected.push(`${path}: ${error}`);
-  const handlers = { resolve: unary(resolve, tell), watch: duplex(open, tell) };
+  const handlers = { resolve: unaryHandler(resolve, tell), watch: duplexHandler(open, tell) };
   const address = await startTestGrpcServer([{ definition: DiscoveryServiceService, handlers }]);
   return { client: connectTestClient(DiscoveryServiceClient, address), unexpected };
 }

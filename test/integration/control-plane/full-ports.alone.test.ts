@@ -4,10 +4,15 @@ import { encode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { limitedMesh, openSocketTo, rawGetRequest, sendAndReadAll } from "./limited-mesh.ts";
+import {
+  connectIgnoringErrors,
+  rawGetRequest,
+  sendAndReadAll,
+  startSmallHeapMesh,
+} from "./limited-mesh.ts";
 
 async function aMesh() {
-  const mesh = await limitedMesh(scratchFolder());
+  const mesh = await startSmallHeapMesh(scratchFolder());
   onTestFinished(async () => void (await mesh.stop()));
   const body = JSON.stringify({ Name: "a", Port: 80, Check: { TTL: "5m" } });
   await fetch(`http://${mesh.at.consul}/v1/agent/service/register`, { method: "PUT", body });
@@ -26,7 +31,7 @@ async function crowd(address: string, count: number, bytes: string): Promise<str
   });
   while (sockets.length < count) {
     const some = Array.from({ length: Math.min(256, count - sockets.length) }, () =>
-      openSocketTo(address),
+      connectIgnoringErrors(address),
     );
     sockets.push(...some);
     for (const socket of some)

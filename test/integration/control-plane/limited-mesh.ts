@@ -6,7 +6,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Limits a process to the heap size that docs/tasks/operating.md recommends. */
-export const SMALL_HEAP = { NODE_OPTIONS: "--max-old-space-size=256" };
+export const SMALL_HEAP_ENV = { NODE_OPTIONS: "--max-old-space-size=256" };
 
 const PORTS = [
   "listen",
@@ -19,14 +19,14 @@ const PORTS = [
   "agentAdmin",
 ] as const;
 
-export type LimitedMesh = Awaited<ReturnType<typeof limitedMesh>>;
+export type SmallHeapMesh = Awaited<ReturnType<typeof startSmallHeapMesh>>;
 
 /** Starts a server with all ports enabled and an agent, each in a process with a small heap. */
-export async function limitedMesh(folder: string) {
+export async function startSmallHeapMesh(folder: string) {
   const at = {} as Record<(typeof PORTS)[number], string>;
   for (const name of PORTS) at[name] = `127.0.0.1:${await freePort()}`;
   const flags = PORTS.slice(0, 6).flatMap((name) => [`--${name}`, at[name]]);
-  const options = { env: SMALL_HEAP, cwd: folder };
+  const options = { env: SMALL_HEAP_ENV, cwd: folder };
   const server = new WeirProcess(["server", ...flags, "--settle-after", "0s"], options);
   const agent = new WeirProcess(
     ["agent", "--control-plane", at.listen, "--listen", at.agent, "--admin", at.agentAdmin],
@@ -55,7 +55,7 @@ export function rawGetRequest(path: string, more = "connection: close\r\n"): str
   return `GET ${path} HTTP/1.1\r\nhost: localhost\r\n${more}\r\n`;
 }
 
-export function openSocketTo(address: string): Socket {
+export function connectIgnoringErrors(address: string): Socket {
   return connect(splitHostPort(address)).on("error", () => undefined);
 }
 
@@ -63,7 +63,7 @@ export function openSocketTo(address: string): Socket {
 export function sendAndReadAll(address: string, bytes: string | Buffer): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
-    const socket = openSocketTo(address).setEncoding("latin1");
+    const socket = connectIgnoringErrors(address).setEncoding("latin1");
     socket.on("data", (more) => {
       text += more;
     });

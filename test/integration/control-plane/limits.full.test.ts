@@ -16,19 +16,19 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import {
-  type LimitedMesh,
-  limitedMesh,
   rawGetRequest,
-  SMALL_HEAP,
+  SMALL_HEAP_ENV,
+  type SmallHeapMesh,
   sendAndReadAll,
   sendGrpcMessages,
+  startSmallHeapMesh,
 } from "./limited-mesh.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "weir-limits-"));
-let mesh: LimitedMesh;
+let mesh: SmallHeapMesh;
 
 beforeAll(async () => {
-  mesh = await limitedMesh(folder);
+  mesh = await startSmallHeapMesh(folder);
 }, 120_000);
 
 afterAll(async () => {
@@ -36,7 +36,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-type Port = keyof LimitedMesh["at"];
+type Port = keyof SmallHeapMesh["at"];
 
 const MIB = 2 ** 20;
 const deep = (levels: number) => `${"[".repeat(levels)}${"]".repeat(levels)}`;
@@ -128,7 +128,7 @@ const file = (command: string, content: string | number) => async () => {
   const path = join(folder, "file");
   writeFileSync(path, typeof content === "string" ? content : "");
   if (typeof content === "number") truncateSync(path, content);
-  const weir = new WeirProcess([...command.split(" "), path], { env: SMALL_HEAP, cwd: folder });
+  const weir = new WeirProcess([...command.split(" "), path], { env: SMALL_HEAP_ENV, cwd: folder });
   expect([2, 64]).toContain(await weir.exited);
   return weir.stderr;
 };

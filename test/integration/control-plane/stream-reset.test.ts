@@ -7,7 +7,7 @@ import {
 } from "../../../src/gen/grpc/reflection/v1/reflection.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
 import { http2StreamOf } from "../../../src/shared/grpc/server/unread-answers.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { TokenList } from "../../../src/shared/tls/token-list.ts";
 import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
 
@@ -26,7 +26,7 @@ test.each([
       http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     const service = { definition: ServerReflectionService, handlers: { serverReflectionInfo } };
     const server = await startGrpcServer("127.0.0.1:0", [service], {
-      admission: new ProgramAdmission(),
+      admission: new AdmissionQueues(),
       security: on.security,
     });
     onTestFinished(() => server.stop());

@@ -2,14 +2,14 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { AdminRequest } from "../../../src/shared/http/admin-http.ts";
-import { startAdmin } from "../../../src/shared/http/admin-listener.ts";
+import { startAdminPort } from "../../../src/shared/http/admin-listener.ts";
 
 /** A body larger than the kernel's socket buffers. */
 const LARGE = "x".repeat(64 * 1024 * 1024);
 
 test("a large admin page arrives complete", async () => {
   const body = Array.from({ length: 200_000 }, (_, number) => number).join();
-  const admin = await startAdmin("127.0.0.1:0", { "/page": () => ({ status: 200, body }) }, {});
+  const admin = await startAdminPort("127.0.0.1:0", { "/page": () => ({ status: 200, body }) }, {});
   onTestFinished(() => admin.stop());
   const page = await (await fetch(`http://${admin.address}/page`)).text();
   expect(page === body).toBe(true);
@@ -21,7 +21,7 @@ test("a client that does not read an admin page is disconnected, and the page's 
     asked.resolve(signal);
     return { status: 200, body: LARGE };
   };
-  const admin = await startAdmin("127.0.0.1:0", { "/page": page }, { unreadMs: 100 });
+  const admin = await startAdminPort("127.0.0.1:0", { "/page": page }, { unreadMs: 100 });
   onTestFinished(() => admin.stop());
   const socket = connect(Number(admin.address.split(":")[1]), "127.0.0.1");
   onTestFinished(() => void socket.destroy());

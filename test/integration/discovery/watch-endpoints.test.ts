@@ -23,7 +23,7 @@ import {
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aCaller, aSecuredPlane } from "../../support/identity/rights.ts";
+import { aCaller, aSecuredControlPlane } from "../../support/identity/rights.ts";
 import { aLeaseKey } from "../../support/registry/builders.ts";
 
 const ORDERS = { namespace: "", service: "orders", metadata: new Map<string, string>() };
@@ -129,7 +129,7 @@ test("WatchEndpoints rejects an invalid service name", async () => {
 });
 
 test("a caller that loses its permission loses its WatchEndpoints stream, and cannot open another", async () => {
-  const { plane, apply } = aSecuredPlane("strict", { encoder: updateEncoder });
+  const { plane, apply } = aSecuredControlPlane("strict", { encoder: updateEncoder });
   const { call } = directCall(plane, V2, "shop/cart");
   await apply({ discovery: "namespace" });
   expect(String(call.error)).toContain("permissions changed");

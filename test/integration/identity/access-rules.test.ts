@@ -4,7 +4,7 @@ import { WebSocket } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  aJoinedMesh,
+  aMeshWithIdentities,
   spiffeIdOf,
   TCP_DEFAULTS_YAML,
   TCP_LISTENER_YAML,
@@ -26,7 +26,7 @@ const ca = await testAuthority();
 const ONLY_WEB = { allow: [{ callers: ["web"] }] };
 
 async function twoCallers(port: number, more = "") {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const orders = await mesh.beside(await ca.identity("orders"), port, more);
   const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_YAML);
   const carts = await mesh.agent(await ca.identity("carts"), TCP_LISTENER_YAML);
@@ -128,7 +128,7 @@ test("without a control plane, an agent enforces its saved Access rules, or reje
 }, 60_000);
 
 test("rules created before a service's first instance apply from its first request [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   await mesh.apply("Access", ONLY_WEB);
   const port = await freePort();
   const identity = await ca.identity("orders");

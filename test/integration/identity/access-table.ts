@@ -1,4 +1,4 @@
-import type { Verb } from "../../../src/shared/listener/authorizer.ts";
+import type { PermissionVerb } from "../../../src/shared/listener/authorizer.ts";
 
 /**
  * Lists every control plane API and the right that it requires. access.full.test.ts and callers.full.test.ts fail if an
@@ -10,72 +10,74 @@ import type { Verb } from "../../../src/shared/listener/authorizer.ts";
  * The right that an API requires. `member`: any identity. `public`: none, but an invalid certificate is rejected.
  * `open`: no check at all.
  */
-export type AccessRequirement = Verb | "member" | "public" | "open";
+export type AccessRequirement = PermissionVerb | "member" | "public" | "open";
 
 const lease = { service: "orders", instance_id: "a" };
 const policy = { service: "orders", balancing: "random" };
 const name = { kind: "Policy", name: "orders" };
 const instance = { service: "orders", id: "b", address: { ip: "10.0.0.1" }, ports: [{ port: 80 }] };
 
-export const GRPC_METHOD_RIGHTS: Record<string, { readonly verb: Verb; readonly request: object }> =
-  {
-    "weir.v1.RegistryService/Register": { verb: "register", request: { instance } },
-    "weir.v1.RegistryService/Renew": { verb: "register", request: { leases: [lease] } },
-    "weir.v1.RegistryService/Deregister": { verb: "deregister", request: { lease } },
-    "weir.v1.RegistryService/Drain": { verb: "drain", request: { lease } },
-    "weir.v1.RegistryService/Undrain": { verb: "drain", request: { lease } },
-    "weir.v1.RegistryService/ListServices": { verb: "list", request: {} },
-    "weir.v1.RegistryService/ListInstances": { verb: "list", request: { service: "orders" } },
-    "weir.v1.DiscoveryService/Resolve": { verb: "watch", request: { service: "orders" } },
-    "weir.v1.DiscoveryService/WatchEndpoints": { verb: "watch", request: { service: "orders" } },
-    "weir.v1.DiscoveryService/Explain": { verb: "watch", request: { service: "orders" } },
-    "weir.v1.AdminService/ListAgents": { verb: "inspect", request: {} },
-    "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },
-    "weir.v1.AdminService/GetStatus": { verb: "inspect", request: {} },
-    "weir.v1.AdminService/ListAlarms": { verb: "inspect", request: {} },
-    "weir.v1.AdminService/ListMembers": { verb: "inspect", request: {} },
-    "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
-    "weir.v1.AdminService/ListCallers": { verb: "list", request: {} },
-    "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },
-    "weir.v1.ResourceService/ApplyResources": {
-      verb: "policy",
-      request: { resources: [{ name, spec: "{}" }] },
-    },
-    "weir.v1.ResourceService/GetResource": { verb: "list", request: { name } },
-    "weir.v1.ResourceService/ListResources": { verb: "list", request: {} },
-    "weir.v1.ResourceService/DeleteResource": { verb: "policy", request: { name } },
-    "weir.v1.ResourceService/ListResourceRevisions": { verb: "list", request: { name } },
-    "weir.v1.ResourceService/RollbackResource": { verb: "policy", request: { name } },
-    "weir.v1.ResourceService/WaitForResource": { verb: "list", request: { name } },
-    "weir.v1.ResourceService/ListResourceKinds": { verb: "list", request: {} },
-    "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
-    "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
-    "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
-    "weir.v1.RouteService/ExplainRoute": { verb: "list", request: { service: "orders" } },
-    "weir.v1.RouteService/ReviewRoute": { verb: "list", request: { service: "orders" } },
-    "weir.v1.RolloutService/StartRollout": { verb: "policy", request: { service: "orders" } },
-    "weir.v1.RolloutService/ChangeRollout": {
-      verb: "policy",
-      request: { service: "orders", action: "abort" },
-    },
-    "weir.v1.RolloutService/GetRollout": { verb: "list", request: { service: "orders" } },
-    "weir.v1.RolloutService/ListRollouts": { verb: "list", request: {} },
-    "weir.v1.GatewayService/ReportGateway": {
-      verb: "watch",
-      request: { run_id: "r", namespace: "default", route: "orders" },
-    },
-    "weir.v1.TapService/Tap": { verb: "tap", request: { service: "orders", tap_id: "t" } },
-    "weir.v1.WeightService/SetWeight": { verb: "policy", request: { service: "orders" } },
-    "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
-    "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },
-    "weir.v1.PolicyService/ListPolicies": { verb: "list", request: {} },
-    "weir.v1.PolicyService/DeletePolicy": { verb: "policy", request: { service: "orders" } },
-    "weir.v1.PolicyService/ListPolicyRevisions": { verb: "list", request: { service: "orders" } },
-    "weir.v1.PolicyService/RollbackPolicy": {
-      verb: "policy",
-      request: { service: "orders", revision: 1 },
-    },
-  };
+export const GRPC_METHOD_RIGHTS: Record<
+  string,
+  { readonly verb: PermissionVerb; readonly request: object }
+> = {
+  "weir.v1.RegistryService/Register": { verb: "register", request: { instance } },
+  "weir.v1.RegistryService/Renew": { verb: "register", request: { leases: [lease] } },
+  "weir.v1.RegistryService/Deregister": { verb: "deregister", request: { lease } },
+  "weir.v1.RegistryService/Drain": { verb: "drain", request: { lease } },
+  "weir.v1.RegistryService/Undrain": { verb: "drain", request: { lease } },
+  "weir.v1.RegistryService/ListServices": { verb: "list", request: {} },
+  "weir.v1.RegistryService/ListInstances": { verb: "list", request: { service: "orders" } },
+  "weir.v1.DiscoveryService/Resolve": { verb: "watch", request: { service: "orders" } },
+  "weir.v1.DiscoveryService/WatchEndpoints": { verb: "watch", request: { service: "orders" } },
+  "weir.v1.DiscoveryService/Explain": { verb: "watch", request: { service: "orders" } },
+  "weir.v1.AdminService/ListAgents": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },
+  "weir.v1.AdminService/GetStatus": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/ListAlarms": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/ListMembers": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },
+  "weir.v1.AdminService/ListCallers": { verb: "list", request: {} },
+  "weir.v1.AdminService/GetTraffic": { verb: "list", request: { service: "orders" } },
+  "weir.v1.ResourceService/ApplyResources": {
+    verb: "policy",
+    request: { resources: [{ name, spec: "{}" }] },
+  },
+  "weir.v1.ResourceService/GetResource": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/ListResources": { verb: "list", request: {} },
+  "weir.v1.ResourceService/DeleteResource": { verb: "policy", request: { name } },
+  "weir.v1.ResourceService/ListResourceRevisions": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/RollbackResource": { verb: "policy", request: { name } },
+  "weir.v1.ResourceService/WaitForResource": { verb: "list", request: { name } },
+  "weir.v1.ResourceService/ListResourceKinds": { verb: "list", request: {} },
+  "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
+  "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
+  "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
+  "weir.v1.RouteService/ExplainRoute": { verb: "list", request: { service: "orders" } },
+  "weir.v1.RouteService/ReviewRoute": { verb: "list", request: { service: "orders" } },
+  "weir.v1.RolloutService/StartRollout": { verb: "policy", request: { service: "orders" } },
+  "weir.v1.RolloutService/ChangeRollout": {
+    verb: "policy",
+    request: { service: "orders", action: "abort" },
+  },
+  "weir.v1.RolloutService/GetRollout": { verb: "list", request: { service: "orders" } },
+  "weir.v1.RolloutService/ListRollouts": { verb: "list", request: {} },
+  "weir.v1.GatewayService/ReportGateway": {
+    verb: "watch",
+    request: { run_id: "r", namespace: "default", route: "orders" },
+  },
+  "weir.v1.TapService/Tap": { verb: "tap", request: { service: "orders", tap_id: "t" } },
+  "weir.v1.WeightService/SetWeight": { verb: "policy", request: { service: "orders" } },
+  "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
+  "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },
+  "weir.v1.PolicyService/ListPolicies": { verb: "list", request: {} },
+  "weir.v1.PolicyService/DeletePolicy": { verb: "policy", request: { service: "orders" } },
+  "weir.v1.PolicyService/ListPolicyRevisions": { verb: "list", request: { service: "orders" } },
+  "weir.v1.PolicyService/RollbackPolicy": {
+    verb: "policy",
+    request: { service: "orders", revision: 1 },
+  },
+};
 
 /** The gRPC methods that exist, or have this requirement, only in a cluster with identities. */
 export const IDENTITY_METHOD_RIGHTS: Record<string, AccessRequirement> = {
@@ -102,7 +104,7 @@ export const IDENTITY_METHOD_RIGHTS: Record<string, AccessRequirement> = {
 const ENDPOINTS = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
 
 /** Each streaming gRPC message that has an effect, as [method, required right, sample message]. */
-export const STREAM_MESSAGE_RIGHTS: readonly (readonly [string, Verb, object])[] = [
+export const STREAM_MESSAGE_RIGHTS: readonly (readonly [string, PermissionVerb, object])[] = [
   ["weir.v1.RegistryService/Attach", "register", { register: { registrations: [{ instance }] } }],
   ["weir.v1.RegistryService/Attach", "register", { health: { reports: [{ lease, health: 2 }] } }],
   ["weir.v1.RegistryService/Attach", "deregister", { deregister: { leases: [lease] } }],
@@ -136,7 +138,7 @@ export const XDS_SAMPLE_REQUESTS: readonly (readonly [string, object[]])[] = [
 /** Matches the health and reflection methods, which need no right: they only describe the server and its status. */
 export const UNGUARDED_METHODS = /^grpc\.(health|reflection)\./;
 
-export const ADMIN_PAGE_RIGHTS: Record<string, Verb | "open"> = {
+export const ADMIN_PAGE_RIGHTS: Record<string, PermissionVerb | "open"> = {
   "/healthz": "open",
   "/readyz": "open",
   "/version": "open",
@@ -159,7 +161,7 @@ export const ADMIN_PAGE_RIGHTS: Record<string, Verb | "open"> = {
   "/findings": "inspect",
 };
 
-export const ADMIN_POST_RIGHTS: Record<string, Verb> = {
+export const ADMIN_POST_RIGHTS: Record<string, PermissionVerb> = {
   "/drain": "drain",
   "/undrain": "drain",
   "/evict": "admin",
@@ -167,9 +169,9 @@ export const ADMIN_POST_RIGHTS: Record<string, Verb> = {
   "/weight": "policy",
 };
 
-export const EUREKA_INSTANCE = JSON.stringify({ instance: { hostName: "127.0.0.1", port: 80 } });
+export const SAMPLE_EUREKA_JSON = JSON.stringify({ instance: { hostName: "127.0.0.1", port: 80 } });
 
-export const EUREKA_ROUTE_RIGHTS: Record<string, Verb> = {
+export const EUREKA_ROUTE_RIGHTS: Record<string, PermissionVerb> = {
   "POST /eureka/apps/orders": "register",
   "PUT /eureka/apps/orders/a": "register",
   "DELETE /eureka/apps/orders/a": "deregister",
@@ -186,14 +188,17 @@ export const EUREKA_ROUTE_RIGHTS: Record<string, Verb> = {
 
 const NACOS_INSTANCE = { ip: "10.0.0.1", port: 80 };
 
-export const NACOS_REQUEST_RIGHTS: readonly (readonly [type: string, verb: Verb, body: object])[] =
-  [
-    ["InstanceRequest", "register", { type: "registerInstance", instance: NACOS_INSTANCE }],
-    ["BatchInstanceRequest", "register", { instances: [NACOS_INSTANCE] }],
-    ["SubscribeServiceRequest", "watch", { subscribe: true }],
-    ["ServiceQueryRequest", "watch", {}],
-    ["ServiceListRequest", "watch", {}],
-  ];
+export const NACOS_REQUEST_RIGHTS: readonly (readonly [
+  type: string,
+  verb: PermissionVerb,
+  body: object,
+])[] = [
+  ["InstanceRequest", "register", { type: "registerInstance", instance: NACOS_INSTANCE }],
+  ["BatchInstanceRequest", "register", { instances: [NACOS_INSTANCE] }],
+  ["SubscribeServiceRequest", "watch", { subscribe: true }],
+  ["ServiceQueryRequest", "watch", {}],
+  ["ServiceListRequest", "watch", {}],
+];
 
 const NACOS_QUERY = "serviceName=orders&ip=127.0.0.1&port=80";
 
@@ -206,8 +211,8 @@ export const NACOS_ROUTE_RIGHTS: Record<string, AccessRequirement> = {
   "GET /nacos/v1/ns/operator/metrics": "member",
 };
 
-export const CONSUL_SERVICE = { ID: "a", Name: "orders", Port: 80, Check: { TTL: "1m" } };
-export const CONSUL_ENTRY = {
+export const SAMPLE_CONSUL_SERVICE = { ID: "a", Name: "orders", Port: 80, Check: { TTL: "1m" } };
+export const SAMPLE_CONSUL_ENTRY = {
   Node: "n",
   Address: "127.0.0.1",
   Service: { Service: "orders", Port: 80 },
@@ -215,7 +220,7 @@ export const CONSUL_ENTRY = {
 
 /** Per Consul route: the required right, the path suffix and the request body. All writes target `orders`. */
 export const CONSUL_ROUTE_RIGHTS: Record<string, readonly [AccessRequirement, string?, object?]> = {
-  "PUT agent/service/register": ["register", "", CONSUL_SERVICE],
+  "PUT agent/service/register": ["register", "", SAMPLE_CONSUL_SERVICE],
   "PUT agent/service/deregister/": ["deregister", "a"],
   "PUT agent/service/maintenance/": ["drain", "a?enable=true"],
   "PUT agent/maintenance": ["drain", "?enable=true"],
@@ -225,7 +230,7 @@ export const CONSUL_ROUTE_RIGHTS: Record<string, readonly [AccessRequirement, st
   "PUT agent/check/warn/": ["register", "service:a"],
   "PUT agent/check/fail/": ["register", "service:a"],
   "PUT agent/check/update/": ["register", "service:a", { Status: "passing" }],
-  "PUT catalog/register": ["register", "", CONSUL_ENTRY],
+  "PUT catalog/register": ["register", "", SAMPLE_CONSUL_ENTRY],
   "PUT catalog/deregister": ["deregister", "", { Node: "n" }],
   "GET agent/self": ["member"],
   "GET agent/members": ["member"],

@@ -9,9 +9,12 @@ import {
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { weirServices } from "../../../src/api/grpc/weir-services.ts";
+import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
 import { adminPostRoutes } from "../../../src/apps/control-plane/admin/admin-changes.ts";
-import { adminPages, serverProbes } from "../../../src/apps/control-plane/admin/admin-pages.ts";
+import {
+  adminPages,
+  createProbeRoutes,
+} from "../../../src/apps/control-plane/admin/admin-pages.ts";
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { startRegistryHttp } from "../../../src/apps/control-plane/compat/http/registry-listener.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
@@ -19,8 +22,8 @@ import { resourceService } from "../../../src/apps/control-plane/resources/io/re
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import type { GrpcService } from "../../../src/shared/grpc/server/server.ts";
-import { startAdmin } from "../../../src/shared/http/admin-listener.ts";
-import type { Verb } from "../../../src/shared/listener/authorizer.ts";
+import { startAdminPort } from "../../../src/shared/http/admin-listener.ts";
+import type { PermissionVerb } from "../../../src/shared/listener/authorizer.ts";
 import {
   aControlPlane,
   aRegisterInput,
@@ -33,11 +36,11 @@ import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
   ADMIN_PAGE_RIGHTS,
   ADMIN_POST_RIGHTS,
-  EUREKA_INSTANCE,
   EUREKA_ROUTE_RIGHTS,
   GRPC_METHOD_RIGHTS,
   IDENTITY_METHOD_RIGHTS,
   NACOS_REQUEST_RIGHTS,
+  SAMPLE_EUREKA_JSON,
   STREAM_MESSAGE_RIGHTS,
   UNGUARDED_METHODS,
   XDS_SAMPLE_REQUESTS,
@@ -46,17 +49,17 @@ import {
 let plane: ControlPlane;
 let services: readonly GrpcService[];
 let address: string;
-let asked: Verb[];
+let asked: PermissionVerb[];
 
 beforeEach(async () => {
   asked = [];
-  const refusal = (_: unknown, verb: Verb) => {
+  const refusal = (_: unknown, verb: PermissionVerb) => {
     asked.push(verb);
     return "not you";
   };
   plane = aControlPlane(new FakeClock(), { authorizer: { refusal } });
   plane.replica.register(aRegisterInput({ id: "a" }));
-  services = weirServices({
+  services = weirGrpcServices({
     ...plane.access,
     health: new HealthRegistry(),
     others: [
@@ -150,8 +153,11 @@ test.each(XDS_SAMPLE_REQUESTS)(
 test.each(Object.entries(ADMIN_PAGE_RIGHTS))(
   "the admin page %s requires the access level %s",
   async (path, verb) => {
-    const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
-    const admin = await startAdmin("127.0.0.1:0", pages);
+    const pages = {
+      ...createProbeRoutes(plane, () => false).pages,
+      ...adminPages(plane, NO_ALARMS),
+    };
+    const admin = await startAdminPort("127.0.0.1:0", pages);
     onTestFinished(() => admin.stop());
     const port = Number(admin.address.split(":")[1]);
     const answer = await sendRequestTo({ port }, { path, headers: { host: "localhost" } });
@@ -164,7 +170,7 @@ test.each(Object.entries(ADMIN_POST_RIGHTS))(
   "POST %s on the admin port requires the %s right",
   async (path, verb) => {
     const changes = adminPostRoutes(plane.access);
-    const admin = await startAdmin("127.0.0.1:0", {}, { changes });
+    const admin = await startAdminPort("127.0.0.1:0", {}, { changes });
     onTestFinished(() => admin.stop());
     const fields = { service: "orders", instance: "a", balancing: "random", weight: 1 };
     const answer = await fetch(`http://${admin.address}${path}`, {
@@ -186,7 +192,7 @@ test.each(Object.entries(EUREKA_ROUTE_RIGHTS).filter(([call]) => !call.includes(
     const port = await startRegistryHttp("127.0.0.1:0", api, about);
     onTestFinished(() => port.stop());
     const [method = "", path = ""] = call.split(" ");
-    const body = method === "POST" ? EUREKA_INSTANCE : null;
+    const body = method === "POST" ? SAMPLE_EUREKA_JSON : null;
     const answer = await fetch(`http://${port.address}${path}`, { method, body });
     expect(answer.status).toBe(403);
     expect(asked).toEqual([verb]);
@@ -221,7 +227,7 @@ test("the access table lists every gRPC method and admin route of the control pl
       (path in GRPC_METHOD_RIGHTS || !(path in IDENTITY_METHOD_RIGHTS)),
   );
   expect(new Set(known)).toEqual(new Set(guarded));
-  const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
+  const pages = { ...createProbeRoutes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
   const paths = Object.keys(ADMIN_PAGE_RIGHTS).map((path) => path.split("?")[0]);
   expect(new Set(paths)).toEqual(new Set(Object.keys(pages)));
   expect(Object.keys(ADMIN_POST_RIGHTS)).toEqual(Object.keys(adminPostRoutes(plane.access)));

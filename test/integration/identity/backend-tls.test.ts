@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, TCP_LISTENER_YAML } from "../../support/mesh/joined-mesh.ts";
+import { aMeshWithIdentities, TCP_LISTENER_YAML } from "../../support/mesh/joined-mesh.ts";
 import { aMesh, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
@@ -41,7 +41,7 @@ test.each([
         response.end(`${(socket as TLSSocket).servername} ${httpVersion}`);
       },
     );
-    const mesh = await aJoinedMesh();
+    const mesh = await aMeshWithIdentities();
     await registerEndpoint(mesh.address, "b", await portOf(server), { protocol });
     const agent = await mesh.agent(undefined);
     const strict = await mesh.agent(await (await testAuthority()).identity("web"));
@@ -74,7 +74,7 @@ test("BackendTls also applies to TCP connections and to the library's gRPC calls
       else socket.pipe(connect(grpc.port, "127.0.0.1").on("error", () => {})).pipe(socket);
     },
   );
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   await registerEndpoint(mesh.address, "b", await portOf(server), { protocol: "tcp" });
   const agent = await mesh.agent(undefined, TCP_LISTENER_YAML);
   await mesh.apply("BackendTls", { ca, serverName: NAME });

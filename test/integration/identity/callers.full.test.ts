@@ -7,25 +7,29 @@ import { INSTANCE_CALL_HANDLERS as EUREKA_CHANGES } from "../../../src/apps/cont
 import { createEurekaLookups } from "../../../src/apps/control-plane/compat/eureka/reads.ts";
 import { NACOS_REQUEST_HANDLERS } from "../../../src/apps/control-plane/compat/nacos/answers.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
-import { aSecuredPlane } from "../../support/identity/rights.ts";
+import { aSecuredControlPlane } from "../../support/identity/rights.ts";
 import * as table from "./access-table.ts";
 import {
-  CALLERS,
-  type Caller,
   callersAllowedFor,
-  clusterWithCallers,
   PROTO_SERVICE_DEFINITIONS,
+  startClusterAndCallers,
+  TEST_CALLERS,
+  type TestCaller,
 } from "./callers.ts";
 
 /** An API under test: its name, the callers that should be allowed, and a function that tries it as a caller. */
 
-type Row = readonly [name: string, allowed: Caller[], passes: (caller: Caller) => Promise<boolean>];
+type Row = readonly [
+  name: string,
+  allowed: TestCaller[],
+  passes: (caller: TestCaller) => Promise<boolean>,
+];
 
 async function expectRows(rows: readonly Row[], prepare?: () => Promise<unknown>): Promise<void> {
-  const found: [string, Caller[]][] = [];
+  const found: [string, TestCaller[]][] = [];
   for (const [name, , passes] of rows) {
-    const allowed: Caller[] = [];
-    for (const caller of CALLERS) {
+    const allowed: TestCaller[] = [];
+    for (const caller of TEST_CALLERS) {
       if (["anonymous", "operator"].includes(caller)) await prepare?.();
       if (await passes(caller)) allowed.push(caller);
     }
@@ -87,13 +91,13 @@ async function passesStream(
 test("every gRPC method allows exactly the expected callers in a strict cluster", {
   timeout: 120_000,
 }, async () => {
-  const cluster = await clusterWithCallers();
-  const clients = new Map(CALLERS.map((caller) => [caller, cluster.grpc(caller)]));
+  const cluster = await startClusterAndCallers();
+  const clients = new Map(TEST_CALLERS.map((caller) => [caller, cluster.grpc(caller)]));
   onTestFinished(() => {
     for (const client of clients.values()) client.close();
   });
   /** Rejecting a certificate closes the connection, so callers with invalid certificates get a new client each time. */
-  const using = async (caller: Caller, use: (client: Client) => Promise<boolean>) => {
+  const using = async (caller: TestCaller, use: (client: Client) => Promise<boolean>) => {
     if (caller !== "wrong CA" && caller !== "expired") return use(clients.get(caller) as Client);
     const client = cluster.grpc(caller);
     return use(client).finally(() => client.close());
@@ -156,8 +160,8 @@ test("every gRPC method allows exactly the expected callers in a strict cluster"
 test("every admin route allows exactly the expected callers in a strict cluster", {
   timeout: 120_000,
 }, async () => {
-  const { http, server } = await clusterWithCallers();
-  const row = (call: string, allowed: Caller[], body = ""): Row => [
+  const { http, server } = await startClusterAndCallers();
+  const row = (call: string, allowed: TestCaller[], body = ""): Row => [
     call,
     allowed,
     async (caller) => passesHttp(await http(caller, server().adminAddress, call, body)),
@@ -188,8 +192,8 @@ test("every admin route allows exactly the expected callers in a strict cluster"
 test("every Consul route allows exactly the expected callers in a strict cluster", {
   timeout: 120_000,
 }, async () => {
-  const { http, server } = await clusterWithCallers();
-  const ask = (caller: Caller, route: string, name = "", body?: object) =>
+  const { http, server } = await startClusterAndCallers();
+  const ask = (caller: TestCaller, route: string, name = "", body?: object) =>
     http(
       caller,
       server().compatListeners.consul ?? "",
@@ -199,8 +203,8 @@ test("every Consul route allows exactly the expected callers in a strict cluster
   const prepare = async () => {
     await ask("operator", "PUT agent/service/deregister/a");
     await ask("operator", "PUT catalog/deregister", "", { Node: "n" });
-    await ask("owner", "PUT agent/service/register", "", table.CONSUL_SERVICE);
-    await ask("owner", "PUT catalog/register", "", table.CONSUL_ENTRY);
+    await ask("owner", "PUT agent/service/register", "", table.SAMPLE_CONSUL_SERVICE);
+    await ask("owner", "PUT catalog/register", "", table.SAMPLE_CONSUL_ENTRY);
   };
   const rows = Object.entries(table.CONSUL_ROUTE_RIGHTS).map(
     ([route, [need, name, body]]): Row => [
@@ -224,11 +228,11 @@ test.each([
   "every route of the %s port allows exactly the expected callers in a strict cluster",
   { timeout: 120_000 },
   async (port, calls, register) => {
-    const { http, server } = await clusterWithCallers();
+    const { http, server } = await startClusterAndCallers();
     const instance = JSON.stringify({
       instance: { instanceId: "a", hostName: "127.0.0.1", port: 80 },
     });
-    const ask = (caller: Caller, call: string) =>
+    const ask = (caller: TestCaller, call: string) =>
       http(
         caller,
         server().compatListeners[port] ?? "",
@@ -278,7 +282,7 @@ const PORT_IDENTITIES = [
 test.each(PORT_IDENTITIES)(
   "a Nacos gRPC client has exactly the rights of the identity assigned to the port: %s",
   async (as, nacos) => {
-    const { plane, clock, apply } = aSecuredPlane("strict");
+    const { plane, clock, apply } = aSecuredControlPlane("strict");
     await apply({ ports: { nacos } });
     const api = nacosApi(plane.access.registry, clock);
     const caller = { name: "anonymous", peer: "127.0.0.1:1" };
@@ -300,7 +304,7 @@ test.each(PORT_IDENTITIES)(
 test("the DNS port refuses queries until an identity is assigned to it", {
   timeout: 120_000,
 }, async () => {
-  const { server, api } = await clusterWithCallers();
+  const { server, api } = await startClusterAndCallers();
   const resolver = new Resolver({ timeout: 20_000, tries: 1 });
   resolver.setServers([server().compatListeners.dns ?? ""]);
   await expect(resolver.resolve4("consul.service.consul")).rejects.toThrow("EREFUSED");

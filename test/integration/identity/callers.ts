@@ -5,9 +5,9 @@ import { text } from "node:stream/consumers";
 import { Client, credentials, type ServiceDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { onTestFinished } from "vitest";
-import { Issuer } from "../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
+import { IntermediateCa } from "../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
-import { generateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import type { AccessRequirement } from "./access-table.ts";
@@ -16,7 +16,7 @@ import type { AccessRequirement } from "./access-table.ts";
  * The kinds of test caller. `owner` is the service `orders`, and `other service` is in another namespace. Both invalid
  * certificates name an operator.
  */
-export const CALLERS = [
+export const TEST_CALLERS = [
   "anonymous",
   "wrong CA",
   "expired",
@@ -25,12 +25,12 @@ export const CALLERS = [
   "other service",
   "operator",
 ] as const;
-export type Caller = (typeof CALLERS)[number];
+export type TestCaller = (typeof TEST_CALLERS)[number];
 
 /** Returns the callers that should be allowed. Written independently of the product's authorization code. */
-export function callersAllowedFor(need: AccessRequirement, isAboutOrders: boolean): Caller[] {
-  const members: Caller[] = ["reader", "owner", "other service", "operator"];
-  if (need === "open") return [...CALLERS];
+export function callersAllowedFor(need: AccessRequirement, isAboutOrders: boolean): TestCaller[] {
+  const members: TestCaller[] = ["reader", "owner", "other service", "operator"];
+  if (need === "open") return [...TEST_CALLERS];
   if (need === "public") return ["anonymous", ...members];
   if (need === "member" || need === "watch") return members;
   if (need === "list" && isAboutOrders) return ["reader", "owner", "operator"];
@@ -51,21 +51,21 @@ export const PROTO_SERVICE_DEFINITIONS = loadSync(PROTOS, {
 const ANY = "127.0.0.1:0";
 
 /** Starts a strict cluster with all ports enabled, and issues a certificate for each caller. */
-export async function clusterWithCallers() {
+export async function startClusterAndCallers() {
   const cluster = await startSecureCluster(
     {},
     { consul: ANY, eureka: ANY, nacos: ANY, nacosHttp: ANY, dns: ANY },
   );
   const id = "spiffe://weir/operator/admin";
-  const key = generateKey();
+  const key = generatePrivateKey();
   const open = cluster.local.read();
   if (open === undefined) throw new Error("the CA cannot be read");
   const leaf = { id, holder: "a.b", services: [], hosts: [], publicKey: publicKeyOf(key) };
   const longAgoMs = Date.now() - open.authority.leafLifeMs - 60_000;
-  const pairs: Record<Caller, { cert: string; key: string } | undefined> = {
+  const pairs: Record<TestCaller, { cert: string; key: string } | undefined> = {
     anonymous: undefined,
     "wrong CA": await (await testAuthority()).svid(id),
-    expired: { key, cert: await new Issuer(signCertificate).issue(open, leaf, longAgoMs) },
+    expired: { key, cert: await new IntermediateCa(signCertificate).issue(open, leaf, longAgoMs) },
     reader: (await cluster.member("reader", "a")).svids()[0],
     owner: (await cluster.member("service", "default/orders")).svids()[0],
     "other service": (await cluster.member("service", "shop/cart")).svids()[0],
@@ -78,7 +78,7 @@ export async function clusterWithCallers() {
   return {
     ...cluster,
     /** Creates a gRPC client for `caller`. The test must close the client. */
-    grpc(caller: Caller, address = cluster.address): Client {
+    grpc(caller: TestCaller, address = cluster.address): Client {
       const { cert, key } = pairs[caller] ?? {};
       const secure =
         cert && key && credentials.createSsl(Buffer.from(ca), Buffer.from(key), Buffer.from(cert));
@@ -89,7 +89,7 @@ export async function clusterWithCallers() {
       return new Client(address, secure || credentials.createInsecure(), options);
     },
     /** @param call the method and path, as `METHOD /path` */
-    http(caller: Caller, address: string, call: string, body = "") {
+    http(caller: TestCaller, address: string, call: string, body = "") {
       const [method, path] = call.split(" ");
       const { cert, key } = pairs[caller] ?? {};
       const [host, port] = address.split(":");

@@ -6,7 +6,7 @@ import { VerifiedPeer } from "../../../src/identity/tls/verified-peer.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  aJoinedMesh,
+  aMeshWithIdentities,
   closeAfterTest,
   TCP_DEFAULTS_YAML,
   TCP_LISTENER_YAML,
@@ -20,7 +20,7 @@ const ca = await testAuthority();
 
 /** Opens an echoing connection between two agents whose certificates last an hour. */
 async function aConnection(kind: string) {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const identities = {
     web: await ca.identity("web", { holder: "web.1" }),
     orders: await ca.identity("orders", { holder: "orders.1" }),

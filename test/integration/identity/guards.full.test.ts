@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "nats";
 import { test as anyTest, expect, onTestFinished } from "vitest";
-import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
+import { openBackupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
@@ -117,7 +117,7 @@ test("a replica restored from a backup rejects all callers until it has read the
   const { nats, cluster } = await guardedMesh({ consul });
   const token = await cluster.token("reader", ["consul"], { bearer: true });
   const departed = await cluster.member("operator", "departed");
-  const backup = backupFolder(join(cluster.folder, "backup"));
+  const backup = openBackupFolder(join(cluster.folder, "backup"));
   const read = (file: string) => readFileSync(join(cluster.stateDir, file));
   await backup.save("one", new Map(["authority", "policies-last-good"].map((f) => [f, read(f)])));
   await cluster

@@ -7,9 +7,9 @@ import { redeemJoinCredential } from "../../../src/identity/member/enrol.ts";
 import { callAnonymously, GRPC_TRANSPORT } from "../../../src/identity/member/identity-client.ts";
 import { tokenCredential } from "../../../src/identity/member/join-credential.ts";
 import { loadIdentity, openIdentity } from "../../../src/identity/member/open-identity.ts";
-import { generateKey, publicKeyOf, signText } from "../../../src/identity/tls/keys.ts";
-import { identityIn } from "../../../src/identity/tls/peer-identity.ts";
-import { conditionDetail } from "../../../src/shared/core/error-condition.ts";
+import { generatePrivateKey, publicKeyOf, signText } from "../../../src/identity/tls/keys.ts";
+import { identityInCertificate } from "../../../src/identity/tls/peer-identity.ts";
+import { errorDetailFor } from "../../../src/shared/core/error-condition.ts";
 import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { connectTestApi, startSecureCluster } from "../../support/identity/secure-cluster.ts";
@@ -51,7 +51,7 @@ test("among concurrent joins, exactly as many succeed as the token allows", asyn
 test("a join can be retried with the same token after its response was lost [full]", async () => {
   const cluster = await startSecureCluster();
   const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
-  const same = { key: generateKey(), replicaId: "" };
+  const same = { key: generatePrivateKey(), replicaId: "" };
   await redeemJoinCredential(token, same, cluster.deps);
   expect((await redeemJoinCredential(token, same, cluster.deps)).certificates).toHaveLength(1);
 
@@ -92,10 +92,10 @@ test("a certificate renewal keeps the member's identity, and needs the previous 
   await member.renew();
   const [after] = member.svids();
   expect(after.key).not.toBe(before.key);
-  const { id, holder = "" } = identityIn(new X509Certificate(after.cert)) ?? {};
-  expect(identityIn(new X509Certificate(before.cert))).toMatchObject({ id, holder });
+  const { id, holder = "" } = identityInCertificate(new X509Certificate(after.cert)) ?? {};
+  expect(identityInCertificate(new X509Certificate(before.cert))).toMatchObject({ id, holder });
 
-  const thief = generateKey();
+  const thief = generatePrivateKey();
   const publicKey = publicKeyOf(thief);
   const request = {
     certificate: after.cert,
@@ -127,7 +127,7 @@ test("a certificate renewal keeps the member's identity, and needs the previous 
 });
 
 test.each([
-  ["a condition", "any words", conditionDetail("EXPIRED_BEYOND_RENEWAL")],
+  ["a condition", "any words", errorDetailFor("EXPIRED_BEYOND_RENEWAL")],
   ["an older replica's message", "it expired more than 30 days ago", {}],
 ])(
   "a member joins again if its certificate is too old to renew, as reported by %s [full]",

@@ -3,7 +3,7 @@ import { chmodSync, chownSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { joinedServers } from "../../../src/apps/cli/identity/io/joined-servers.ts";
-import { openLastKnownGood } from "../../../src/client/endpoint-file/endpoint-file.ts";
+import { openEndpointFile } from "../../../src/client/endpoint-file/endpoint-file.ts";
 import { readJoinToken } from "../../../src/identity/core/token-text.ts";
 import { withTokenAddresses } from "../../../src/identity/identity-fields.ts";
 import { openJoinedIdentity } from "../../../src/identity/joined-identity.ts";
@@ -73,9 +73,9 @@ test("a member that has already joined starts from its saved addresses and rules
   expect(joined?.controlPlane).toEqual([cluster.address, "127.0.0.1:1"]);
 
   const lastWeek = { ...systemClock, wallMs: () => Date.now() - 7 * 86_400_000 };
-  await openLastKnownGood(stateDir, "", lastWeek, SILENT_LOG).save({ services: [], positions: [] });
-  expect(openLastKnownGood(stateDir, "", systemClock, SILENT_LOG, member).load()).toBeDefined();
-  expect(openLastKnownGood(stateDir, "", systemClock, SILENT_LOG).load()).toBeUndefined();
+  await openEndpointFile(stateDir, "", lastWeek, SILENT_LOG).save({ services: [], positions: [] });
+  expect(openEndpointFile(stateDir, "", systemClock, SILENT_LOG, member).load()).toBeDefined();
+  expect(openEndpointFile(stateDir, "", systemClock, SILENT_LOG).load()).toBeUndefined();
 
   expect(member.whyUnusable()).toBeUndefined();
   await cluster

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  aJoinedMesh,
+  aMeshWithIdentities,
   closeAfterTest,
   TCP_DEFAULTS_YAML,
   TCP_LISTENER_YAML,
@@ -45,7 +45,7 @@ function underLoad(send: () => Promise<string>) {
 test.each(["http1", "grpc"])(
   "no %s request fails while the leaf and root certificates are rotated",
   async (protocol) => {
-    const mesh = await aJoinedMesh();
+    const mesh = await aMeshWithIdentities();
     const [grpc] = await startGrpcEchoServers("ok");
     const http = await aServer((request, response) =>
       request.resume().on("end", () => response.end("ok")),
@@ -84,7 +84,7 @@ test.each(["http1", "grpc"])(
 );
 
 test("an agent serves no request on a connection whose client certificate has expired", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const orders = await mesh.beside(
     await ca.identity("orders"),
     (await aServer((_, response) => response.end("ok"))).port,
@@ -113,7 +113,7 @@ test.each([
   ["its holder is revoked", { revoked: ["web"] }],
   ["its root is removed", { roots: next.trust.roots }],
 ])("an open TCP tunnel survives a certificate renewal, and closes when %s", async (_, change) => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const both = {
     web: await ca.identity("web", { holder: "web.1" }),
     orders: await ca.identity("orders"),
@@ -133,7 +133,7 @@ test.each([
 });
 
 test("switching to strict mode closes open plaintext tunnels at both the instance and the caller", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const { port } = await startTcpService(echoSocket);
   const both = { web: await ca.identity("web"), orders: await ca.identity("orders") };
   for (const identity of Object.values(both)) identity.change({ mode: "permissive" });

@@ -9,7 +9,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
-  aJoinedMesh,
+  aMeshWithIdentities,
   closeAfterTest,
   spiffeIdOf,
   TCP_DEFAULTS_YAML,
@@ -33,7 +33,7 @@ const FORGED = { [CALLER]: spiffeIdOf("admin"), x_weir_caller: spiffeIdOf("admin
 
 /** Starts two agents: `web`, and `orders` in front of the server at `port`. */
 async function aPair(port: number, more = "") {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const identities = { web: await ca.identity("web"), orders: await ca.identity("orders") };
   const orders = await mesh.beside(identities.orders, port, more);
   const web = await mesh.agent(identities.web, TCP_LISTENER_YAML);
@@ -134,7 +134,7 @@ test("a TCP connection goes to another instance when a server is down but its ag
 });
 
 test("each port of an instance gets an inbound port [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const [http, tcp] = [await aServer(echoRequestAsJson), await startTcpService(echoBytes)];
   const ports = `[{ name: a, port: ${http.port} }, { name: b, port: ${tcp.port}, protocol: tcp }]`;
   await mesh.agent(
@@ -150,7 +150,7 @@ test("each port of an instance gets an inbound port [full]", async () => {
 test("a caller sends no request to an endpoint that presents another service's certificate [full]", async () => {
   let requestCount = 0;
   const { port } = await aServer((_, response) => response.end(String(++requestCount)));
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const inbound = await freePort();
   const entry = `{ service: carts, id: c, port: ${port}, inbound: "127.0.0.1:${inbound}", probe: { none: true } }`;
   await mesh.agent(await ca.identity("carts"), `instances: [${entry}]`);
@@ -163,7 +163,7 @@ test("a caller sends no request to an endpoint that presents another service's c
 });
 
 test("a caller rejects an endpoint whose certificate is from another CA [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   await mesh.beside(
     await (await testAuthority()).identity("orders"),
     (await aServer(echoRequestAsJson)).port,
@@ -227,7 +227,7 @@ test.each(["plaintext", "TLS"])(
 );
 
 test("in strict mode, a caller sends plaintext only to a service whose Access resource is permissive [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   await registerEndpoint(mesh.address, "old", (await aServer(echoRequestAsJson)).port);
   const identity = await ca.identity("web");
   const web = await mesh.agent(identity);
@@ -247,7 +247,7 @@ test("in strict mode, a caller sends plaintext only to a service whose Access re
 test("health probes go directly to the server, so they pass in strict mode [full]", async () => {
   let isHealthy = true;
   const { port } = await aServer((_, response) => response.writeHead(isHealthy ? 200 : 500).end());
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const probe = "{ http: /healthz, interval: 100ms, timeout: 100ms, rise: 1, fall: 1 }";
   await mesh.agent(
     await ca.identity("orders"),
@@ -262,7 +262,7 @@ test("health probes go directly to the server, so they pass in strict mode [full
 });
 
 test("an agent refuses to start with an instance of a service for which it has no certificate [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const identity = await ca.identity("web");
   await expect(mesh.beside(identity, 8080)).rejects.toThrow(
     "weir token create --service default/orders",

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
-import { strictObstacles } from "../../../src/apps/cli/access/strict-obstacles.ts";
+import { findStrictModeBlockers } from "../../../src/apps/cli/access/strict-obstacles.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
+import { aMeshWithIdentities, spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
@@ -12,7 +12,7 @@ import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-clien
 const ca = await testAuthority();
 
 test("the access rules suggested from observed traffic allow every caller that has an identity", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const { port } = await aServer(echoRequestAsJson);
   const identity = await ca.identity("orders");
   identity.change({ mode: "permissive" });
@@ -33,7 +33,7 @@ test("the access rules suggested from observed traffic allow every caller that h
     });
   const anonymous = { id: "", address: "127.0.0.1", allowed: 1 };
   await seen("both callers", [{ id: spiffeIdOf("web"), allowed: 2 }, anonymous]);
-  expect((await strictObstacles(api)).map(({ text }) => text)).toEqual([
+  expect((await findStrictModeBlockers(api)).map(({ text }) => text)).toEqual([
     expect.stringContaining("default/legacy has instances without mutual TLS (1: old)"),
     expect.stringContaining("127.0.0.1 called default/orders without an identity (1 requests"),
   ]);
@@ -53,7 +53,7 @@ test("the access rules suggested from observed traffic allow every caller that h
 }, 60_000);
 
 test("traffic between two services is reported as encrypted only if all endpoints use TLS", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const { port } = await aServer(echoRequestAsJson);
   await mesh.beside(await ca.identity("orders"), port);
   const identity = await ca.identity("web");

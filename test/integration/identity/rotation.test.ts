@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { refreshIdentityOnce } from "../../../src/identity/member/catch-up.ts";
 import type { MeshIdentity } from "../../../src/identity/mesh-identity.ts";
-import { generateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -164,7 +164,7 @@ test("a user-supplied CA that is unusable is rejected with the reason [full]", a
     [ownCa(undefined, "extendedKeyUsage=serverAuth"), "TLS refuses"],
     [ownCa("CA:FALSE"), "is no CA"],
     [{ ...good, cert: good.alone }, "must follow it in the file"],
-    [{ ...good, key: generateKey() }, "not that of the first certificate"],
+    [{ ...good, key: generatePrivateKey() }, "not that of the first certificate"],
     [{ ...good, key: "x" }, "not a private key"],
     [{ ...good, cert: "x" }, "holds no certificate"],
   ] as const;
@@ -173,7 +173,7 @@ test("a user-supplied CA that is unusable is rejected with the reason [full]", a
 }, 120_000);
 
 test("members recover automatically after an expired root is replaced on the replica's machine [full]", async () => {
-  const key = generateKey();
+  const key = generatePrivateKey();
   const notAfterMs = Date.now() + 8_000;
   const cert = await signCertificate({
     type: "root",

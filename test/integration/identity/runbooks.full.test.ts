@@ -2,7 +2,7 @@ import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
-import { generateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -76,7 +76,7 @@ class RunbookRunner {
 }
 
 async function writeCa(folder: string): Promise<void> {
-  const key = generateKey();
+  const key = generatePrivateKey();
   const cert = await signCertificate({
     type: "root",
     trustDomain: "weir",

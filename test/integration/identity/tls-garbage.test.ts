@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { connect as connectTcp } from "node:net";
 import { connect } from "node:tls";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { startAdmin } from "../../../src/shared/http/admin-listener.ts";
+import { startAdminPort } from "../../../src/shared/http/admin-listener.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { aSecureServer } from "../../support/identity/secure-server.ts";
@@ -14,7 +14,7 @@ let addresses: readonly string[];
 beforeEach(async () => {
   ca = new TestCa(scratchFolder());
   const { address, security } = await aSecureServer({ tls: ca.issue() });
-  const admin = await startAdmin("127.0.0.1:0", {}, { security });
+  const admin = await startAdminPort("127.0.0.1:0", {}, { security });
   onTestFinished(() => admin.stop());
   addresses = [address, admin.address];
 });

@@ -6,7 +6,7 @@ import type { ControlPlaneAccessSettings } from "../../../src/client/control-pla
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { grpcAttachSource } from "../../../src/client/grpc/attach-client.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
-import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { StreamEnd } from "../../../src/shared/grpc/stream-end.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
@@ -25,7 +25,7 @@ beforeEach(() => {
 });
 
 const accessOf = (settings: ControlPlaneAccessSettings) =>
-  controlPlaneAccess(settings, systemClock, quietLog);
+  openControlPlaneAccess(settings, systemClock, quietLog);
 
 /** Tests the connection by listing the services. Returns their number. */
 async function list(address: string, settings: ControlPlaneAccessSettings): Promise<number> {

@@ -5,10 +5,10 @@ import { connect } from "node:tls";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
-import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { StreamEnd } from "../../../src/shared/grpc/stream-end.ts";
-import { startAdmin } from "../../../src/shared/http/admin-listener.ts";
+import { startAdminPort } from "../../../src/shared/http/admin-listener.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
@@ -83,7 +83,7 @@ function connecting(address: string) {
 /** Opens a Watch stream and keeps it open. `ends` records whether the stream has ended. */
 async function openStream({ address }: SecureServer) {
   const ends: StreamEnd[] = [];
-  const access = controlPlaneAccess({ ca: ca.path }, systemClock, quietLog);
+  const access = openControlPlaneAccess({ ca: ca.path }, systemClock, quietLog);
   await new Promise<void>((resolve) => {
     const hello = {
       agentId: "agent-1",
@@ -148,7 +148,7 @@ test("a server keeps serving while its certificate file is replaced before its k
 test("an HTTP port serves a reloaded certificate, and keeps the previous one if the new file is invalid", async () => {
   const server = await aSecureServer({ tls: live });
   const pages = { "/healthz": () => ({ status: 200, body: "ok\n" }) };
-  const admin = await startAdmin("127.0.0.1:0", pages, { security: server.security });
+  const admin = await startAdminPort("127.0.0.1:0", pages, { security: server.security });
   onTestFinished(() => admin.stop());
   const clients = connecting(admin.address);
   const before = await newConnection(admin.address);
@@ -167,7 +167,7 @@ test("during a CA rollover, clients of both CAs are accepted while both CAs are 
   const bundle = join(folder, "clients.crt");
   const next = new TestCa(folder, "next");
   const list = async (client: KeyPairFiles): Promise<string> => {
-    const access = controlPlaneAccess({ ca: ca.path, ...client }, systemClock, quietLog);
+    const access = openControlPlaneAccess({ ca: ca.path, ...client }, systemClock, quietLog);
     const api = connectApi(server.address, access);
     return await api.registry
       .listServices({ namespace: "" })

@@ -9,7 +9,7 @@ import {
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import type { ControlPlaneAccessSettings } from "../../../src/client/control-plane-access.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
-import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import { HealthClient } from "../../../src/gen/grpc/health/v1/health.ts";
 import { ServerReflectionClient } from "../../../src/gen/grpc/reflection/v1/reflection.ts";
 import { DiscoveryServiceClient } from "../../../src/gen/weir/v1/discovery.ts";
@@ -20,7 +20,7 @@ import {
 } from "../../../src/gen/weir/v1/registry.ts";
 import { fromServiceError } from "../../../src/shared/grpc/status.ts";
 import type { AdminRequest } from "../../../src/shared/http/admin-http.ts";
-import { startAdmin } from "../../../src/shared/http/admin-listener.ts";
+import { startAdminPort } from "../../../src/shared/http/admin-listener.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { TokenList } from "../../../src/shared/tls/token-list.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
@@ -54,7 +54,7 @@ beforeEach(() => {
 });
 
 async function list(address: string, settings: ControlPlaneAccessSettings): Promise<number> {
-  const api = connectApi(address, controlPlaneAccess(settings, systemClock, quietLog));
+  const api = connectApi(address, openControlPlaneAccess(settings, systemClock, quietLog));
   try {
     return (await api.registry.listServices({ namespace: "" })).services.length;
   } finally {
@@ -187,7 +187,10 @@ describe("the gRPC port", () => {
       const client = connectTestClient(RegistryServiceClient, server.address);
       const instance = anInstance({ id: "a" });
       const { address } = server;
-      const api = connectApi(address, controlPlaneAccess({ token: OLD }, systemClock, quietLog));
+      const api = connectApi(
+        address,
+        openControlPlaneAccess({ token: OLD }, systemClock, quietLog),
+      );
       onTestFinished(() => api.close());
       await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
       const lease = {
@@ -233,7 +236,7 @@ describe("the gRPC port", () => {
   test("a client re-reads its token file for each call", async () => {
     const server = await aSecureServer({ tokenFile });
     const own = writeTokens(join(scratchFolder(), "token"), WRONG);
-    const access = controlPlaneAccess({ tokenFile: own }, systemClock, quietLog);
+    const access = openControlPlaneAccess({ tokenFile: own }, systemClock, quietLog);
     const api = connectApi(server.address, access);
     onTestFinished(() => api.close());
     await expect(api.registry.listServices({ namespace: "" })).rejects.toThrow(
@@ -249,7 +252,7 @@ test("a token is sent to a remote host in plaintext only with the insecure optio
   await expect(list(far, { token: OLD })).rejects.toThrow(
     `the token was not sent: ${far} is beyond this machine and the connection is plaintext`,
   );
-  const access = controlPlaneAccess({ token: OLD, insecure: true }, systemClock, quietLog);
+  const access = openControlPlaneAccess({ token: OLD, insecure: true }, systemClock, quietLog);
   expect(access.metadata(far).get("authorization")).toEqual([`Bearer ${OLD}`]);
 });
 
@@ -259,7 +262,7 @@ describe("the admin port", () => {
   const tokens = new TokenList([{ name: "web", token: OLD }]);
 
   async function get(path: string, headers: Record<string, string> = {}) {
-    const admin = await startAdmin("127.0.0.1:0", pages, { security: { tokens } });
+    const admin = await startAdminPort("127.0.0.1:0", pages, { security: { tokens } });
     onTestFinished(() => admin.stop());
     const port = Number(admin.address.split(":")[1]);
     return await sendRequestTo({ port }, { path, headers: { host: "localhost", ...headers } });
@@ -298,7 +301,7 @@ describe("the admin port", () => {
       return isStopped.promise.then(() => ({ status: 200, body: "secret\n" }));
     };
     const security = { tokens: replaced };
-    const admin = await startAdmin("127.0.0.1:0", { "/endpoints": waiting }, { security });
+    const admin = await startAdminPort("127.0.0.1:0", { "/endpoints": waiting }, { security });
     onTestFinished(() => admin.stop());
     const headers = { host: "localhost", authorization: `Bearer ${OLD}` };
     const port = Number(admin.address.split(":")[1]);

@@ -5,17 +5,17 @@ import { watchPodReadiness } from "../../../src/apps/agent/sidecar/io/follow-pod
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import type { ManagedIdentity } from "../../../src/identity/member/managed-identity.ts";
 import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
-import { identityIn } from "../../../src/identity/tls/peer-identity.ts";
+import { identityInCertificate } from "../../../src/identity/tls/peer-identity.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { connectTestApi, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { kubernetesErrorReply } from "../../support/kubernetes/fake-api-server.ts";
-import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
+import { aFakeTokenReviewer } from "../../support/kubernetes/service-accounts.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 async function aMesh(flags: Record<string, unknown> = {}) {
-  const kubernetes = await aClusterWithAccounts();
+  const kubernetes = await aFakeTokenReviewer();
   const cluster = await startSecureCluster({}, { ...kubernetes.flags, ...flags });
   const { pin } = cluster.operator.trust();
   const joinAs = ({ folder, tokenFile }: ReturnType<typeof kubernetes.pod>, joinPin = pin) =>
@@ -29,7 +29,7 @@ async function aMesh(flags: Record<string, unknown> = {}) {
 }
 
 function holderOf(identity: ManagedIdentity): string {
-  return identityIn(new X509Certificate(identity.svids()[0].cert))?.holder ?? "";
+  return identityInCertificate(new X509Certificate(identity.svids()[0].cert))?.holder ?? "";
 }
 
 describe("a pod", () => {

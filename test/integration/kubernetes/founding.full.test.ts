@@ -4,7 +4,7 @@ import { activeRoot } from "../../../src/apps/control-plane/identity/core/author
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { startReplicaIn } from "../../support/identity/secure-cluster.ts";
-import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
+import { aFakeTokenReviewer } from "../../support/kubernetes/service-accounts.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 
 const MAPS = { plural: "configmaps" };
@@ -12,7 +12,7 @@ const MAPS = { plural: "configmaps" };
 test("replicas that start at the same time in Kubernetes create a single CA", async () => {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   onTestFinished(() => nats.stop());
-  const { server, pod, flags } = await aClusterWithAccounts();
+  const { server, pod, flags } = await aFakeTokenReviewer();
   server.put(MAPS, { metadata: { namespace: "weir", name: "ca" } });
   const peers = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const start = (n: number) => {

@@ -1,12 +1,16 @@
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
-import { certificateCheck } from "../../../src/apps/kubernetes/gateways/certificate-check.ts";
+import { createCertificateCheck } from "../../../src/apps/kubernetes/gateways/certificate-check.ts";
 import { WATCHED_KINDS } from "../../../src/apps/kubernetes/gateways/core/kinds.ts";
-import type { Gateway, Route, Secret } from "../../../src/apps/kubernetes/gateways/core/objects.ts";
+import type {
+  Gateway,
+  GatewayApiRoute,
+  Secret,
+} from "../../../src/apps/kubernetes/gateways/core/objects.ts";
 import { startGatewayController } from "../../../src/apps/kubernetes/gateways/start.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
-import { clientDependencies } from "../../../src/client/system-dependencies.ts";
+import { createClientDependencies } from "../../../src/client/system-dependencies.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
@@ -68,10 +72,10 @@ async function aCluster() {
       const flags = { controlPlane: address, gatewayApi: true, image: "weir", ...more };
       const required: string[][] = [];
       const fixture = {
-        ...clientDependencies({ program: "agent" }, "test", quietLog),
+        ...createClientDependencies({ program: "agent" }, "test", quietLog),
         clock: acceleratedClock,
         kubernetes: server.client(),
-        checkCertificate: certificateCheck(systemClock),
+        checkCertificate: createCertificateCheck(systemClock),
         ofPods: () => ({ controlPlane: [address], pin: undefined }),
       };
       const part = startGatewayController(
@@ -123,7 +127,9 @@ test("the Gateway controller starts working when the Gateway API CRDs are instal
     spec: { controllerName: "example.com/other" },
   });
   await waitUntil(() =>
-    expect(server.all<Route>(WATCHED_KINDS.HTTPRoute)[0]?.status).toEqual({ parents: [] }),
+    expect(server.all<GatewayApiRoute>(WATCHED_KINDS.HTTPRoute)[0]?.status).toEqual({
+      parents: [],
+    }),
   );
   await waitUntil(async () =>
     expect([await routes(), server.all(WATCHED_KINDS.Deployment), first.required.at(-1)]).toEqual([

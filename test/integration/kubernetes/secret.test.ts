@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
 import {
-  keepCaBundle,
+  syncCaBundle,
   WEBHOOK_CONFIGURATION,
 } from "../../../src/apps/kubernetes/injection/ca-bundle.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
@@ -32,7 +32,7 @@ test("the webhook's CA bundle is restored after its configuration is replaced", 
   const trusting = [{ webhooks: [{ name: "a", clientConfig: { caBundle: btoa("CA") } }] }];
   server.put(WEBHOOK_CONFIGURATION, bare);
   const fixture = { kubernetes: server.client(), clock, log: quietLog };
-  onTestFinished(await keepCaBundle("hook", async () => "CA", fixture));
+  onTestFinished(await syncCaBundle("hook", async () => "CA", fixture));
   expect(server.all(WEBHOOK_CONFIGURATION)).toMatchObject(trusting);
   server.put(WEBHOOK_CONFIGURATION, bare);
   clock.advance(5_000);

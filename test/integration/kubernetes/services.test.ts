@@ -7,9 +7,9 @@ import {
 } from "../../../src/apps/kubernetes/services/core/objects.ts";
 import { startServiceSync } from "../../../src/apps/kubernetes/services/start.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
-import { clientDependencies } from "../../../src/client/system-dependencies.ts";
+import { createClientDependencies } from "../../../src/client/system-dependencies.ts";
 import type { Instance } from "../../../src/shared/core/instance.ts";
-import { MetricsText } from "../../../src/shared/core/metrics-text.ts";
+import { MetricsBuilder } from "../../../src/shared/core/metrics-text.ts";
 import { POD_KIND } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
 import { SERVICE_KIND } from "../../../src/shared/kubernetes/core/service-selector.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
@@ -75,7 +75,7 @@ async function aFixture() {
     });
     const addresses = async (host: string) => hosts.get(host) ?? Promise.reject(new Error("no"));
     const fixture = {
-      ...clientDependencies({}, "test", log),
+      ...createClientDependencies({}, "test", log),
       clock,
       kubernetes: kubernetes.client(clock),
       nameResolver: { addresses },
@@ -135,7 +135,7 @@ test("the Kubernetes controller imports pods and exports other instances, withou
   await register("vm", "192.0.2.50");
   await inWeir("p1:healthy p2:unhealthy vm:healthy");
   await inKubernetes("192.0.2.50");
-  const text = new MetricsText();
+  const text = new MetricsBuilder();
   await waitUntil(() => expect(controller?.whyNotReady()).toEqual([]));
   controller?.writeMetrics(text);
   expect(text.toString()).toContain('weir_kubernetes_endpoints{direction="import"} 2');

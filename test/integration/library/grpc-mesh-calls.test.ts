@@ -1,15 +1,15 @@
 import { CallCredentials, Metadata, status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
+import { endpointForServer, FakeChannelMesh } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { type EchoServer, startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
-async function oneServer(): Promise<{ a: EchoServer; mesh: ChannelMesh; client: EchoClient }> {
+async function oneServer(): Promise<{ a: EchoServer; mesh: FakeChannelMesh; client: EchoClient }> {
   const [a] = await startGrpcEchoServers("a");
-  const mesh = new ChannelMesh("peak_ewma");
+  const mesh = new FakeChannelMesh("peak_ewma");
   mesh.open();
-  mesh.setEndpoints([endpointOf(a)]);
+  mesh.setEndpoints([endpointForServer(a)]);
   const client = new EchoClient("weir:orders");
   await client.say();
   return { a, mesh, client };
@@ -93,9 +93,9 @@ test("no call remains in flight after its server is killed", async () => {
 
 test("a gRPC call avoids an endpoint that starts draining while the call waits for credentials", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntil("both answer", async () => {
     return Object.keys(await client.tally(2)).length === 2;
@@ -107,7 +107,10 @@ test("a gRPC call avoids an endpoint that starts draining while the call waits f
   const answers = [client.say("hello", { slow }), client.say("hello", { slow })];
   await waitUntil("both wait for credentials", () => fetches.length === 2);
   await waitUntil("neither counts", () => mesh.upstream().stats.inFlight === 0);
-  mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
+  mesh.setEndpoints([
+    endpointForServer(a),
+    endpointForServer(b, { state: "draining", revision: 1 }),
+  ]);
   const before = b.callCount;
   for (const fetched of fetches.splice(0)) fetched();
   // The call that was assigned to endpoint b is reassigned, and fetches its credentials again.

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
+import { endpointForServer, FakeChannelMesh } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
@@ -36,23 +36,26 @@ class Load {
 
 test("no call fails under load while instances are drained, killed and restarted one at a time", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh("least_request");
+  const mesh = new FakeChannelMesh("least_request");
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const load = new Load(new EchoClient("weir:orders"));
   await load.until("a", 50);
   await load.until("b", 50);
-  mesh.setEndpoints([endpointOf(a, { state: "draining", revision: 1 }), endpointOf(b)]);
+  mesh.setEndpoints([
+    endpointForServer(a, { state: "draining", revision: 1 }),
+    endpointForServer(b),
+  ]);
   await waitUntil("a is idle", () => mesh.idle.includes("a"));
   a.kill();
   await load.until("b", 50);
-  mesh.setEndpoints([endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(b)]);
   const [a2] = await startGrpcEchoServers("a");
-  mesh.setEndpoints([endpointOf(a2, { process: "a-2" }), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a2, { process: "a-2" }), endpointForServer(b)]);
   await load.until("a", 50);
   mesh.setEndpoints([
-    endpointOf(a2, { process: "a-2" }),
-    endpointOf(b, { state: "draining", revision: 1 }),
+    endpointForServer(a2, { process: "a-2" }),
+    endpointForServer(b, { state: "draining", revision: 1 }),
   ]);
   await waitUntil("b is idle", () => mesh.idle.includes("b"));
   b.kill();
@@ -63,14 +66,14 @@ test("no call fails under load while instances are drained, killed and restarted
 
 test("retryable calls do not fail under load when an instance is killed without a drain", async () => {
   const [a, b, c] = await startGrpcEchoServers("a", "b", "c");
-  const mesh = new ChannelMesh("peak_ewma");
+  const mesh = new FakeChannelMesh("peak_ewma");
   mesh.open("default", { retryUnavailable: true });
-  mesh.setEndpoints([endpointOf(a), endpointOf(b), endpointOf(c)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b), endpointForServer(c)]);
   const load = new Load(new EchoClient("weir:orders"));
   await load.until("a", 50);
   b.kill();
   await load.until("a", 50);
-  mesh.setEndpoints([endpointOf(a), endpointOf(c)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(c)]);
   await load.until("a", 50);
   expect(Object.keys(await load.end()).sort()).toEqual(["a", "b", "c"]);
   expect(mesh.upstream().stats.inFlight).toBe(0);

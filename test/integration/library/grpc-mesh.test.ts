@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
+import { endpointForServer, FakeChannelMesh } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
@@ -19,9 +19,9 @@ async function waitUntilConnectedToAll(
 
 test("gRPC channels balance per call, not per connection", async () => {
   const servers = await startGrpcEchoServers("a", "b", "c");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open();
-  mesh.setEndpoints(servers.map((server) => endpointOf(server)));
+  mesh.setEndpoints(servers.map((server) => endpointForServer(server)));
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, servers);
   expect(await client.tally(30)).toEqual({ a: 10, b: 10, c: 10 });
@@ -32,25 +32,28 @@ test("gRPC channels balance per call, not per connection", async () => {
 
 test("gRPC channels respect weights, and a weight change opens no new connection", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh("weighted_round_robin");
+  const mesh = new FakeChannelMesh("weighted_round_robin");
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, [a, b]);
-  mesh.setEndpoints([endpointOf(a, { weight: 300 }), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a, { weight: 300 }), endpointForServer(b)]);
   expect(await client.tally(40)).toEqual({ a: 30, b: 10 });
-  mesh.setEndpoints([endpointOf(a, { weight: 300 }), endpointOf(b, { state: "unhealthy" })]);
+  mesh.setEndpoints([
+    endpointForServer(a, { weight: 300 }),
+    endpointForServer(b, { state: "unhealthy" }),
+  ]);
   expect(await client.tally(10)).toEqual({ a: 10 });
-  mesh.setEndpoints([endpointOf(a, { weight: 100 }), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a, { weight: 100 }), endpointForServer(b)]);
   expect(await client.tally(20)).toEqual({ a: 10, b: 10 });
   expect([a.connectionCount, b.connectionCount]).toEqual([1, 1]);
 });
 
 test("least_request spreads gRPC calls evenly even when they start at the same time", async () => {
   const servers = await startGrpcEchoServers("a", "b", "c");
-  const mesh = new ChannelMesh("least_request_full_scan");
+  const mesh = new FakeChannelMesh("least_request_full_scan");
   mesh.open();
-  mesh.setEndpoints(servers.map((server) => endpointOf(server)));
+  mesh.setEndpoints(servers.map((server) => endpointForServer(server)));
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, servers);
   const answers = Array.from({ length: 12 }, () => client.say("hold"));
@@ -68,9 +71,9 @@ test("least_request spreads gRPC calls evenly even when they start at the same t
 
 test("a removed endpoint completes its calls and streams, and no call fails", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
@@ -78,7 +81,7 @@ test("a removed endpoint completes its calls and streams, and no call fails", as
   const heard: string[] = [];
   for (const stream of streams) stream.on("data", (text: string) => heard.push(text));
   await waitUntil("both hold both", () => a.heldCount === 2 && b.heldCount === 2);
-  mesh.setEndpoints([endpointOf(a)]);
+  mesh.setEndpoints([endpointForServer(a)]);
   expect(await client.tally(10)).toEqual({ a: 10 });
   expect(mesh.inFlight()).toEqual({ a: 2, b: 2 });
   a.release();
@@ -92,14 +95,17 @@ test("a removed endpoint completes its calls and streams, and no call fails", as
 
 test("a draining endpoint completes its open gRPC calls and receives no new ones", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
   await waitUntil("both hold one", () => a.heldCount === 1 && b.heldCount === 1);
-  mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
+  mesh.setEndpoints([
+    endpointForServer(a),
+    endpointForServer(b, { state: "draining", revision: 1 }),
+  ]);
   expect(await client.tally(10)).toEqual({ a: 10 });
   expect(mesh.idle).toEqual([]);
   b.release();
@@ -108,29 +114,32 @@ test("a draining endpoint completes its open gRPC calls and receives no new ones
   await waitUntil("b is reported idle", () => mesh.idle.includes("b"));
   b.kill();
   expect(await client.tally(20)).toEqual({ a: 20 });
-  mesh.setEndpoints([endpointOf(a)]);
+  mesh.setEndpoints([endpointForServer(a)]);
   expect(await client.tally(20)).toEqual({ a: 20 });
 });
 
 test("undoing a drain opens no new connection", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, [a, b]);
-  mesh.setEndpoints([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
+  mesh.setEndpoints([
+    endpointForServer(a),
+    endpointForServer(b, { state: "draining", revision: 1 }),
+  ]);
   expect(await client.tally(4)).toEqual({ a: 4 });
-  mesh.setEndpoints([endpointOf(a), endpointOf(b, { revision: 2 })]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b, { revision: 2 })]);
   expect(await client.tally(4)).toEqual({ a: 2, b: 2 });
   expect([a.connectionCount, b.connectionCount]).toEqual([1, 1]);
 });
 
 test("killing an instance fails only the calls that were in flight there", async () => {
   const [a, b, c] = await startGrpcEchoServers("a", "b", "c");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b), endpointOf(c)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b), endpointForServer(c)]);
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, [a, b, c]);
   const slow = [client.say("hold"), client.say("hold"), client.say("hold")];
@@ -152,9 +161,9 @@ test("killing an instance fails only the calls that were in flight there", async
 
 test("with retryUnavailable, killing an instance fails no call", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open("default", { retryUnavailable: true });
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
@@ -170,9 +179,9 @@ test.each([false, true])(
   "all four gRPC call types work, with retries: %s",
   async (retryUnavailable) => {
     const [a] = await startGrpcEchoServers("a");
-    const mesh = new ChannelMesh();
+    const mesh = new FakeChannelMesh();
     mesh.open("default", { retryUnavailable });
-    mesh.setEndpoints([endpointOf(a)]);
+    mesh.setEndpoints([endpointForServer(a)]);
     const client = new EchoClient("weir:orders");
     expect(await client.say()).toBe("a");
     expect(await client.clientStream(["x", "y"])).toBe("a got 2");
@@ -192,13 +201,16 @@ test.each([false, true])(
 
 test("closing a client closes all its connections, even after endpoint changes", async () => {
   const [a, b] = await startGrpcEchoServers("a", "b");
-  const mesh = new ChannelMesh();
+  const mesh = new FakeChannelMesh();
   mesh.open();
-  mesh.setEndpoints([endpointOf(a), endpointOf(b)]);
+  mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
   const client = new EchoClient("weir:orders");
   await waitUntilConnectedToAll(client, [a, b]);
-  mesh.setEndpoints([endpointOf(a, { weight: 7 }), endpointOf(b, { process: "b-2" })]);
-  mesh.setEndpoints([endpointOf(a)]);
+  mesh.setEndpoints([
+    endpointForServer(a, { weight: 7 }),
+    endpointForServer(b, { process: "b-2" }),
+  ]);
+  mesh.setEndpoints([endpointForServer(a)]);
   expect(await client.say()).toBe("a");
   client.client.close();
   await waitUntil("all are closed", () => a.openCount + b.openCount === 0);

@@ -3,14 +3,18 @@ import { brotliCompressSync, gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import type { Mesh } from "../../../src/apps/library/main.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aMeshOf, echoRequest, type SeenRequest } from "../../support/mesh/mesh-service.ts";
+import {
+  aMeshWithServices,
+  type EchoedRequest,
+  echoRequest,
+} from "../../support/mesh/mesh-service.ts";
 
-async function ask(mesh: Mesh, init: RequestInit): Promise<SeenRequest> {
-  return (await (await mesh.fetch("http://echo.weir/a%20b?c=%2F#d", init)).json()) as SeenRequest;
+async function ask(mesh: Mesh, init: RequestInit): Promise<EchoedRequest> {
+  return (await (await mesh.fetch("http://echo.weir/a%20b?c=%2F#d", init)).json()) as EchoedRequest;
 }
 
 test("mesh.fetch sends the caller's headers along with fetch's default headers", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const headers = new Headers({ "X-One": " a ", accept: "text/*", "user-agent": "mine/1" });
   headers.append("x-many", "1");
   headers.append("x-many", "2");
@@ -38,7 +42,7 @@ test("mesh.fetch sends the caller's headers along with fetch's default headers",
 });
 
 test("mesh.fetch supports all standard methods and custom methods", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const methods = { get: "GET", post: "POST", PUT: "PUT", delete: "DELETE", PATCH: "PATCH" };
   for (const [said, sent] of Object.entries({ ...methods, options: "OPTIONS", REPORT: "REPORT" })) {
     expect((await ask(mesh, { method: said })).method).toBe(sent);
@@ -49,7 +53,7 @@ test("mesh.fetch supports all standard methods and custom methods", async () => 
 
 test("an invalid fetch request fails with a descriptive TypeError, and reaches no service", async () => {
   let count = 0;
-  const mesh = await aMeshOf({ echo: () => count++ });
+  const mesh = await aMeshWithServices({ echo: () => count++ });
   const url = "http://echo.weir/";
   const stream = new Blob(["a"]).stream();
   const cases: readonly [string, RequestInit, RegExp][] = [
@@ -71,7 +75,7 @@ test("an invalid fetch request fails with a descriptive TypeError, and reaches n
 });
 
 test("a request with invalid framing or Expect headers fails with a TypeError, not an endpoint error", async () => {
-  const mesh = await aMeshOf({ silent: () => undefined });
+  const mesh = await aMeshWithServices({ silent: () => undefined });
   const cases: readonly [Record<string, string>, string][] = [
     [{ expect: "100-continue" }, "expect header not supported"],
     [{ "transfer-encoding": "chunked" }, "invalid transfer-encoding header"],
@@ -89,7 +93,7 @@ test("a request with invalid framing or Expect headers fails with a TypeError, n
 });
 
 test("mesh.fetch returns a standard Response whose body can be read by every method", async () => {
-  const mesh = await aMeshOf({
+  const mesh = await aMeshWithServices({
     item: (_, response) => {
       response.writeHead(201, "Made", { "content-type": "text/css", "set-cookie": ["a=1", "b=2"] });
       response.end('{"a":1}');
@@ -116,7 +120,7 @@ test("mesh.fetch returns a standard Response whose body can be read by every met
 
 test("mesh.fetch decompresses responses, and returns a null body for 204, 205 and 304 [full]", async () => {
   const codings = { gzip: gzipSync("hello"), br: brotliCompressSync("hello") };
-  const mesh = await aMeshOf({
+  const mesh = await aMeshWithServices({
     packed: ({ url }, response) => {
       const coding = url?.slice(1) as keyof typeof codings;
       response.setHeader("content-encoding", coding).end(codings[coding]);
@@ -145,7 +149,10 @@ test("aborting a request at any stage fails it with the caller's abort reason [f
       response.once("close", () => closed++);
       listener(request, response);
     };
-  const mesh = await aMeshOf({ silent: counted(() => undefined), endless: counted(endless) });
+  const mesh = await aMeshWithServices({
+    silent: counted(() => undefined),
+    endless: counted(endless),
+  });
   const reason = new Error("enough");
   const before = mesh.fetch("http://endless.weir/", { signal: AbortSignal.abort(reason) });
   await expect(before).rejects.toBe(reason);
@@ -171,7 +178,7 @@ test("aborting a request at any stage fails it with the caller's abort reason [f
 });
 
 test("a timeout signal and a signal without a reason produce the standard TimeoutError and AbortError [full]", async () => {
-  const mesh = await aMeshOf({ silent: () => undefined });
+  const mesh = await aMeshWithServices({ silent: () => undefined });
   const limited = mesh.fetch("http://silent.weir/", { signal: AbortSignal.timeout(20) });
   await expect(limited).rejects.toMatchObject({ name: "TimeoutError" });
   const aborted = mesh.fetch("http://silent.weir/", { signal: AbortSignal.abort() });
@@ -179,7 +186,7 @@ test("a timeout signal and a signal without a reason produce the standard Timeou
 });
 
 test("mesh.fetch reports a transport failure as a MeshError [full]", async () => {
-  const mesh = await aMeshOf({
+  const mesh = await aMeshWithServices({
     reset: (request) => request.socket.destroy(),
     silent: () => undefined,
     broken: (request, response) => {
@@ -207,7 +214,7 @@ test("mesh.fetch reports a transport failure as a MeshError [full]", async () =>
 });
 
 test("mesh.fetch can replace the global fetch [full]", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const before = globalThis.fetch;
   globalThis.fetch = mesh.fetch;
   try {

@@ -1,7 +1,11 @@
 import { PassThrough, Readable, Stream } from "node:stream";
 import { request, FormData as UndiciForm, Request as UndiciRequest } from "undici";
 import { expect, test } from "vitest";
-import { aMeshOf, echoRequest, type SeenRequest } from "../../support/mesh/mesh-service.ts";
+import {
+  aMeshWithServices,
+  type EchoedRequest,
+  echoRequest,
+} from "../../support/mesh/mesh-service.ts";
 
 const URL_OF_ECHO = "http://echo.weir/";
 const POST = { method: "POST" };
@@ -9,7 +13,7 @@ const POST = { method: "POST" };
 /** A request body as the service received it. A body without a length was sent with chunked encoding. */
 type ReceivedBody = readonly [type: string | undefined, length: string | undefined, text: string];
 
-function receivedBodyOf({ headers, body }: SeenRequest): ReceivedBody {
+function receivedBodyOf({ headers, body }: EchoedRequest): ReceivedBody {
   const { "content-type": type, "content-length": length } = headers;
   if (length !== undefined) expect(Number(length)).toBe(Buffer.byteLength(body));
   // Normalize the form: the boundary is random, and Node 22 omits the final line break.
@@ -54,7 +58,7 @@ function oldStream(): Stream {
 }
 
 test("fetch sends each kind of body with its type and its length", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const kinds: readonly [string, RequestInit, ReceivedBody][] = [
     ["text", { body: "zwölf" }, [TEXT, "known", "zwölf"]],
     ["no text", { body: "" }, [TEXT, "known", ""]],
@@ -89,12 +93,12 @@ test("fetch sends each kind of body with its type and its length", async () => {
   ];
   for (const [kind, init, expected] of kinds) {
     const answer = await mesh.fetch(URL_OF_ECHO, { ...POST, ...init });
-    expect(receivedBodyOf((await answer.json()) as SeenRequest), kind).toEqual(expected);
+    expect(receivedBodyOf((await answer.json()) as EchoedRequest), kind).toEqual(expected);
   }
 });
 
 test("mesh.fetch accepts a native or undici Request, as the input, as the options, or with overriding options", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const init = { method: "PUT", headers: { "x-a": "1" }, body: "one item" };
   const made = () => new Request(`${URL_OF_ECHO}a?b`, init);
   const another = () => new UndiciRequest(`${URL_OF_ECHO}a?b`, init) as unknown as Request;
@@ -111,14 +115,14 @@ test("mesh.fetch accepts a native or undici Request, as the input, as the option
     ["with a body", await mesh.fetch(made(), { body: "another" }), [TEXT, "known", "another"]],
   ];
   for (const [kind, answer, expected] of answers) {
-    const seen = (await answer.json()) as SeenRequest;
+    const seen = (await answer.json()) as EchoedRequest;
     expect(seen, kind).toMatchObject({ method: "PUT", url: "/a?b", headers: { "x-a": "1" } });
     expect(receivedBodyOf(seen), kind).toEqual(expected);
   }
 });
 
 test("undici's request sends each kind of body with its type and its length", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   type Options = NonNullable<Parameters<typeof request>[1]>;
   const kinds: readonly [string, () => unknown, ReceivedBody][] = [
     ["text", () => "zwölf", [undefined, "known", "zwölf"]],
@@ -137,17 +141,17 @@ test("undici's request sends each kind of body with its type and its length", as
     const { dispatcher } = mesh;
     const options = { dispatcher, method: "POST", body: body() } as Options;
     const answer = await request(URL_OF_ECHO, options);
-    expect(receivedBodyOf((await answer.body.json()) as SeenRequest), kind).toEqual(expected);
+    expect(receivedBodyOf((await answer.body.json()) as EchoedRequest), kind).toEqual(expected);
   }
 });
 
 test("a stream body is sent with the caller's Content-Length", async () => {
-  const mesh = await aMeshOf({ echo: echoRequest });
+  const mesh = await aMeshWithServices({ echo: echoRequest });
   const headers = { "content-length": "5" };
   const { dispatcher } = mesh;
   const body = Readable.from([bytes]);
   const sent = await request(URL_OF_ECHO, { dispatcher, method: "POST", headers, body });
-  expect(receivedBodyOf((await sent.body.json()) as SeenRequest)).toEqual([
+  expect(receivedBodyOf((await sent.body.json()) as EchoedRequest)).toEqual([
     undefined,
     "known",
     "hello",
@@ -158,7 +162,7 @@ test("a stream body is sent with the caller's Content-Length", async () => {
     body: chunks(),
     duplex: "half",
   });
-  expect(receivedBodyOf((await answer.json()) as SeenRequest)).toEqual([
+  expect(receivedBodyOf((await answer.json()) as EchoedRequest)).toEqual([
     undefined,
     "known",
     "hello",

@@ -2,7 +2,11 @@ import type { RequestListener } from "node:http";
 import { interceptors, request } from "undici";
 import { expect, test } from "vitest";
 import { aServer } from "../../support/mesh/mesh.ts";
-import { aMeshOf, echoRequest, type SeenRequest } from "../../support/mesh/mesh-service.ts";
+import {
+  aMeshWithServices,
+  type EchoedRequest,
+  echoRequest,
+} from "../../support/mesh/mesh-service.ts";
 
 /** Responds to `/STATUS?to=LOCATION` with that redirect, and echoes all other requests. */
 const moved: RequestListener = (request, response) => {
@@ -23,7 +27,7 @@ function from(status: number, to: string): string {
 }
 
 test("mesh.fetch follows each redirect status to another service, with the method and body that the status requires", async () => {
-  const mesh = await aMeshOf(SERVICES);
+  const mesh = await aMeshWithServices(SERVICES);
   const methods = { GET: "", HEAD: "", POST: "item", PUT: "item" };
   const arrived: Record<string, string> = {};
   for (const status of STATUSES) {
@@ -34,7 +38,7 @@ test("mesh.fetch follows each redirect status to another service, with the metho
         ...[200, true, "http://other.weir/there?a=1"],
       ]);
       if (method === "HEAD") continue;
-      const seen = (await answer.json()) as SeenRequest;
+      const seen = (await answer.json()) as EchoedRequest;
       expect(seen.headers.host).toBe("other.weir");
       expect(seen.headers["content-type"] === undefined).toBe(seen.body === "");
       arrived[`${status} ${method}`] = `${seen.method} ${seen.body}`.trim();
@@ -61,23 +65,23 @@ test("mesh.fetch follows each redirect status to another service, with the metho
 
 test("mesh.fetch follows redirects out of the mesh and into it", async () => {
   const { port } = await aServer(moved);
-  const mesh = await aMeshOf(SERVICES);
+  const mesh = await aMeshWithServices(SERVICES);
   const outside = `http://127.0.0.1:${port}`;
   const out = await mesh.fetch(from(302, `${outside}/there`), { headers: { authorization: "a" } });
   expect(out.url).toBe(`${outside}/there`);
-  const { headers } = (await out.json()) as SeenRequest;
+  const { headers } = (await out.json()) as EchoedRequest;
   expect(headers.host).toBe(`127.0.0.1:${port}`);
   // The Authorization header must not be sent to another origin.
   expect(headers.authorization).toBeUndefined();
   const back = await mesh.fetch(`${outside}/307?to=http://other.weir/back`);
-  expect(((await back.json()) as SeenRequest).headers.host).toBe("other.weir");
+  expect(((await back.json()) as EchoedRequest).headers.host).toBe("other.weir");
 });
 
 test("a relative redirect stays on the same service, and a 3xx response without Location is returned as is", async () => {
-  const mesh = await aMeshOf(SERVICES);
+  const mesh = await aMeshWithServices(SERVICES);
   const relative = await mesh.fetch(`${from(302, "../there?b")}#part`);
   expect(relative.url).toBe("http://moved.weir/there?b");
-  expect(((await relative.json()) as SeenRequest).url).toBe("/there?b");
+  expect(((await relative.json()) as EchoedRequest).url).toBe("/there?b");
   for (const status of [...STATUSES, 300, 304]) {
     const answer = await mesh.fetch(`http://moved.weir/${status}`);
     expect([answer.status, answer.redirected]).toEqual([status, false]);
@@ -85,7 +89,7 @@ test("a relative redirect stays on the same service, and a 3xx response without 
 });
 
 test("mesh.fetch supports the redirect modes manual and error", async () => {
-  const mesh = await aMeshOf(SERVICES);
+  const mesh = await aMeshWithServices(SERVICES);
   for (const status of STATUSES) {
     const manual = await mesh.fetch(from(status, "/there"), { redirect: "manual" });
     expect([manual.status, manual.headers.get("location")]).toEqual([status, "/there"]);
@@ -98,7 +102,7 @@ test("mesh.fetch supports the redirect modes manual and error", async () => {
 });
 
 test("a redirect that cannot be followed fails with the reason", async () => {
-  const mesh = await aMeshOf({
+  const mesh = await aMeshWithServices({
     ...SERVICES,
     circle: (_, response) => response.writeHead(302, { location: "/" }).end(),
   });
@@ -118,11 +122,11 @@ test("a redirect that cannot be followed fails with the reason", async () => {
 });
 
 test("undici's own redirects work with the dispatcher", async () => {
-  const mesh = await aMeshOf(SERVICES);
+  const mesh = await aMeshWithServices(SERVICES);
   const dispatcher = mesh.dispatcher.compose(interceptors.redirect({ maxRedirections: 2 }));
   const options = { dispatcher, method: "POST", body: "item" } as const;
   const answer = await request(from(307, "http://other.weir/there"), options);
-  const seen = (await answer.body.json()) as SeenRequest;
+  const seen = (await answer.body.json()) as EchoedRequest;
   expect(seen).toMatchObject({ method: "POST", url: "/there", body: "item" });
   expect(seen.headers.host).toBe("other.weir");
 });

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import type { EntryStore } from "../../../src/apps/mirror/entry-store.ts";
+import type { ExternalRegistry } from "../../../src/apps/mirror/entry-store.ts";
 import { etcdStore } from "../../../src/apps/mirror/io/etcd/etcd-store.ts";
 import { encodeInt } from "../../../src/apps/mirror/io/zookeeper/jute.ts";
 import { zookeeperStore } from "../../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
-import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
@@ -16,7 +16,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { hasEtcd } from "../../support/third-party/other-registries.ts";
 
 /** Opens a store session. @returns an array that collects the session's events */
-function follow(store: EntryStore): string[] {
+function follow(store: ExternalRegistry): string[] {
   const news: string[] = [];
   const session = store.open([{ path: "/orders", mark: "weir" }], {
     listed: () => news.push("listed"),
@@ -78,7 +78,7 @@ test.skipIf(!hasEtcd)(
     });
     await Promise.all(running.map((etcd) => etcd.line(/ready to serve client requests/)));
     const servers = members.map(({ client }) => new URL(client).host);
-    const access = controlPlaneAccess({}, systemClock, quietLog);
+    const access = openControlPlaneAccess({}, systemClock, quietLog);
     const news = follow(etcdStore({ servers, access, user: undefined, clock: systemClock }));
     await waitUntil(() => expect(news).toEqual(["listed"]));
     await running[1]?.end("SIGKILL");

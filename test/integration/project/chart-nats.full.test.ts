@@ -6,9 +6,9 @@ import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { findProgram, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
-import { authenticatorFor } from "../../../src/shared/nats/nats-authenticator.ts";
-import { parseServers } from "../../../src/shared/nats/nats-settings.ts";
-import { condaProgram } from "../../e2e/harness/conda-program.ts";
+import { natsAuthenticatorFor } from "../../../src/shared/nats/nats-authenticator.ts";
+import { parseNatsServers } from "../../../src/shared/nats/nats-settings.ts";
+import { installCondaProgram } from "../../e2e/harness/conda-program.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
@@ -19,7 +19,7 @@ import { findNatsServer } from "../../support/replication/nats-server.ts";
 
 const helm = hasTool("helm")
   ? "helm"
-  : await condaProgram("kubernetes-helm", "4.2", "helm").catch(() => "");
+  : await installCondaProgram("kubernetes-helm", "4.2", "helm").catch(() => "");
 const READY = /Server is ready/;
 const RELOADED = /Reloaded server configuration/;
 
@@ -76,7 +76,7 @@ class NatsPod {
     const servers = [`tls://localhost:${this.#port}`];
     const settings = { servers, user: "weir", passwordFile: join(this.#secret, "password") };
     const fromSecret = () =>
-      parseServers(settings).flatMap((server) => authenticatorFor(settings, server) ?? []);
+      parseNatsServers(settings).flatMap((server) => natsAuthenticatorFor(settings, server) ?? []);
     const connection = await connect({
       servers,
       reconnect: false,

@@ -3,11 +3,11 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ALL_RULES } from "../../../src/apps/cli/check/rules.ts";
 import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
-import { CATALOGUE } from "../../../src/diagnosis/catalogue.ts";
+import { ALL_DIAGNOSIS_RULES } from "../../../src/diagnosis/catalogue.ts";
 import {
   CLIENT_KINDS,
-  type ClientKind,
   ROUTE_FIELDS,
+  type RoutingClientKind,
 } from "../../../src/routing/core/route-fields.ts";
 import { NATS_DEFECTS } from "../../../src/shared/core/nats-versions.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
@@ -31,7 +31,9 @@ const TABLES = [
     page: "docs/tasks/alarms.md",
     head: ["Id", "Severity", "Condition", "Fires after", "Also raised by"],
     rows: ALARM_RULES.map(({ id, severity, title, forMs }) => {
-      const others = CATALOGUE.filter(({ raises }) => raises === id).map((one) => `\`${one.id}\``);
+      const others = ALL_DIAGNOSIS_RULES.filter(({ raises }) => raises === id).map(
+        (one) => `\`${one.id}\``,
+      );
       return [`\`${id}\``, severity, title, delayText(forMs), others.join(" ")];
     }),
   },
@@ -46,7 +48,9 @@ const TABLES = [
     page: "docs/tasks/routes.md",
     head: ["field", ...Object.values(CLIENT_KINDS)],
     rows: Object.entries(ROUTE_FIELDS).map(([field, support]) => {
-      const cells = (Object.keys(CLIENT_KINDS) as ClientKind[]).map((caller) => support[caller]);
+      const cells = (Object.keys(CLIENT_KINDS) as RoutingClientKind[]).map(
+        (caller) => support[caller],
+      );
       return [
         `\`${field}\``,
         ...cells.map((one) => (typeof one === "string" ? SUPPORT[one] : one.but)),

@@ -5,24 +5,24 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { EndpointConnection } from "../../../src/proxy/connections/endpoint-connection.ts";
 import { WriteBatch } from "../../../src/proxy/connections/write-batch.ts";
 import { ConcurrencyLimit } from "../../../src/proxy/core/concurrency-limit.ts";
-import { PoolWaiters } from "../../../src/proxy/core/pool-waiters.ts";
+import { PoolWaitQueue } from "../../../src/proxy/core/pool-waiters.ts";
 import { Http1Pool } from "../../../src/proxy/http1/connection-pool.ts";
 import { RequestHeaderBlock } from "../../../src/proxy/http2/request-block.ts";
-import { OPEN } from "../../../src/proxy/mux/frames.ts";
+import { OPEN_FRAME } from "../../../src/proxy/mux/frames.ts";
 import { MuxServer } from "../../../src/proxy/mux/mux-server.ts";
 import { MuxStream } from "../../../src/proxy/mux/mux-stream.ts";
 import type { RelayContext } from "../../../src/proxy/relay/relay-context.ts";
-import { RequestPath } from "../../../src/proxy/request/request-path.ts";
+import { OutboundRequestHandler } from "../../../src/proxy/request/request-path.ts";
 import { AdmissionQueue } from "../../../src/shared/core/admission-queue.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { encodeFrame } from "../../support/proxy/http2-frames.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { endpointAt, sendRaw, startProxy } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, sendRaw, startProxy } from "../../support/proxy/proxy.ts";
 import { startTcpService } from "../../support/proxy/tcp-service.ts";
 
 async function proxyTo(port: number, connectTimeoutMs = 20_000) {
-  const proxy = await startProxy([endpointAt("a", port, undefined, "http2")], {
+  const proxy = await startProxy([endpointAtPort("a", port, undefined, "http2")], {
     settings: { connectTimeoutMs, requestTimeoutMs: 3_600_000, retryAttempts: 0 },
   });
   onTestFinished(() => proxy.stop());
@@ -31,7 +31,7 @@ async function proxyTo(port: number, connectTimeoutMs = 20_000) {
 
 test("an overloaded agent sheds HTTP/2 requests without parsing their headers", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
-  const handle = vi.spyOn(RequestPath.prototype, "handle");
+  const handle = vi.spyOn(OutboundRequestHandler.prototype, "handle");
   const { proxy, client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
   const ask = (id: number) =>
     client.ask({ method: "POST", path: `/items/${id}`, headers: { "x-id": String(id) } });
@@ -109,8 +109,8 @@ test("an HTTP/1.1 request that waits too long for an overloaded HTTP/2 instance 
     .mockReturnValueOnce(true)
     .mockReturnValueOnce(true)
     .mockReturnValue(false);
-  vi.spyOn(PoolWaiters.prototype, "takeLate").mockImplementation(function (
-    this: PoolWaiters<object>,
+  vi.spyOn(PoolWaitQueue.prototype, "takeLate").mockImplementation(function (
+    this: PoolWaitQueue<object>,
   ) {
     const late = this.takeNext();
     return late ? [late] : [];
@@ -185,11 +185,11 @@ test("an overloaded agent acknowledges a new multiplexed stream at once, but que
   const options = { isVerified: true, accept: vi.fn(), drain: vi.fn() };
   const { port } = await startTcpService(
     (socket) =>
-      void new MuxServer({ admission: new ProgramAdmission() } as RelayContext, socket, options),
+      void new MuxServer({ admission: new AdmissionQueues() } as RelayContext, socket, options),
   );
   const client = connect(port, "127.0.0.1").on("error", () => {});
   onTestFinished(() => void client.destroy());
-  const open = encodeFrame({ type: OPEN, flags: 0, id: 1, payload: Buffer.alloc(0) });
+  const open = encodeFrame({ type: OPEN_FRAME, flags: 0, id: 1, payload: Buffer.alloc(0) });
   client.write(open);
   expect(await once(client, "data")).toEqual([open]);
   expect(options.accept).not.toHaveBeenCalled();

@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { CAN_SHARE_PORTS } from "../../../src/shared/listener/bound-port.ts";
 import { listen } from "../../../src/shared/listener/listen.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -17,7 +17,7 @@ test.runIf(CAN_SHARE_PORTS)(
     const port = {
       name: "requests",
       flag: "--listen",
-      crowds: { socketCount: 8, admission: new ProgramAdmission() },
+      crowds: { socketCount: 8, admission: new AdmissionQueues() },
     };
     const listener = await listen("127.0.0.1:0", port, () => accepted++);
     onTestFinished(() => listener.stop());
@@ -46,7 +46,7 @@ test.runIf(CAN_SHARE_PORTS)(
     const port = {
       name: "requests",
       flag: "--listen",
-      crowds: { socketCount: 8, admission: new ProgramAdmission() },
+      crowds: { socketCount: 8, admission: new AdmissionQueues() },
     };
     const former = await listen("127.0.0.1:0", port, () => accepted.former++);
     const next = await listen(former.address, { ...port, takeOver: true }, () => accepted.next++);

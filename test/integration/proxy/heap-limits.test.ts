@@ -8,7 +8,7 @@ const SOURCE = new URL("../../../src/shared/", import.meta.url);
 const PROGRAM = `
   import { setImmediate } from "node:timers/promises";
   import { getHeapSpaceStatistics } from "node:v8";
-  import { ProgramAdmission } from "${SOURCE}listener/admission.ts";
+  import { AdmissionQueues } from "${SOURCE}listener/admission.ts";
   import { limitHeapGrowth } from "${SOURCE}process/release-memory.ts";
   const queue = [];
   async function churn() {
@@ -18,7 +18,7 @@ const PROGRAM = `
     }
     return getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
   }
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   limitHeapGrowth(admission);
   admission.requests.countRejection();
   const usual = await churn();

@@ -7,13 +7,18 @@ import { MAX_HEAD_BYTES } from "../../../src/proxy/http1-parser/request-head.ts"
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 import { startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 /** Tests clients and services that use different HTTP versions. */
 
 async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestProxy> {
-  const proxy = await startProxy([endpointAt("orders-0", port, undefined, protocol)]);
+  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, protocol)]);
   onTestFinished(() => proxy.stop());
   return proxy;
 }
@@ -102,7 +107,7 @@ test("HTTP/2 to HTTP/1.1: an early response ends the unfinished request", async 
       socket.write("HTTP/1.1 413 No\r\ncontent-length: 8\r\n\r\ntoo much");
   });
   const settings = { requestTimeoutMs: 600_000 };
-  const proxy = await startProxy([endpointAt("orders-0", port)], { settings });
+  const proxy = await startProxy([endpointAtPort("orders-0", port)], { settings });
   onTestFinished(() => proxy.stop());
   const upload = new Http2Client(proxy).start({ method: "POST" });
   expect(Buffer.concat(await upload.toArray()).toString()).toBe("too much");

@@ -9,14 +9,14 @@ import {
 import { encodeResponseBlock } from "../../../src/proxy/http2/response-block.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
-import type { Frame } from "../../support/proxy/http2-frames.ts";
+import type { Http2Frame } from "../../support/proxy/http2-frames.ts";
 import { Http2Client } from "../../support/proxy/http2-programs.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import { startRawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
 /** Tests how the agent handles malformed HTTP/2 responses. */
 
-type Part = Omit<Frame, "id">;
+type Part = Omit<Http2Frame, "id">;
 
 function headers(fields: Readonly<Record<string, string>>, isEnd = false): Part {
   const flags = END_HEADERS | (isEnd ? END_STREAM : 0);
@@ -32,7 +32,7 @@ const settings = { requestTimeoutMs: 1_500, idleTimeoutMs: 1_500 };
 
 async function proxyTo(answer: readonly Part[]) {
   const endpoint = await startRawHttp2Endpoint(answer);
-  const orders = endpointAt("orders-0", endpoint.port, undefined, "http2");
+  const orders = endpointAtPort("orders-0", endpoint.port, undefined, "http2");
   const proxy = await startProxy([orders], { settings });
   onTestFinished(() => proxy.stop());
   return { proxy, endpoint };

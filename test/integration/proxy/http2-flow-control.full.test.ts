@@ -13,7 +13,12 @@ import {
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 /** Tests that HTTP/2 flow control windows grow with the round-trip time and stay within their limits. */
 
@@ -53,7 +58,9 @@ function sized({ url }: Http2ServerRequest, response: Http2ServerResponse) {
 
 async function proxyTo(port: number, protocol: "http1" | "http2") {
   const settings = { idleTimeoutMs: 600_000, requestTimeoutMs: 600_000, connectTimeoutMs: 60_000 };
-  const proxy = await startProxy([endpointAt("orders-0", port, undefined, protocol)], { settings });
+  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, protocol)], {
+    settings,
+  });
   onTestFinished(() => proxy.stop());
   return proxy;
 }

@@ -2,37 +2,37 @@ import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import {
   ACK,
+  CLIENT_PREFACE,
   DATA,
   END_HEADERS,
   END_STREAM,
   GOAWAY,
-  HAS_PRIORITY,
   HEADERS,
   http2ErrorName,
   PING,
-  PREFACE,
   PRIORITY,
+  PRIORITY_FLAG,
   RST_STREAM,
   SETTINGS,
   WINDOW_UPDATE,
 } from "../../../src/proxy/http2/frames.ts";
 import { encodeResponseBlock } from "../../../src/proxy/http2/response-block.ts";
-import { encodeFrame, type Frame, parseFrames } from "../../support/proxy/http2-frames.ts";
-import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
+import { encodeFrame, type Http2Frame, parseFrames } from "../../support/proxy/http2-frames.ts";
+import { endpointAtPort, startProxy } from "../../support/proxy/proxy.ts";
 import { startRawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
 /** Tests which RFC 9113 stream error or connection error each invalid frame causes. */
 
 const HEAD = { ":method": "POST", ":scheme": "http", ":path": "/", ":authority": "orders.weir" };
 
-const frame = (type: number, id: number, hex = "", flags = 0): Frame => ({
+const frame = (type: number, id: number, hex = "", flags = 0): Http2Frame => ({
   type,
   flags,
   id,
   payload: Buffer.from(hex, "hex"),
 });
 
-const headers = (id: number, flags: number, fields: object = HEAD): Frame => ({
+const headers = (id: number, flags: number, fields: object = HEAD): Http2Frame => ({
   ...frame(HEADERS, id, "", END_HEADERS | flags),
   payload: encodeResponseBlock(Object.entries(fields)),
 });
@@ -47,13 +47,13 @@ const LAST_PING = frame(PING, 0, "ff".repeat(8));
  * Sends `frames`, then a PING.
  * @returns the errors that the agent sends before it acknowledges the PING or closes the connection
  */
-async function errorsAfter(frames: readonly Frame[]): Promise<string> {
+async function errorsAfter(frames: readonly Http2Frame[]): Promise<string> {
   const { port } = await startRawHttp2Endpoint([]);
-  const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
   onTestFinished(() => proxy.stop());
   const socket = connect(proxy.port, "127.0.0.1");
   socket.write(
-    Buffer.concat([PREFACE, ...[frame(SETTINGS, 0), ...frames, LAST_PING].map(encodeFrame)]),
+    Buffer.concat([CLIENT_PREFACE, ...[frame(SETTINGS, 0), ...frames, LAST_PING].map(encodeFrame)]),
   );
   let received = Buffer.alloc(0);
   for await (const piece of socket) {
@@ -67,7 +67,7 @@ async function errorsAfter(frames: readonly Frame[]): Promise<string> {
   return errors.join(", ");
 }
 
-const CASES: Record<string, Record<string, readonly Frame[]>> = {
+const CASES: Record<string, Record<string, readonly Http2Frame[]>> = {
   "connection PROTOCOL_ERROR": {
     "DATA on an idle stream": [BYTE],
     "RST_STREAM on an idle stream": [CANCEL],
@@ -76,7 +76,7 @@ const CASES: Record<string, Record<string, readonly Frame[]>> = {
     "HEADERS on stream 0": [headers(0, 0)],
     "PRIORITY on stream 0": [frame(PRIORITY, 0, "0000000100")],
     "PRIORITY that depends on itself": [frame(PRIORITY, 1, "0000000100")],
-    "HEADERS that depend on themselves": [frame(HEADERS, 1, "0000000100", HAS_PRIORITY)],
+    "HEADERS that depend on themselves": [frame(HEADERS, 1, "0000000100", PRIORITY_FLAG)],
     "SETTINGS on a stream": [frame(SETTINGS, 1)],
     "PING on a stream": [frame(PING, 1, "00".repeat(8))],
     "GOAWAY on a stream": [frame(GOAWAY, 1, "00".repeat(8))],

@@ -10,7 +10,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** Tests plain HTTP/2 (not gRPC) between HTTP/2 clients and services. */
 
@@ -19,7 +19,7 @@ type Listener = (request: Http2ServerRequest, response: Http2ServerResponse) => 
 async function proxyTo(...listeners: readonly Listener[]): Promise<TestProxy> {
   const servers = await Promise.all(listeners.map((listener) => startHttp2Server(listener)));
   const endpoints = servers.map(({ port }, index) =>
-    endpointAt(`orders-${index}`, port, undefined, "http2"),
+    endpointAtPort(`orders-${index}`, port, undefined, "http2"),
   );
   const proxy = await startProxy(endpoints);
   onTestFinished(() => proxy.stop());
@@ -50,7 +50,7 @@ test("an HTTP/2 request reaches its service with x-forwarded headers", async () 
 
 test("an upload may outlast the request timeout as long as it makes progress", async () => {
   const { port } = await startHttp2Server(echoHttp2);
-  const endpoint = endpointAt("orders-0", port, undefined, "http2");
+  const endpoint = endpointAtPort("orders-0", port, undefined, "http2");
   const proxy = await startProxy([endpoint], { settings: { requestTimeoutMs: 1_000 } });
   onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
@@ -160,7 +160,7 @@ test("clients and services may use any HPACK table size", async () => {
   for (const headerTableSize of [0, 1_000, 4_096, 65_536]) {
     const settings = { headerTableSize };
     const { port } = await startHttp2Server(echoHttp2, settings);
-    const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+    const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
     onTestFinished(() => proxy.stop());
     const client = new Http2Client(proxy, settings);
     for (let count = 0; count < 3; count++) expect((await client.ask()).status).toBe(200);
@@ -186,7 +186,7 @@ test("a response that the client never reads times out, and does not count as an
   const { port } = await startHttp2Server((_request, response) => {
     response.end("x".repeat(8 * 1024 * 1024));
   });
-  const orders = endpointAt("orders-0", port, undefined, "http2");
+  const orders = endpointAtPort("orders-0", port, undefined, "http2");
   const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 200 } });
   onTestFinished(() => proxy.stop());
   const stream = new Http2Client(proxy).start();

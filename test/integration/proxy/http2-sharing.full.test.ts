@@ -14,7 +14,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ECHO_METHODS, startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import { startRawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grpc.ts";
 
@@ -29,7 +29,7 @@ async function proxyTo(
   listener: (request: Http2ServerRequest, response: Http2ServerResponse) => void,
 ): Promise<TestProxy> {
   const { port } = await startHttp2Server(listener);
-  const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
   onTestFinished(() => proxy.stop());
   return proxy;
 }
@@ -154,22 +154,25 @@ test("a gRPC call without a deadline may outlast the request timeout", async () 
   expect(await proxyEchoClient(proxy).clientStream(["hello"])).toBe("done");
 });
 
-test.runIf(IS_LINUX)("no gRPC call fails while an agent hands its port over to a new agent", async () => {
-  const [a] = await startGrpcEchoServers("a");
-  const listen = { takeOver: true };
-  const old = await startGrpcProxy([a], listen);
-  const client = proxyEchoClient(old);
-  const held = Array.from({ length: 5 }, () => client.say("hold"));
-  await waitUntil("calls are under way", () => a.heldCount === 5);
-  await startGrpcProxy([a], { ...listen, listen: old.address });
-  const stopped = old.listener.stop(PATIENCE_MS);
-  const answers: string[] = [];
-  for (let round = 0; round < 50; round++) answers.push(await client.say());
-  expect(answers.filter((answer) => answer !== "a")).toEqual([]);
-  a.release();
-  expect(await Promise.all(held)).toEqual(held.map(() => "a"));
-  await stopped;
-});
+test.runIf(IS_LINUX)(
+  "no gRPC call fails while an agent hands its port over to a new agent",
+  async () => {
+    const [a] = await startGrpcEchoServers("a");
+    const listen = { takeOver: true };
+    const old = await startGrpcProxy([a], listen);
+    const client = proxyEchoClient(old);
+    const held = Array.from({ length: 5 }, () => client.say("hold"));
+    await waitUntil("calls are under way", () => a.heldCount === 5);
+    await startGrpcProxy([a], { ...listen, listen: old.address });
+    const stopped = old.listener.stop(PATIENCE_MS);
+    const answers: string[] = [];
+    for (let round = 0; round < 50; round++) answers.push(await client.say());
+    expect(answers.filter((answer) => answer !== "a")).toEqual([]);
+    a.release();
+    expect(await Promise.all(held)).toEqual(held.map(() => "a"));
+    await stopped;
+  },
+);
 
 test("the proxy refuses new streams from a client that has too many unread responses", async () => {
   const answer = "x".repeat(60_000);
@@ -201,7 +204,7 @@ test("the proxy refuses new streams from a client that has too many unread respo
 
 test("headers above the instance's own limit yield 431 for HTTP/1.1 and HTTP/2 clients", async () => {
   const { port, sessions } = await startHttp2Server(echoHttp2, { maxHeaderListSize: 8_192 });
-  const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
   onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const large = { headers: { large: "x".repeat(9_000) } };
@@ -235,7 +238,7 @@ test("a client that cancels over a thousand requests does not break another clie
 
 test("calls to a frozen instance fail early only for clients that use keepalive", async () => {
   const endpoint = await startRawHttp2Endpoint([]);
-  const orders = endpointAt("orders-0", endpoint.port, undefined, "grpc");
+  const orders = endpointAtPort("orders-0", endpoint.port, undefined, "grpc");
   const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 300_000 } });
   onTestFinished(() => proxy.stop());
   const patient = proxyEchoClient(proxy).say();
@@ -256,7 +259,7 @@ test("calls to a frozen instance fail early only for clients that use keepalive"
 
 test("calls to an idle instance stay open while it answers keepalive probes", async () => {
   const { port, sessions } = await startHttp2Server(() => undefined);
-  const orders = endpointAt("orders-0", port, undefined, "grpc");
+  const orders = endpointAtPort("orders-0", port, undefined, "grpc");
   const proxy = await startProxy([orders]);
   onTestFinished(() => proxy.stop());
   void proxyEchoClient(proxy, { "grpc.keepalive_time_ms": 20 }).say();

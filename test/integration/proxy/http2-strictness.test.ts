@@ -2,20 +2,25 @@ import { connect as connectSocket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { encodeLiteralField } from "../../../src/proxy/http2/block-builder.ts";
 import {
+  CLIENT_PREFACE,
   DATA,
   END_HEADERS,
   END_STREAM,
   GOAWAY,
   HEADERS,
-  PREFACE,
   RST_STREAM,
   SETTINGS,
 } from "../../../src/proxy/http2/frames.ts";
 import { HeaderReader } from "../../../src/proxy/http2/header-reader.ts";
 import { echoRequestAsJson } from "../../support/proxy/http-client.ts";
-import { encodeFrame, type Frame, parseFrames } from "../../support/proxy/http2-frames.ts";
+import { encodeFrame, type Http2Frame, parseFrames } from "../../support/proxy/http2-frames.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 /** Tests malformed requests that could break an upstream connection shared with other clients. */
 
@@ -29,7 +34,7 @@ const VALID = [
 /** A header field with invalid Huffman coding: its last byte is padded with zeros instead of ones. */
 const NO_HUFFMAN = Buffer.from([0x00, 0x01, 0x78, 0x81, 0x00]);
 
-function asked(fields: readonly Buffer[], body?: string): Frame[] {
+function asked(fields: readonly Buffer[], body?: string): Http2Frame[] {
   const flags = END_HEADERS | (body === undefined ? END_STREAM : 0);
   const head = { type: HEADERS, flags, id: 1, payload: Buffer.concat([...VALID, ...fields]) };
   if (body === undefined) return [head];
@@ -40,12 +45,12 @@ function asked(fields: readonly Buffer[], body?: string): Frame[] {
  * Sends `frames` on a new connection.
  * @returns the response status, or the code of the stream error or connection error
  */
-function answerTo({ port }: TestProxy, frames: readonly Frame[]): Promise<string> {
+function answerTo({ port }: TestProxy, frames: readonly Http2Frame[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connectSocket(port, "127.0.0.1");
     onTestFinished(() => void socket.destroy());
     const settings = { type: SETTINGS, flags: 0, id: 0, payload: Buffer.alloc(0) };
-    socket.write(Buffer.concat([PREFACE, ...[settings, ...frames].map(encodeFrame)]));
+    socket.write(Buffer.concat([CLIENT_PREFACE, ...[settings, ...frames].map(encodeFrame)]));
     let received = Buffer.alloc(0);
     socket.on("error", reject);
     socket.on("close", () => reject(new Error("the connection was closed without a word")));
@@ -80,7 +85,7 @@ async function sharedProxy(protocol: "http1" | "http2") {
           seen.push(`${request.method} ${JSON.stringify(request.headers)}`);
           echoRequestAsJson(request, response);
         });
-  const proxy = await startProxy([endpointAt("orders-0", server.port, undefined, protocol)]);
+  const proxy = await startProxy([endpointAtPort("orders-0", server.port, undefined, protocol)]);
   onTestFinished(() => proxy.stop());
   return { proxy, seen };
 }
@@ -156,7 +161,7 @@ test("an oversized response head yields 502 and does not affect other responses"
     if (request.url === "/large") response.setHeader("x-large", TOO_LARGE);
     echoHttp2(request, response);
   });
-  const proxy = await startProxy([endpointAt("orders-0", port, undefined, "http2")]);
+  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
   onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const other = client.start({ method: "POST" });

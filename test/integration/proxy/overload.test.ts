@@ -5,14 +5,14 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { SuspendedConnections } from "../../../src/shared/grpc/server/suspended-connections.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { listen } from "../../../src/shared/listener/listen.ts";
-import { endpointAt, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
 
 test("an overloaded port serves the connections in its accept queue before it closes", async () => {
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   const options = { name: "requests", flag: "--listen", admission };
   const first = Promise.withResolvers<void>();
   const listener = await listen("127.0.0.1:0", options, (socket) => {
@@ -35,7 +35,7 @@ test.each([
   "only 503s that do not signal overload count towards ejection (headers %o, failures counted: %d)",
   async (headers, count) => {
     const server = await startServer((_, response) => void response.writeHead(503, headers).end());
-    const proxy = await startProxy([endpointAt("a", server.port)]);
+    const proxy = await startProxy([endpointAtPort("a", server.port)]);
     onTestFinished(async () => {
       await proxy.stop();
       await server.stop();

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { endpointAt, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
 const TIMEOUT_MS = 2_000;
@@ -11,7 +11,7 @@ async function aProxy(status = 200, received: () => unknown = () => undefined) {
     received();
     setTimeout(() => response.writeHead(status).end(), 20);
   });
-  const proxy = await startProxy([endpointAt("a", server.port)], {
+  const proxy = await startProxy([endpointAtPort("a", server.port)], {
     settings: { requestTimeoutMs: TIMEOUT_MS },
   });
   onTestFinished(async () => {
@@ -38,10 +38,13 @@ test("an event loop stall in the agent while it awaits the response does not cau
 test.each([
   [false, "failure"],
   [true, "cancelled"],
-])("a request timeout is not blamed on the endpoint if the agent delayed the request (delayed: %s, outcome: %s)", async (isDelayed, outcome) => {
-  const { path, port, handle, service } = await aProxy(504);
-  const end = vi.spyOn(service, "end");
-  path.handle = (exchange) => handle(Object.assign(exchange, { isDelayed }));
-  await sendRaw(port, REQUEST);
-  expect(end.mock.calls.map(([, counted]) => counted)).toEqual([outcome]);
-});
+])(
+  "a request timeout is not blamed on the endpoint if the agent delayed the request (delayed: %s, outcome: %s)",
+  async (isDelayed, outcome) => {
+    const { path, port, handle, service } = await aProxy(504);
+    const end = vi.spyOn(service, "end");
+    path.handle = (exchange) => handle(Object.assign(exchange, { isDelayed }));
+    await sendRaw(port, REQUEST);
+    expect(end.mock.calls.map(([, counted]) => counted)).toEqual([outcome]);
+  },
+);

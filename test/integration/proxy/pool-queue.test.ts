@@ -3,14 +3,14 @@ import type { ServiceSettings } from "../../../src/proxy/upstream/upstream-servi
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
-import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, startServer } from "../../support/proxy/proxy.ts";
 import {
   echoSocket,
   readUntilEnd,
   readUntilText,
   startTcpService,
 } from "../../support/proxy/tcp-service.ts";
-import { openListener } from "../../support/proxy/tcp-test-listener.ts";
+import { openTestTcpListener } from "../../support/proxy/tcp-test-listener.ts";
 
 const ONE_CONNECTION = { maxConnectionsPerEndpoint: 1, connectTimeoutMs: 300, retryAttempts: 0 };
 
@@ -23,7 +23,7 @@ async function aFullPool(settings: Partial<ServiceSettings>) {
     held.push(() => response.end("b"));
   });
   onTestFinished(() => server.stop());
-  const proxy = await startProxy([endpointAt("a", server.port)], {
+  const proxy = await startProxy([endpointAtPort("a", server.port)], {
     settings: { ...ONE_CONNECTION, ...settings },
   });
   onTestFinished(() => proxy.stop());
@@ -64,7 +64,7 @@ test("requests that time out in the pool's queue are not reported as connect fai
   const server = await startServer(() => undefined);
   onTestFinished(() => server.stop());
   const settings = { ...ONE_CONNECTION, maxConnectionsPerEndpoint: 4, requestTimeoutMs: 1_000 };
-  const proxy = await startProxy([endpointAt("a", server.port)], { settings });
+  const proxy = await startProxy([endpointAtPort("a", server.port)], { settings });
   onTestFinished(() => proxy.stop());
   const responses = await Promise.all(Array.from({ length: 40 }, () => sendRequestTo(proxy)));
   const bodies = responses.filter(({ status }) => status !== 504).map(({ body }) => body);
@@ -77,12 +77,12 @@ async function aFullTcpPool(
 ) {
   const services = await Promise.all(priorities.map(() => startTcpService(echoSocket)));
   const endpoints = services.map(({ port }, i) => ({
-    ...endpointAt(`db-${i}`, port, undefined, "tcp"),
+    ...endpointAtPort(`db-${i}`, port, undefined, "tcp"),
     priority: priorities[i] ?? 0,
   }));
   const proxy = await startProxy(endpoints, { settings: { ...ONE_CONNECTION, ...settings } });
   onTestFinished(proxy.stop);
-  const listener = await openListener(proxy);
+  const listener = await openTestTcpListener(proxy);
   const open = (text: string) => {
     const socket = listener.open();
     socket.write(text);

@@ -7,7 +7,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import {
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   type TestProxyOptions,
@@ -15,7 +15,7 @@ import {
 import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 async function proxyTo(port: number, options?: TestProxyOptions) {
-  const proxy = await startProxy([endpointAt("orders-0", port)], options);
+  const proxy = await startProxy([endpointAtPort("orders-0", port)], options);
   onTestFinished(() => proxy.stop());
   return proxy;
 }

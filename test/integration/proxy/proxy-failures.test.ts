@@ -4,7 +4,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
   closedPort,
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   startServer,
@@ -25,7 +25,7 @@ async function server(listener: Parameters<typeof startServer>[0]): Promise<numb
 }
 
 async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Promise<TestProxy> {
-  const endpoints = ports.map((port, index) => endpointAt(`orders-${index}`, port));
+  const endpoints = ports.map((port, index) => endpointAtPort(`orders-${index}`, port));
   const proxy = await startProxy(endpoints, options);
   cleanups.push(proxy.stop);
   return proxy;

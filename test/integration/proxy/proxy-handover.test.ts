@@ -4,7 +4,12 @@ import { connect, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 /** A shutdown grace period far longer than any request here. No test should have to wait it out. */
 const GRACE_MS = 20_000;
@@ -19,7 +24,7 @@ afterEach(async () => {
 });
 
 async function proxyTo(port: number, listen?: string, takeOver = false): Promise<TestProxy> {
-  const proxy = await startProxy([endpointAt("orders-0", port)], {
+  const proxy = await startProxy([endpointAtPort("orders-0", port)], {
     ...(listen === undefined ? {} : { listen }),
     takeOver,
   });

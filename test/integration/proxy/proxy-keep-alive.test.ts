@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 test("an idle connection stays open slightly beyond the advertised keep-alive timeout, and is then closed", async () => {
   const server = await startServer((_request, response) => response.end());
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
-  const proxy = await startProxy([endpointAt("orders-0", server.port)]);
+  const proxy = await startProxy([endpointAtPort("orders-0", server.port)]);
   onTestFinished(async () => {
     await proxy.stop();
     vi.useRealTimers();

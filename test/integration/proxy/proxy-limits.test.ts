@@ -3,7 +3,12 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ServiceSettings } from "../../../src/proxy/upstream/upstream-service.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 async function proxyTo(
   listener: Parameters<typeof startServer>[0],
@@ -11,7 +16,7 @@ async function proxyTo(
 ): Promise<TestProxy> {
   const server = await startServer(listener);
   onTestFinished(() => server.stop());
-  const proxy = await startProxy([endpointAt("orders-0", server.port)], { settings });
+  const proxy = await startProxy([endpointAtPort("orders-0", server.port)], { settings });
   onTestFinished(() => proxy.stop());
   return proxy;
 }

@@ -5,7 +5,7 @@ import type { Random } from "../../../src/shared/core/random.ts";
 import { mutatedRequests } from "../../fuzz/mutations.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const CLIENTS = 600;
 
@@ -66,7 +66,7 @@ test("misbehaving clients and endpoints leave no request in flight and no connec
     ),
   );
   const proxy = await startProxy(
-    servers.map(({ port }, index) => endpointAt(`orders-${index}`, port)),
+    servers.map(({ port }, index) => endpointAtPort(`orders-${index}`, port)),
     {
       settings: { requestTimeoutMs: 60, idleTimeoutMs: 60, maxConnectionsPerEndpoint: 4 },
       listener: { headTimeoutMs: 60 },

@@ -2,7 +2,7 @@ import { createServer, request as httpRequest } from "node:http";
 import { afterEach, expect, test } from "vitest";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   startServer,
@@ -23,7 +23,7 @@ async function server(listener: Parameters<typeof startServer>[0]): Promise<numb
 }
 
 async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Promise<TestProxy> {
-  const endpoints = ports.map((port, index) => endpointAt(`orders-${index}`, port));
+  const endpoints = ports.map((port, index) => endpointAtPort(`orders-${index}`, port));
   const proxy = await startProxy(endpoints, options);
   cleanups.push(proxy.stop);
   return proxy;
@@ -242,14 +242,16 @@ test("the proxy reaches an endpoint on a Unix socket", async () => {
   const unix = createServer(echoRequestAsJson);
   await new Promise<void>((resolve) => unix.listen(socketPath, resolve));
   cleanups.push(() => new Promise((resolve) => unix.close(() => resolve())));
-  const proxy = await startProxy([endpointAt("u", 0, { kind: "unix", value: socketPath })]);
+  const proxy = await startProxy([endpointAtPort("u", 0, { kind: "unix", value: socketPath })]);
   cleanups.push(proxy.stop);
   expect((await sendRequestTo(proxy)).status).toBe(200);
 });
 
 test("the proxy reaches an endpoint whose address is a host name", async () => {
   const port = await server(echoRequestAsJson);
-  const proxy = await startProxy([endpointAt("h", port, { kind: "hostname", value: "localhost" })]);
+  const proxy = await startProxy([
+    endpointAtPort("h", port, { kind: "hostname", value: "localhost" }),
+  ]);
   cleanups.push(proxy.stop);
   expect((await sendRequestTo(proxy)).status).toBe(200);
 });

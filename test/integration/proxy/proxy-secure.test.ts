@@ -19,7 +19,7 @@ import {
   type TestResponse,
 } from "../../support/proxy/http-client.ts";
 import {
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   startServer,
@@ -33,7 +33,7 @@ const TOKENS = new TokenList([{ name: "app", token: TOKEN }]);
 async function secureProxy(security: ListenerSecurity): Promise<TestProxy> {
   const backend = await startServer(echoRequestAsJson);
   onTestFinished(() => backend.stop());
-  const proxy = await startProxy([endpointAt("orders-1", backend.port)], {
+  const proxy = await startProxy([endpointAtPort("orders-1", backend.port)], {
     listener: { security },
   });
   onTestFinished(() => proxy.stop());

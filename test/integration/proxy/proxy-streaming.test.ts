@@ -4,7 +4,12 @@ import { connect } from "node:net";
 import { Readable } from "node:stream";
 import { afterEach, expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 const MIB = 1024 * 1024;
 
@@ -25,7 +30,7 @@ afterEach(async () => {
 async function proxyTo(listener: Parameters<typeof startServer>[0]): Promise<TestProxy> {
   const server = await startServer(listener);
   cleanups.push(server.stop);
-  const proxy = await startProxy([endpointAt("orders-0", server.port)]);
+  const proxy = await startProxy([endpointAtPort("orders-0", server.port)]);
   cleanups.push(proxy.stop);
   return proxy;
 }

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   startServer,
@@ -26,7 +26,7 @@ beforeAll(async () => {
     });
   });
   stopServer = server.stop;
-  proxy = await startProxy([endpointAt("orders-0", server.port)]);
+  proxy = await startProxy([endpointAtPort("orders-0", server.port)]);
 });
 
 afterAll(async () => {

@@ -11,7 +11,7 @@ import { TestCa } from "../../support/identity/certificates.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   startServer,
@@ -19,7 +19,7 @@ import {
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
 import { echoSocket, readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
-import { connectThrough } from "../../support/proxy/tunnel.ts";
+import { connectViaProxy } from "../../support/proxy/tunnel.ts";
 
 const CONNECT = "CONNECT orders.weir:80 HTTP/1.1\r\nHost: orders.weir:80\r\n\r\n";
 const GET = "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n";
@@ -62,7 +62,7 @@ test("a WebSocket goes through a tunnel", async () => {
   sockets.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
   onTestFinished(stop);
   const proxy = await proxyTo([port]);
-  const { socket } = await connectThrough(proxy.port, "orders.weir:80");
+  const { socket } = await connectViaProxy(proxy.port, "orders.weir:80");
   const client = new WebSocket("ws://orders.weir/chat", { createConnection: () => socket });
   await new Promise((resolve) => client.once("open", resolve));
   const answer = new Promise((resolve) => client.once("message", resolve));
@@ -81,7 +81,7 @@ test("bytes sent immediately after the CONNECT request are not lost", async () =
 test("in a tunnel to a tcp service, the server may send first", async () => {
   const service = await startTcpService((socket) => socket.end("220 ready\r\n"));
   const proxy = await proxyTo([service.port], {}, "tcp");
-  const { status, socket } = await connectThrough(proxy.port, "orders.weir:25");
+  const { status, socket } = await connectViaProxy(proxy.port, "orders.weir:25");
   expect(status).toBe(200);
   expect(await readUntilText(socket, "\n")).toBe("220 ready\r\n");
   socket.end();
@@ -97,7 +97,7 @@ test.each([
   { words: "what could become HTTP, and does not go on", sent: "PING" },
 ])("a tunnel that starts with $words is relayed as plain TCP", async ({ sent }) => {
   const proxy = await proxyTo([(await startTcpService(echoSocket)).port]);
-  const { socket } = await connectThrough(proxy.port, "orders.weir:6379");
+  const { socket } = await connectViaProxy(proxy.port, "orders.weir:6379");
   socket.write(sent);
   expect(await readUntilText(socket, sent)).toBe(sent);
   socket.end();
@@ -108,7 +108,7 @@ test("a CONNECT to a host outside the mesh is rejected with a no_proxy hint", as
   // Even a catch-all path route does not match a CONNECT.
   const route = { pathPrefix: "/", namespace: "default", service: "orders", stripPrefix: false };
   const proxy = await proxyTo([await named("a")], { routes: [route] });
-  const answer = await connectThrough(proxy.port, "example.com:443");
+  const answer = await connectViaProxy(proxy.port, "example.com:443");
   expect(answer).toMatchObject({ status: 502, reason: "NR" });
   expect(await answer.text).toContain("no_proxy=example.com");
   await waitUntilProxyIdle(proxy);
@@ -121,7 +121,7 @@ test.each([
   "a request in a tunnel to $host gets an error that explains why no instance is available",
   async ({ host, because }) => {
     const proxy = await proxyTo([]);
-    const { status, socket } = await connectThrough(proxy.port, `${host}:80`);
+    const { status, socket } = await connectViaProxy(proxy.port, `${host}:80`);
     expect(status).toBe(200);
     socket.write(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
     expect(await readUntilText(socket, because)).toContain(because);
@@ -140,7 +140,7 @@ test("an absolute URL with a host outside the mesh is rejected with a no_proxy h
 
 test("a CONNECT to an unreachable tcp service gets a 502", async () => {
   const dead = await proxyTo([await closedPort()], {}, "tcp");
-  expect(await connectThrough(dead.port, "orders.weir:1")).toMatchObject({
+  expect(await connectViaProxy(dead.port, "orders.weir:1")).toMatchObject({
     status: 502,
     reason: "UF",
   });
@@ -149,7 +149,7 @@ test("a CONNECT to an unreachable tcp service gets a 502", async () => {
 
 test("an upstream failure after the 200 response to CONNECT resets the client's connection", async () => {
   const proxy = await proxyTo([await closedPort()]);
-  const { status, socket } = await connectThrough(proxy.port, "orders.weir:443");
+  const { status, socket } = await connectViaProxy(proxy.port, "orders.weir:443");
   expect(status).toBe(200);
   const failed = new Promise<NodeJS.ErrnoException>((resolve) => socket.once("error", resolve));
   socket.write("\x16\x03\x01");
@@ -167,9 +167,9 @@ test("revoking the token of a CONNECT request closes its tunnel", async () => {
     },
   };
   const proxy = await proxyTo([await named("a")], { listener: { security: { tokens } } });
-  expect((await connectThrough(proxy.port, "orders.weir:80")).status).toBe(407);
+  expect((await connectViaProxy(proxy.port, "orders.weir:80")).status).toBe(407);
   const headers = { "proxy-authorization": "Bearer right" };
-  const { socket } = await connectThrough(proxy.port, "orders.weir:80", headers);
+  const { socket } = await connectViaProxy(proxy.port, "orders.weir:80", headers);
   socket.write(GET);
   expect(await readUntilText(socket, "\r\n\r\n")).toMatch(/^HTTP\/1\.1 200 /);
   const closed = new Promise((resolve) => socket.once("close", resolve));
@@ -180,7 +180,7 @@ test("revoking the token of a CONNECT request closes its tunnel", async () => {
 
 test("an unused tunnel is closed at shutdown like an idle connection", async () => {
   const proxy = await proxyTo([await named("a")]);
-  const { socket } = await connectThrough(proxy.port, "orders.weir:80");
+  const { socket } = await connectViaProxy(proxy.port, "orders.weir:80");
   const closed = new Promise((resolve) => socket.once("close", resolve));
   socket.resume();
   await proxy.listener.stop(60_000, 0);
@@ -192,7 +192,9 @@ async function proxyTo(
   options?: TestProxyOptions,
   protocol?: Protocol,
 ): Promise<TestProxy> {
-  const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port, undefined, protocol));
+  const endpoints = ports.map((port, i) =>
+    endpointAtPort(`orders-${i}`, port, undefined, protocol),
+  );
   const proxy = await startProxy(endpoints, options);
   onTestFinished(proxy.stop);
   return proxy;

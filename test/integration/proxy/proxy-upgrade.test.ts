@@ -4,7 +4,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   closedPort,
-  endpointAt,
+  endpointAtPort,
   sendRaw,
   startProxy,
   startServer,
@@ -19,7 +19,7 @@ afterEach(async () => {
 });
 
 async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Promise<TestProxy> {
-  const endpoints = ports.map((port, index) => endpointAt(`orders-${index}`, port));
+  const endpoints = ports.map((port, index) => endpointAtPort(`orders-${index}`, port));
   const proxy = await startProxy(endpoints, options);
   cleanups.push(proxy.stop);
   return proxy;

@@ -8,12 +8,16 @@ import { encodeFrame } from "../../support/proxy/http2-frames.ts";
 import { startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { startInboundTo } from "../../support/proxy/inbound.ts";
 import {
-  endpointAt,
+  endpointAtPort,
   startProxy,
   startServer,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
-import { type CallOptions, grpcStatusOf, startCall } from "../../support/proxy/relay-call.ts";
+import {
+  grpcStatusOf,
+  type RelayCallOptions,
+  startRelayCall,
+} from "../../support/proxy/relay-call.ts";
 import {
   echoOverWebSocket,
   startWebSocketServer,
@@ -45,7 +49,7 @@ type Listener = (request: IncomingMessage, response: Response) => void;
 async function proxyTo({ instance, agents }: Way, port: number, options?: TestProxyOptions) {
   const identity = agents === "2 joined" ? ORDERS : undefined;
   const first = agents === 1 ? port : await startInboundTo(port, instance, identity);
-  const proxy = await startProxy([endpointAt("orders-0", first, undefined, instance)], {
+  const proxy = await startProxy([endpointAtPort("orders-0", first, undefined, instance)], {
     ...options,
     identity,
   });
@@ -72,7 +76,7 @@ async function meshOf(way: Way, listener: Listener, options?: TestProxyOptions) 
   return {
     proxy,
     counts,
-    call: (callOptions?: CallOptions) => startCall(way.client, proxy, callOptions),
+    call: (callOptions?: RelayCallOptions) => startRelayCall(way.client, proxy, callOptions),
     allEnded: () =>
       waitUntil("agent and instance have ended all requests", () => {
         return counts.closed === counts.begun && proxy.path.inFlight === 0;

@@ -10,11 +10,11 @@ import { MUX_PROTOCOL } from "../../../src/proxy/mux/frames.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, waitForClose } from "../../support/mesh/joined-mesh.ts";
+import { aMeshWithIdentities, waitForClose } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { startInboundTo } from "../../support/proxy/inbound.ts";
-import { endpointAt, startProxy, type TestProxyOptions } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, type TestProxyOptions } from "../../support/proxy/proxy.ts";
 import { startTcpService } from "../../support/proxy/tcp-service.ts";
 
 /** Tests HTTP/1.1 connections between two joined agents, multiplexed over a shared TLS connection. */
@@ -24,7 +24,7 @@ const identity = await ca.identity("orders");
 const PATIENT = { connectTimeoutMs: 10_000, maxConnectionsPerEndpoint: 1_000 };
 
 async function proxyTo(port: number, settings: TestProxyOptions["settings"] = PATIENT) {
-  const proxy = await startProxy([endpointAt("orders-0", port)], { identity, settings });
+  const proxy = await startProxy([endpointAtPort("orders-0", port)], { identity, settings });
   onTestFinished(() => proxy.stop());
   return proxy;
 }
@@ -135,7 +135,7 @@ test.each([
 });
 
 test("no request fails while an agent with multiplexed connections stops [full]", async () => {
-  const mesh = await aJoinedMesh();
+  const mesh = await aMeshWithIdentities();
   const program = () =>
     aServer((incoming, response) => incoming.resume().on("end", () => response.end("ok")));
   const leaving = await mesh.beside(identity, (await program()).port);

@@ -1,9 +1,9 @@
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy } from "../../support/proxy/proxy.ts";
 import { readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
-import { openListener } from "../../support/proxy/tcp-test-listener.ts";
+import { openTestTcpListener } from "../../support/proxy/tcp-test-listener.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nHost: orders.weir\r\n\r\n";
 const RESPONSE = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
@@ -20,12 +20,12 @@ test.each(["http1", "tcp"] as const)(
     const serve = (socket: Socket) => socket.on("data", () => isFrozen || socket.write(RESPONSE));
     const [primary, backup] = [await startTcpService(serve), await startTcpService(serve)];
     const endpoints = [primary, backup].map(({ port }, priority) => ({
-      ...endpointAt(`db-${priority}`, port, undefined, protocol),
+      ...endpointAtPort(`db-${priority}`, port, undefined, protocol),
       priority,
     }));
     const proxy = await startProxy(endpoints, { settings: { requestTimeoutMs: 3_600_000 } });
     onTestFinished(proxy.stop);
-    const { port } = protocol === "tcp" ? await openListener(proxy) : proxy;
+    const { port } = protocol === "tcp" ? await openTestTcpListener(proxy) : proxy;
     const open = () => {
       const socket = connect(port, "127.0.0.1").on("error", () => undefined);
       onTestFinished(() => void socket.destroy());

@@ -5,7 +5,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
-  endpointAt,
+  endpointAtPort,
   startProxy,
   type TestProxy,
   type TestProxyOptions,
@@ -16,7 +16,7 @@ import {
   readUntilText,
   startTcpService,
 } from "../../support/proxy/tcp-service.ts";
-import { openListener } from "../../support/proxy/tcp-test-listener.ts";
+import { openTestTcpListener } from "../../support/proxy/tcp-test-listener.ts";
 
 /** A payload size that exceeds all buffers between client and instance. */
 const MANY_BYTES = 10 * 1024 * 1024;
@@ -24,7 +24,7 @@ const MANY_BYTES = 10 * 1024 * 1024;
 test("a new TCP connection goes to the instance with the fewest connections", async () => {
   const services = [await startTcpService(greet), await startTcpService(greet)];
   const proxy = await proxyTo([await closedPort(), ...services.map(({ port }) => port)]);
-  const { open } = await openListener(proxy);
+  const { open } = await openTestTcpListener(proxy);
   const sockets: Socket[] = [];
   for (let i = 0; i < 6; i++) {
     const socket = open();
@@ -49,7 +49,7 @@ test.each([
   },
 ])("a TCP client is reset when $when, and the reason is logged", async ({ ports, says }) => {
   const proxy = await proxyTo(await ports());
-  const { open, warnings } = await openListener(proxy);
+  const { open, warnings } = await openTestTcpListener(proxy);
   for (let i = 0; i < 2; i++) await expect(readUntilEnd(open())).rejects.toThrow("ECONNRESET");
   // The warning is logged only once, to avoid flooding the log.
   expect(warnings).toEqual([expect.objectContaining({ why: expect.stringContaining(says) })]);
@@ -65,11 +65,11 @@ test("either side of a TCP connection may half-close and still receive the other
     readUntilEnd(socket).then((all) => heard.push(String(all)), raise);
   });
   const heard: string[] = [];
-  const first = (await openListener(await proxyTo([answering.port]))).open();
+  const first = (await openTestTcpListener(await proxyTo([answering.port]))).open();
   first.end("question");
   expect(String(await readUntilEnd(first))).toBe("heard question");
   const proxy = await proxyTo([telling.port]);
-  const second = (await openListener(proxy)).open();
+  const second = (await openTestTcpListener(proxy)).open();
   expect(String(await readUntilEnd(second))).toBe("bye");
   second.end("late");
   await waitUntil(() => expect(heard).toEqual(["late"]));
@@ -79,7 +79,7 @@ test("either side of a TCP connection may half-close and still receive the other
 test("a TCP connection that the instance resets is reset at the client and not retried", async () => {
   const service = await startTcpService(greet);
   const proxy = await proxyTo([service.port]);
-  const socket = (await openListener(proxy)).open();
+  const socket = (await openTestTcpListener(proxy)).open();
   await readUntilText(socket, "ready");
   const ended = readUntilEnd(socket);
   for (const open of service.sockets) open.resetAndDestroy();
@@ -96,7 +96,7 @@ test("a client's TCP reset is propagated to the instance", async () => {
     socket.on("error", ({ message }) => endings.push(message));
   });
   const proxy = await proxyTo([service.port]);
-  const socket = (await openListener(proxy)).open();
+  const socket = (await openTestTcpListener(proxy)).open();
   await readUntilText(socket, "ready");
   socket.resetAndDestroy();
   await waitUntil(() => expect(endings).toEqual([expect.stringContaining("ECONNRESET")]));
@@ -111,7 +111,7 @@ test("slow readers receive 10 MB intact in both directions", async () => {
     readSlowly(socket).then((all) => received.push(all), raise);
   });
   const proxy = await proxyTo([service.port]);
-  const socket = (await openListener(proxy)).open();
+  const socket = (await openTestTcpListener(proxy)).open();
   socket.end(bytes);
   const answer = await readSlowly(socket);
   await waitUntil(() => expect(received.length).toBe(1));
@@ -122,7 +122,7 @@ test("slow readers receive 10 MB intact in both directions", async () => {
 test("a TCP connection stays open after its instance is removed from the service", async () => {
   const service = await startTcpService(echoSocket);
   const proxy = await proxyTo([service.port]);
-  const socket = (await openListener(proxy)).open();
+  const socket = (await openTestTcpListener(proxy)).open();
   socket.write("before");
   await readUntilText(socket, "before");
   proxy.service.update([]);
@@ -137,7 +137,7 @@ test("a TCP connection stays open after its instance is removed from the service
 test("a TCP connection is released when the instance has closed it, even if the client keeps its socket open", async () => {
   const service = await startTcpService((socket) => socket.end("bye"));
   const proxy = await proxyTo([service.port]);
-  const socket = (await openListener(proxy)).open();
+  const socket = (await openTestTcpListener(proxy)).open();
   socket.allowHalfOpen = true;
   expect(String(await readUntilEnd(socket))).toBe("bye");
   expect(proxy.service.stats.inFlight).toBe(1);
@@ -151,7 +151,7 @@ test("a TCP connection beyond the per-endpoint limit is reset if a connect timeo
   const proxy = await proxyTo([service.port], {
     settings: { maxConnectionsPerEndpoint: 1, limitsPoolWait: true },
   });
-  const { open, warnings } = await openListener(proxy);
+  const { open, warnings } = await openTestTcpListener(proxy);
   const first = open();
   await readUntilText(first, "ready");
   await expect(readUntilEnd(open())).rejects.toThrow("ECONNRESET");
@@ -165,7 +165,7 @@ test("a TCP connection beyond the per-endpoint limit is reset if a connect timeo
 
 test("a stopping TCP listener closes its port immediately and lets open connections finish", async () => {
   const proxy = await proxyTo([(await startTcpService(echoSocket)).port]);
-  const listener = await openListener(proxy);
+  const listener = await openTestTcpListener(proxy);
   const socket = listener.open();
   socket.write("1");
   await readUntilText(socket, "1");
@@ -179,7 +179,7 @@ test("a stopping TCP listener closes its port immediately and lets open connecti
 
 test("a stopping TCP listener closes the remaining connections after the grace period", async () => {
   const proxy = await proxyTo([(await startTcpService(greet)).port]);
-  const listener = await openListener(proxy);
+  const listener = await openTestTcpListener(proxy);
   const socket = listener.open();
   await readUntilText(socket, "ready");
   const closed = once(socket, "close");
@@ -192,11 +192,13 @@ test("a stopping TCP listener closes the remaining connections after the grace p
 test.runIf(process.platform === "linux")(
   "a new TCP listener takes over the port of a running listener",
   async () => {
-    const old = await openListener(await proxyTo([(await startTcpService(greet)).port]));
+    const old = await openTestTcpListener(await proxyTo([(await startTcpService(greet)).port]));
     const proxy = await proxyTo([(await startTcpService(greet)).port]);
     const listen = `127.0.0.1:${old.port}`;
-    await expect(openListener(proxy, { listen })).rejects.toThrow("another process holds it");
-    const successor = await openListener(proxy, { listen }, true);
+    await expect(openTestTcpListener(proxy, { listen })).rejects.toThrow(
+      "another process holds it",
+    );
+    const successor = await openTestTcpListener(proxy, { listen }, true);
     await old.listener.stop(0);
     await readUntilText(successor.open(), "ready");
     expect(proxy.path.inFlight).toBe(1);
@@ -222,7 +224,7 @@ async function proxyTo(
   ports: readonly number[],
   options: TestProxyOptions = {},
 ): Promise<TestProxy> {
-  const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port, undefined, "tcp"));
+  const endpoints = ports.map((port, i) => endpointAtPort(`orders-${i}`, port, undefined, "tcp"));
   const settings = { policy: "least_request", ...options.settings } as const;
   const proxy = await startProxy(endpoints, { ...options, settings });
   onTestFinished(proxy.stop);

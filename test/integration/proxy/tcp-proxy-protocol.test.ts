@@ -3,25 +3,25 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { proxyHeader } from "../../../src/proxy/tcp/proxy-protocol.ts";
+import { encodeProxyHeader } from "../../../src/proxy/tcp/proxy-protocol.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { endpointAtPort, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import {
   echoSocket,
   readUntilEnd,
   readUntilText,
   startTcpService,
 } from "../../support/proxy/tcp-service.ts";
-import { openListener } from "../../support/proxy/tcp-test-listener.ts";
+import { openTestTcpListener } from "../../support/proxy/tcp-test-listener.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 
 /** Builds the PROXY protocol header that a load balancer would send for `client`. */
 function headerOf(client: string, port = 4_711): Buffer {
-  return proxyHeader({
+  return encodeProxyHeader({
     source: { address: client, port },
     destination: { address: "192.0.2.1", port: 5_432 },
   });
@@ -34,7 +34,7 @@ test("source hashing uses the client address from the PROXY protocol header", as
     await startTcpService(echoSocket),
   ];
   const proxy = await proxyTo(services.map(({ port }) => port));
-  const { open } = await openListener(proxy, { acceptProxyProtocol: true });
+  const { open } = await openTestTcpListener(proxy, { acceptProxyProtocol: true });
   const chosen = async (client: string) => {
     const before = services.map(({ acceptedCount }) => acceptedCount);
     const socket = open();
@@ -63,7 +63,7 @@ test.each([
   async ({ bytes, says, isEnding = false }) => {
     const service = await startTcpService(echoSocket);
     const proxy = await proxyTo([service.port]);
-    const { open, warnings } = await openListener(proxy, { acceptProxyProtocol: true });
+    const { open, warnings } = await openTestTcpListener(proxy, { acceptProxyProtocol: true });
     const socket = open();
     socket.write(bytes);
     if (isEnding) socket.end();
@@ -77,8 +77,8 @@ test.skipIf(findNginx() === undefined)(
   "nginx receives the client's address through the PROXY protocol [full]",
   async () => {
     const proxy = await proxyTo([await nginxThatTells()]);
-    const direct = await openListener(proxy, { sendProxyProtocol: true });
-    const behind = await openListener(proxy, {
+    const direct = await openTestTcpListener(proxy, { sendProxyProtocol: true });
+    const behind = await openTestTcpListener(proxy, {
       acceptProxyProtocol: true,
       sendProxyProtocol: true,
     });
@@ -96,7 +96,7 @@ test.skipIf(findNginx() === undefined)(
 );
 
 async function proxyTo(ports: readonly number[]): Promise<TestProxy> {
-  const endpoints = ports.map((port, i) => endpointAt(`orders-${i}`, port, undefined, "tcp"));
+  const endpoints = ports.map((port, i) => endpointAtPort(`orders-${i}`, port, undefined, "tcp"));
   const proxy = await startProxy(endpoints, { settings: { policy: "source_hash" } });
   onTestFinished(proxy.stop);
   return proxy;

@@ -4,7 +4,12 @@ import type { AddressInfo } from "node:net";
 import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  startProxy,
+  startServer,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 /** Starts an agent with sticky sessions in front of instances that respond with their ids. */
 async function withSessions(
@@ -15,7 +20,7 @@ async function withSessions(
   const endpoints = await Promise.all(
     ids.map(async (id) => {
       const port = protocol === "http1" ? await server(id) : await http2Server(id);
-      return endpointAt(id, port, undefined, protocol);
+      return endpointAtPort(id, port, undefined, protocol);
     }),
   );
   const proxy = await startProxy(endpoints, { settings: { policy: "round_robin", session } });
@@ -109,7 +114,7 @@ test("a sticky session stays on an instance whose weight is 0", async () => {
 
 test("a session moves when its instance refuses connections", async () => {
   const { port, stop } = await startServer((_incoming, response) => response.end("gone"));
-  const gone = endpointAt("gone", port);
+  const gone = endpointAtPort("gone", port);
   const { proxy, endpoints } = await withSessions("cookie:cart", ["a"]);
   proxy.service.update([gone]);
   const cookie = pairOf((await ask(proxy)).cookie);

@@ -3,8 +3,8 @@ import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
-import type { LeaseCell } from "../../../src/shared/nats/leadership.ts";
-import { natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
+import type { LeaderLeaseStore } from "../../../src/shared/nats/leadership.ts";
+import { createNatsLeaseStore } from "../../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
@@ -60,8 +60,8 @@ async function isLeaderByStats({ server }: Replica): Promise<boolean> {
 }
 
 /** Opens the leader lease cell as an observer that does not compete for the lease. */
-function cellOf(nats: string): LeaseCell {
-  const cell = natsLeaseCell({
+function cellOf(nats: string): LeaderLeaseStore {
+  const cell = createNatsLeaseStore({
     servers: [nats],
     name: "test",
     inboxPrefix: "weir.test.inbox",

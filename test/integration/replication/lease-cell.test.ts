@@ -1,10 +1,10 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { LeaderLease } from "../../../src/replication/leader/leader-lease.ts";
-import { type NatsLeaseCell, natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
+import { createNatsLeaseStore, type NatsLeaseStore } from "../../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { startSmallJetStream } from "../../support/replication/full-jetstream.ts";
+import { startFillableJetStream } from "../../support/replication/full-jetstream.ts";
 import { INBOX_PREFIX, startNatsServer } from "../../support/replication/nats-bus.ts";
 import { startNatsCluster } from "../../support/replication/nats-cluster.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
@@ -12,8 +12,8 @@ import { findNatsServer, type NatsServerProcess } from "../../support/replicatio
 /** A generous timeout that only ends a hung wait. */
 const LIMIT_MS = 20_000;
 
-function cellAt(server: NatsServerProcess, replicas: 1 | 3 = 1): NatsLeaseCell {
-  const cell = natsLeaseCell({
+function cellAt(server: NatsServerProcess, replicas: 1 | 3 = 1): NatsLeaseStore {
+  const cell = createNatsLeaseStore({
     servers: [server.url],
     name: "test",
     inboxPrefix: INBOX_PREFIX,
@@ -51,7 +51,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     const [first, ...others] = await startNatsCluster();
     if (first === undefined) throw new Error("no server");
     const [cell, plain] = [cellAt(first, 3), cellAt(await startNatsServer())];
-    const lacksQuorum = async (one: NatsLeaseCell) => {
+    const lacksQuorum = async (one: NatsLeaseStore) => {
       await one.read().catch(() => undefined);
       return one.lacksQuorum?.();
     };
@@ -66,7 +66,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
   });
 
   test("lease writes fail while storage is full, and each replica reports it until a write succeeds", async () => {
-    const { server, fill, free } = await startSmallJetStream();
+    const { server, fill, free } = await startFillableJetStream();
     const [one, two] = [cellAt(server), cellAt(server)];
     const revision = await waitUntil("the cell answers", () => one.write("one", 0));
     await fill();

@@ -1,9 +1,9 @@
 import { createServer, type Socket } from "node:net";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { CONNECT_WATCHDOG_MS } from "../../../src/client/connection-loop.ts";
+import { STREAM_OPEN_TIMEOUT_MS } from "../../../src/client/connection-loop.ts";
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
-import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { ChannelAccess } from "../../../src/shared/grpc/client/channel-access.ts";
@@ -74,7 +74,7 @@ test.runIf(IS_LINUX)(
     const resolver = { addresses: async () => ["127.0.0.2", "127.0.0.1"] };
     const watch = startWatchAt(`weir.internal:${port}`, resolver);
     await waitUntil("the frozen connection", () => sockets.length === 1);
-    clock.advance(CONNECT_WATCHDOG_MS);
+    clock.advance(STREAM_OPEN_TIMEOUT_MS);
     clock.advance(1);
     await waitUntil("the welcome", () => watch.state.isConnected);
     expect(watch.state.address).toBe(`weir.internal:${port}`);
@@ -114,7 +114,7 @@ test("a replica's certificate is verified against the host name, not the resolve
   const ca = new TestCa(scratchFolder());
   const { address } = await aSecureServer({ tls: ca.issue({ names: "DNS:weir.internal" }) });
   const port = portOf(address);
-  const access = controlPlaneAccess({ ca: ca.path }, systemClock, quietLog);
+  const access = openControlPlaneAccess({ ca: ca.path }, systemClock, quietLog);
   const resolver = { addresses: async () => ["127.0.0.1"] };
   const right = startWatchAt(`weir.internal:${port}`, resolver, access);
   await waitUntil("the welcome", () => right.state.isConnected);
@@ -153,7 +153,7 @@ test.each([
   "a client that connects $what uses the replica addresses that servers announce (expected: $isUsed)",
   ({ settings, isUsed }) => {
     const ca = settings.ca === "own" ? new TestCa(scratchFolder()).path : settings.ca;
-    const access = controlPlaneAccess({ ...settings, ca }, systemClock, quietLog);
+    const access = openControlPlaneAccess({ ...settings, ca }, systemClock, quietLog);
     expect(access.usesListedReplicas).toBe(isUsed);
   },
 );

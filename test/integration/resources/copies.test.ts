@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { lastGoodFile } from "../../../src/apps/control-plane/resources/io/file-store.ts";
+import { lastGoodCopyAt } from "../../../src/apps/control-plane/resources/io/file-store.ts";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { balancingPolicyIn, policyChange } from "../../support/control-plane/policy-changes.ts";
@@ -45,7 +45,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
       damage(path);
       await server.kill();
       const problems: string[] = [];
-      const lastGood = lastGoodFile(path, (reason) => problems.push(reason));
+      const lastGood = lastGoodCopyAt(path, (reason) => problems.push(reason));
       const second = createNatsStore({ server, path }, { lastGood });
       expect(problems).toEqual([
         expect.stringMatching(/cannot be used: .*set aside as .*last-good/),
@@ -55,7 +55,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
       await server.start();
       await waitUntil("NATS told", () => balancing(second) === "random");
       await second.close();
-      expect(lastGoodFile(path, () => undefined).load()?.revisions).toHaveLength(1);
+      expect(lastGoodCopyAt(path, () => undefined).load()?.revisions).toHaveLength(1);
     },
   );
 

@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { ignoreRevisionConflict } from "../../../src/shared/nats/kv-bucket.ts";
-import { natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
+import { createNatsLeaseStore } from "../../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { dumpBucket, loadBucket } from "../../compat/jetstream.ts";
 import {
@@ -88,16 +88,19 @@ describe.skipIf(findNatsServer() === undefined)(
     test.each([
       ["purged", "lacks revision 1 of the Policy of default/orders"],
       ["deleted", "was recreated"],
-    ])("a running replica detects that its JetStream stream was %s, and can repair the stream", async (what, why) => {
-      const { first, replica, streams } = await stage();
-      await (what === "purged" ? streams.purge(STREAM) : streams.delete(STREAM));
-      await until("it is noticed", () => first.state.problem.includes(why));
-      expect(await first.repair()).toBe(1);
-      const later = replica();
-      await until("both have it", () =>
-        [first, later].every((one) => isWell(one) && balancingPolicyIn(one, orders)),
-      );
-    });
+    ])(
+      "a running replica detects that its JetStream stream was %s, and can repair the stream",
+      async (what, why) => {
+        const { first, replica, streams } = await stage();
+        await (what === "purged" ? streams.purge(STREAM) : streams.delete(STREAM));
+        await until("it is noticed", () => first.state.problem.includes(why));
+        expect(await first.repair()).toBe(1);
+        const later = replica();
+        await until("both have it", () =>
+          [first, later].every((one) => isWell(one) && balancingPolicyIn(one, orders)),
+        );
+      },
+    );
 
     test("a replica detects a stream that was restored from an old backup, even after new writes", async () => {
       const { connection, first, path, replica, streams } = await stage();
@@ -141,7 +144,12 @@ describe.skipIf(findNatsServer() === undefined)(
         clock: systemClock,
         random: Math.random,
       };
-      const cell = natsLeaseCell({ ...dial, bucket: "leader", job: "policies", replicas: 1 });
+      const cell = createNatsLeaseStore({
+        ...dial,
+        bucket: "leader",
+        job: "policies",
+        replicas: 1,
+      });
       onTestFinished(() => cell.close());
       await until("it is written", () => cell.write("a", 0));
       const connection = await connect({ servers: server.url, user: "a", pass: "b" });

@@ -5,12 +5,12 @@ import type { Revision } from "../../../src/apps/control-plane/resources/core/re
 import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { openNatsStream } from "../../../src/apps/control-plane/resources/io/nats-stream.ts";
-import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
+import { HistoryJanitor } from "../../../src/apps/control-plane/resources/janitor.ts";
 import { LeaderLease } from "../../../src/replication/leader/leader-lease.ts";
 import { type ServiceKey, serviceKey } from "../../../src/shared/core/names.ts";
-import { natsLeaseCell } from "../../../src/shared/nats/lease-cell.ts";
+import { createNatsLeaseStore } from "../../../src/shared/nats/lease-cell.ts";
 import { dialNats } from "../../../src/shared/nats/nats-dial.ts";
-import { parseServers } from "../../../src/shared/nats/nats-settings.ts";
+import { parseNatsServers } from "../../../src/shared/nats/nats-settings.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
@@ -80,7 +80,7 @@ class Replica {
   private constructor(replicaId: string, server: NatsServerProcess, store: NatsStore) {
     this.store = store;
     const deps = { clock: this.clock, log: quietLog };
-    const cell = natsLeaseCell({
+    const cell = createNatsLeaseStore({
       servers: [server.url],
       name: "test",
       inboxPrefix: INBOX_PREFIX,
@@ -91,7 +91,7 @@ class Replica {
       replicas: 1,
     });
     this.lease = new LeaderLease({ ...deps, replicaId, cell, ttlMs: TTL_MS });
-    const janitor = new Janitor({
+    const janitor = new HistoryJanitor({
       ...deps,
       leadership: this.lease,
       intervalMs: INTERVAL_MS,
@@ -143,7 +143,7 @@ async function bucketAt(server: NatsServerProcess): Promise<NatsBucket> {
     clock: systemClock,
     random: Math.random,
   };
-  const [url] = parseServers(options);
+  const [url] = parseNatsServers(options);
   if (url === undefined) throw new Error("no server");
   const connection = await dialNats(url, options);
   onTestFinished(() => connection.close());

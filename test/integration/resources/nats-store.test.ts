@@ -10,7 +10,7 @@ import {
 } from "../../support/control-plane/resource-stores.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { startSmallJetStream } from "../../support/replication/full-jetstream.ts";
+import { startFillableJetStream } from "../../support/replication/full-jetstream.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { startNatsCluster } from "../../support/replication/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
@@ -81,7 +81,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
   });
 
   test("writes fail with a clear error while JetStream storage is full, and succeed once space is freed", async () => {
-    const { server, fill, free } = await startSmallJetStream();
+    const { server, fill, free } = await startFillableJetStream();
     const store = createNatsStore({ server, path: copy() }, { verifyIntervalMs: 50 });
     await waitUntil("policies can be written", () => store.state.isWritable);
     await write(store, "random");

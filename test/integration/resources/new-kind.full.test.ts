@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { weirServices } from "../../../src/api/grpc/weir-services.ts";
+import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
 import { RESOURCE_KINDS } from "../../../src/apps/control-plane/features.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
 import { updateEncoder } from "../../../src/discovery/wire/update.ts";
@@ -39,7 +39,7 @@ test("a resource of a new kind reaches the subscribed agents", async () => {
   const terminal = aTerminal();
   const others = [resourceService(plane.access.resources)];
   terminal.address = await startTestGrpcServer(
-    weirServices({ ...plane.access, health: new HealthRegistry(), others }),
+    weirGrpcServices({ ...plane.access, health: new HealthRegistry(), others }),
   );
   const stateDir = scratchFolder();
   const agent = await anAgent(terminal.address, "subscribe: [orders]", { stateDir });

@@ -11,9 +11,9 @@ import { aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
 import {
   aRoutedMesh,
-  askHttp1,
-  askHttp2,
   type RoutedRequestOptions,
+  sendRoutedHttp1,
+  sendRoutedHttp2,
 } from "../../support/mesh/routed-mesh.ts";
 
 const HSTS = { "strict-transport-security": "max-age=60" };
@@ -30,7 +30,7 @@ async function aSite(spec: object, settings: object = {}, protocol: "http1" | "h
   await mesh.instance("v1");
   await mesh.route(spec, "edge");
   const gateway = await aPlainGateway(mesh.address, settings);
-  const ask = (path: string, asked: RoutedRequestOptions = {}, client = askHttp1) =>
+  const ask = (path: string, asked: RoutedRequestOptions = {}, client = sendRoutedHttp1) =>
     client(gateway.address, path, { host: "shop.example.com", ...asked });
   return { mesh, gateway, ask, last: () => mesh.seen.at(-1)?.headers ?? {} };
 }
@@ -50,7 +50,7 @@ test("a gateway authenticates requests by JWT, and passes the claims to the back
     headers: { ...bearerHeader(await key.sign({ sub })), ...forged },
   });
   const users = () => Object.entries(last()).filter(([name]) => name in forged);
-  for (const client of [askHttp1, askHttp2]) {
+  for (const client of [sendRoutedHttp1, sendRoutedHttp2]) {
     expect(await ask("/api", {}, client)).toMatchObject({
       status: 401,
       headers: { "www-authenticate": "Bearer" },
@@ -61,7 +61,7 @@ test("a gateway authenticates requests by JWT, and passes the claims to the back
     expect(users()).toEqual([]);
   }
   const call = { method: "POST", headers: { "content-type": "application/grpc" } };
-  expect((await ask("/api/Get", call, askHttp2)).headers["grpc-status"]).toBe("16");
+  expect((await ask("/api/Get", call, sendRoutedHttp2)).headers["grpc-status"]).toBe("16");
 
   await mesh.route(
     { rates: [{ name: "user", per: "claim:sub", perSecond: 0.001 }] },
@@ -81,7 +81,7 @@ test("a gateway authenticates requests by JWT, and passes the claims to the back
   keys.stop();
   const { address } = await aPlainGateway(`127.0.0.1:${await freePort()}`, { stateDir });
   const again = async (asked: RoutedRequestOptions) =>
-    (await askHttp1(address, "/api", { host: "a", ...asked })).status;
+    (await sendRoutedHttp1(address, "/api", { host: "a", ...asked })).status;
   expect([await again({}), await again(await as("eve"))]).toEqual([401, 200]);
 });
 
@@ -98,8 +98,8 @@ test("an external auth service authorizes each request before its body is forwar
   });
   await mesh.register("login", login.port, {}, "login");
   const body = "x".repeat(300_000);
-  for (const client of [askHttp1, askHttp2]) {
-    const cookie = (client === askHttp2 ? ["a=1", "s=ann"] : "a=1; s=ann") as string;
+  for (const client of [sendRoutedHttp1, sendRoutedHttp2]) {
+    const cookie = (client === sendRoutedHttp2 ? ["a=1", "s=ann"] : "a=1; s=ann") as string;
     const headers = { cookie, "x-user": "root", "x-forwarded-uri": "/open" };
     const answer = await ask("/a/../b?c", { method: "POST", headers, body }, client);
     expect(answer).toMatchObject({
@@ -150,16 +150,16 @@ test.each(["http1", "http2"] as const)(
         sent.on("error", reject).write("x".repeat(length - 1));
         sent.end("x");
       });
-    const post = async (length: number, client: typeof askHttp1) =>
+    const post = async (length: number, client: typeof sendRoutedHttp1) =>
       (await ask("/", { method: "POST", body: "x".repeat(length) }, client)).status;
     for (const [length, status] of [
       [100_000, 200],
       [100_001, 413],
     ] as const)
       expect([
-        await post(length, askHttp1),
+        await post(length, sendRoutedHttp1),
         await chunked(length),
-        await post(length, askHttp2),
+        await post(length, sendRoutedHttp2),
       ]).toEqual([status, status, status]);
     expect(mesh.seen.map(({ body }) => body.length)).toEqual([100_000, 100_000, 100_000]);
   },
@@ -194,7 +194,7 @@ test("every gateway response has the Route's headers, a request id and CORS head
     "x-request-id": expect.stringMatching(/^[\da-f-]{36}$/),
     "access-control-allow-origin": PAGE,
   };
-  for (const client of [askHttp1, askHttp2]) {
+  for (const client of [sendRoutedHttp1, sendRoutedHttp2]) {
     const answer = await ask("/a", { headers }, client);
     expect(answer).toMatchObject({ status: 200, headers: expected });
     expect([last()["x-request-id"], answer.headers["server"]]).toEqual([
@@ -334,7 +334,7 @@ test("error pages replace the gateway's own errors, and nothing else [full]", as
     ],
     rules: [at("/a", { maxBody: 1 }), at("/office", { networks: { allow: [] } })],
   });
-  for (const client of [askHttp1, askHttp2]) {
+  for (const client of [sendRoutedHttp1, sendRoutedHttp2]) {
     const bodyOf = async (path: string, asked: RoutedRequestOptions = {}): Promise<string> =>
       (await ask(path, asked, client)).body;
     expect(await ask("/none", {}, client)).toMatchObject({
@@ -352,7 +352,7 @@ test("error pages replace the gateway's own errors, and nothing else [full]", as
     expect(await bodyOf("/a")).toBe("v1");
   }
   const call = { method: "POST", headers: { "content-type": "application/grpc" } };
-  expect(await ask("/office", call, askHttp2)).toMatchObject({
+  expect(await ask("/office", call, sendRoutedHttp2)).toMatchObject({
     body: "",
     headers: { "grpc-status": "7" },
   });
@@ -368,7 +368,7 @@ test.each([[[]], [["127.0.0.1"]]])(
       "x-weir-public": "0",
       "x-weird": "1",
     };
-    for (const client of [askHttp1, askHttp2]) {
+    for (const client of [sendRoutedHttp1, sendRoutedHttp2]) {
       await ask("/", { headers }, client);
       expect(Object.entries(last()).filter(([name]) => name.includes("weir"))).toEqual([
         ["x-weird", "1"],
@@ -401,7 +401,7 @@ test.skipIf(!HAS_IPV6)(
       { rules: [at("/", {})] },
       { http: "[::ffff:127.0.0.1]:0" },
     );
-    for (const client of [askHttp1, askHttp2]) {
+    for (const client of [sendRoutedHttp1, sendRoutedHttp2]) {
       await client(gateway.address.replace(/\[.*\]/, "127.0.0.1"), "/", { host: "a" });
       expect(last()["x-forwarded-for"]).toBe("127.0.0.1");
     }
@@ -422,7 +422,7 @@ test.each(["http1", "http2"] as const)(
     );
     await mesh.register("login", login.port, {}, "login", "http1");
     mesh.headers["set-cookie"] = "s=; Max-Age=0";
-    for (const client of [askHttp1, askHttp2])
+    for (const client of [sendRoutedHttp1, sendRoutedHttp2])
       expect((await ask("/", {}, client)).headers["set-cookie"]).toEqual([
         "s=new",
         "s=; Max-Age=0",
@@ -449,7 +449,7 @@ test("the responses that a gateway generates have a Date [full]", async () => {
   });
   mesh.headers["x-large"] = "x".repeat(36_000);
   const statuses = { "/large": 502, "/fixed": 200, "/none": 404, "/a/..%2Fb": 400 };
-  for (const client of [askHttp1, askHttp2])
+  for (const client of [sendRoutedHttp1, sendRoutedHttp2])
     for (const [path, status] of Object.entries(statuses))
       expect(await ask(path, {}, client)).toMatchObject({
         status,

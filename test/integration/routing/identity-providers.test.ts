@@ -4,7 +4,7 @@ import { parse } from "yaml";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { aKeyServer, aSigningKey, bearerHeader } from "../../support/identity/token-issuer.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
-import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 
 const EXAMPLES = markedCodeBlocksIn("docs/tasks/gateway-tokens.md", "route");
 
@@ -34,7 +34,7 @@ async function aGatewayFor(example: string, signers: readonly SigningKey[]) {
   await mesh.route(parse(text ?? "").spec, "edge");
   const { address } = await aPlainGateway(mesh.address);
   return async (token: string): Promise<object> => {
-    const { status, headers } = await askHttp1(address, "/", {
+    const { status, headers } = await sendRoutedHttp1(address, "/", {
       host: "api.example.com",
       headers: bearerHeader(token),
     });

@@ -8,7 +8,7 @@ import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aMesh } from "../../support/mesh/mesh.ts";
-import { aRoutedMesh, askHttp1, countResults } from "../../support/mesh/routed-mesh.ts";
+import { aRoutedMesh, countResults, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 
@@ -57,9 +57,9 @@ test("`weir apply` warns about likely mistakes in a Route, and rejects an invali
       "route.yaml: spec.rules.1.timeout (line 12): soon is not a duration",
     ),
   });
-  expect((await askHttp1(agent.listenAddress, "/", { headers: { "x-beta": "1" } })).body).toBe(
-    "v2",
-  );
+  expect(
+    (await sendRoutedHttp1(agent.listenAddress, "/", { headers: { "x-beta": "1" } })).body,
+  ).toBe("v2");
 
   const page = async (address: string, path: string) =>
     (await fetch(`http://${address}${path}`)).text();

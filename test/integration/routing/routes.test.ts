@@ -1,15 +1,15 @@
 import { describe, expect, test } from "vitest";
-import { DEFAULT_PLAN } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
+import { DEFAULT_SETTINGS } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import {
   aRoutedMesh,
-  askHttp1,
-  askHttp2,
   countResults,
   type RoutedRequestOptions,
+  sendRoutedHttp1,
+  sendRoutedHttp2,
 } from "../../support/mesh/routed-mesh.ts";
 
 const v = (version: string, weight = 1) => ({ subset: { version }, weight });
@@ -25,7 +25,7 @@ async function aMeshFor(client: string, protocol: "http1" | "http2") {
   const mesh = await aRoutedMesh(protocol);
   const instances = { v1: await mesh.instance("v1"), v2: await mesh.instance("v2") };
   const { listenAddress } = await anAgent(mesh.address);
-  const send = client.includes("1.1") ? askHttp1 : askHttp2;
+  const send = client.includes("1.1") ? sendRoutedHttp1 : sendRoutedHttp2;
   const ask = (path: string, asked?: RoutedRequestOptions) => send(listenAddress, path, asked);
   await ask("/");
   mesh.seen.length = 0;
@@ -122,7 +122,7 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
     expect((await ask("/hangs")).status).toBe(200);
   });
 
-  test("requests for a version without live instances go to another version, unless whenEmpty is \"fail\" [full]", async () => {
+  test('requests for a version without live instances go to another version, unless whenEmpty is "fail" [full]', async () => {
     const { mesh, instances, bodies, ask } = await aMeshFor(client, protocol);
     await mesh.route({ backends: [v("v1"), v("v3", 99)] });
     expect(await bodies(10)).toEqual({ v1: 10 });
@@ -156,7 +156,7 @@ test("a service without instances can route its requests to other services, whos
   const answers = (address: string) =>
     Promise.all(
       ["/api/carts", "/api/orders/1", "/api/orders/new"].map(
-        async (path) => (await askHttp1(address, path, { host: "localhost" })).body,
+        async (path) => (await sendRoutedHttp1(address, path, { host: "localhost" })).body,
       ),
     );
   const agent = await anAgent(mesh.address, settings, { stateDir });
@@ -179,7 +179,7 @@ test("a rule's caller match uses the service that the calling agent hosts [full]
   });
   const answerOf = async (service: string) => {
     const settings = `instances: [{ service: ${service}, id: a, port: 1, probe: { none: true } }]`;
-    return (await askHttp1((await anAgent(mesh.address, settings)).listenAddress, "/")).body;
+    return (await sendRoutedHttp1((await anAgent(mesh.address, settings)).listenAddress, "/")).body;
   };
   expect([await answerOf("web"), await answerOf("shop")]).toEqual(["v2", "v1"]);
 });
@@ -192,9 +192,11 @@ test("a sticky session stays on its instance until the weight of its version is 
     mesh.address,
     "policy: adaptive?session=header:x-session",
   );
-  const headers = { "x-session": `${(await askHttp1(listenAddress, "/")).headers["x-session"]}` };
+  const headers = {
+    "x-session": `${(await sendRoutedHttp1(listenAddress, "/")).headers["x-session"]}`,
+  };
   const bodies = () =>
-    countResults(10, async () => (await askHttp1(listenAddress, "/", { headers })).body);
+    countResults(10, async () => (await sendRoutedHttp1(listenAddress, "/", { headers })).body);
   await mesh.route({ backends: [v("v1", 99), v("v2")] });
   expect(await bodies()).toEqual({ v2: 10 });
   await mesh.route({ backends: [v("v1"), v("v2", 0)] });
@@ -208,7 +210,7 @@ test.each(WAYS)(
     for (const id of ["v1", "v2"]) await mesh.instance(id);
     await mesh.route({ backends: [v("v1"), v("v2")], sticky: "cookie:user" });
     const { listenAddress } = await anAgent(mesh.address);
-    const ask = client === "an HTTP/2 client" ? askHttp2 : askHttp1;
+    const ask = client === "an HTTP/2 client" ? sendRoutedHttp2 : sendRoutedHttp1;
     const page = await ask(listenAddress, "/");
     const [visitor] = `${page.headers["set-cookie"]}`.split(";");
     const bodies = await countResults(10, async (user) => {
@@ -224,15 +226,17 @@ test("a sticky session stays on a retired version during the sessionDrain period
   await mesh.instance("v1");
   const policy = "policy: adaptive?session=header:x-session&sessionDrain=1h";
   const { listenAddress } = await anAgent(mesh.address, policy);
-  const headers = { "x-session": `${(await askHttp1(listenAddress, "/")).headers["x-session"]}` };
+  const headers = {
+    "x-session": `${(await sendRoutedHttp1(listenAddress, "/")).headers["x-session"]}`,
+  };
   const bodyOf = async (path: string, asked?: RoutedRequestOptions) =>
-    (await askHttp1(listenAddress, path, asked)).body;
+    (await sendRoutedHttp1(listenAddress, path, asked)).body;
   await mesh.instance("v2");
   await mesh.route({ rules: [{ matches: [{ path: { prefix: "/beta" } }], backends: [v("v2")] }] });
   await waitUntil(async () => expect(await bodyOf("/beta")).toBe("v2"));
   const versions = { to: { version: "v2" }, retired: [{ version: "v1" }] };
   const progress = { state: "promoted", step: 3, startedAtMs: 0, changedAtMs: Date.now() };
-  await mesh.route({ ...DEFAULT_PLAN, ...versions, ...progress }, "orders", "Rollout");
+  await mesh.route({ ...DEFAULT_SETTINGS, ...versions, ...progress }, "orders", "Rollout");
   expect(await countResults(5, () => bodyOf("/", { headers }))).toEqual({ v1: 5 });
   expect(await countResults(5, () => bodyOf("/"))).toEqual({ v2: 5 });
   expect(await bodyOf("/beta", { headers })).toBe("v2");
@@ -245,5 +249,7 @@ test("the first POST reaches a fallback service when all instances of the main s
   const backends = [{ weight: 10_000 }, { service: "fallback", weight: 1 }];
   await mesh.route({ rules: [{ backends }] });
   const { listenAddress } = await anAgent(mesh.address, "subscribe: [orders, fallback]");
-  expect((await askHttp1(listenAddress, "/", { method: "POST", body: "x" })).body).toBe("spare");
+  expect((await sendRoutedHttp1(listenAddress, "/", { method: "POST", body: "x" })).body).toBe(
+    "spare",
+  );
 });

@@ -3,8 +3,8 @@ import { connect, type Socket } from "node:net";
 import { WebSocket as UndiciWebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { serviceMeshDetail } from "../../../src/apps/cli/traffic/mesh-rates.ts";
-import { detailText } from "../../../src/apps/cli/traffic/stat-table.ts";
+import { meshServiceDetail } from "../../../src/apps/cli/traffic/mesh-rates.ts";
+import { serviceDetailTables } from "../../../src/apps/cli/traffic/stat-table.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -67,7 +67,7 @@ test("TCP byte counts and close reasons appear in the metrics and in weir stat",
   const name = { namespace: "default", service: "orders" };
   const stat = async (): Promise<string> => {
     await once(send("drop"), "close");
-    return detailText(serviceMeshDetail(await api.admin.getTraffic(name)), false);
+    return serviceDetailTables(meshServiceDetail(await api.admin.getTraffic(name)), false);
   };
   await waitUntil(async () => expect(await stat()).toMatch(/^ {2}a +1 .* B .* dropped/m));
 

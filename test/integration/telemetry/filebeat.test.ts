@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
-import { ecsLog } from "../../../src/shared/log/ecs-log.ts";
+import { createEcsLog } from "../../../src/shared/log/ecs-log.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 
 const { processors } = parse(
@@ -16,7 +16,10 @@ function lineOf(program: string): string {
   const write = (line: string): void => {
     written += line;
   };
-  ecsLog("info", program, { write }).error({ err: new Error("no"), service: "a" }, "it failed");
+  createEcsLog("info", program, { write }).error(
+    { err: new Error("no"), service: "a" },
+    "it failed",
+  );
   return written;
 }
 
@@ -32,6 +35,9 @@ test.each([
   JSON.stringify({ error: "a text", quoted: JSON.parse(lineOf("weir-agent")) }),
   lineOf("weir-agent-tests"),
   "listening on 8080",
-])("Filebeat does not decode the log lines of an application that runs under Weir (case %#)", (line) => {
-  expect(line).not.toMatch(UNPACKED);
-});
+])(
+  "Filebeat does not decode the log lines of an application that runs under Weir (case %#)",
+  (line) => {
+    expect(line).not.toMatch(UNPACKED);
+  },
+);

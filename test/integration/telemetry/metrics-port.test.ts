@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Svid } from "../../../src/identity/mesh-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
-import { aJoinedMesh, spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
+import { aMeshWithIdentities, spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
 
 const READER = "spiffe://weir/reader/prometheus";
 
@@ -18,7 +18,7 @@ function scrape(url: string, ca: string, svid: Partial<Svid>): Promise<string> {
 }
 
 async function anAgent(fileText = "") {
-  const [mesh, authority] = await Promise.all([aJoinedMesh(), testAuthority()]);
+  const [mesh, authority] = await Promise.all([aMeshWithIdentities(), testAuthority()]);
   const identity = await authority.identity("web", { hosts: ["member.weir"] });
   await mesh.agent(identity, fileText);
   await waitUntil(() => expect(mesh.plane.admin.allAgents()).toHaveLength(1));

@@ -14,10 +14,10 @@ import {
 } from "../../../src/gen/grpc/health/v1/health.ts";
 import { type RegisterRequest, RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
-import { FinishedCalls } from "../../../src/shared/grpc/server/finished-calls.ts";
-import { unary } from "../../../src/shared/grpc/server/handler.ts";
+import { FinishedCallCounter } from "../../../src/shared/grpc/server/finished-calls.ts";
+import { unaryHandler } from "../../../src/shared/grpc/server/handler.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { instanceToWire } from "../../../src/shared/wire/instance.ts";
 import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -117,10 +117,10 @@ test("the certificate expiry metric follows the certificate in use, even after a
 });
 
 test("a call that its client cancels is counted as CANCELLED", async () => {
-  const finished = new FinishedCalls();
+  const finished = new FinishedCallCounter();
   const entered = Promise.withResolvers<void>();
   const handlers = {
-    check: unary(async (_request: HealthCheckRequest, { signal }) => {
+    check: unaryHandler(async (_request: HealthCheckRequest, { signal }) => {
       const aborted = once(signal, "abort");
       entered.resolve();
       await aborted;
@@ -130,7 +130,7 @@ test("a call that its client cancels is counted as CANCELLED", async () => {
   const slow = await startGrpcServer(
     "127.0.0.1:0",
     [{ definition: { check: HealthService.check }, handlers }],
-    { admission: new ProgramAdmission(), finished: finished },
+    { admission: new AdmissionQueues(), finished: finished },
   );
   onTestFinished(() => slow.stop());
   const call = connectTestClient(HealthClient, slow.address).check(

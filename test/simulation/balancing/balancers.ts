@@ -19,7 +19,7 @@ export type EndRequestCallback = (
 ) => void;
 
 /** Chooses hosts for the requests of one client. */
-export interface Balancer {
+export interface SimBalancer {
   begin(nowMs: number): { readonly host: number; readonly end: EndRequestCallback };
   /** Replaces the endpoints, as a control plane update would. Each endpoint's id is its host's index. */
   update(endpoints: readonly Endpoint[]): void;
@@ -28,7 +28,7 @@ export interface Balancer {
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
 /** The production balancer that agents and the library use. */
-export class AgentBalancer implements Balancer {
+export class AgentBalancer implements SimBalancer {
   readonly #service: UpstreamService;
   readonly #random: Random;
 
@@ -72,7 +72,7 @@ export class AgentBalancer implements Balancer {
 }
 
 /** An ideal balancer that knows every host's current state, including requests in transit, as no real client can. */
-export class OracleBalancer implements Balancer {
+export class OracleBalancer implements SimBalancer {
   readonly #hosts: readonly SimHost[];
   readonly #costOf: (host: SimHost) => number;
   readonly #random: Random;

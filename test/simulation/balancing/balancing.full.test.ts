@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
-import { Timeline } from "../timeline.ts";
+import { SimTimeline } from "../timeline.ts";
 import { type SimPolicy, simulateBalancing } from "./fleet.ts";
 import type { BalancingResults } from "./latencies.ts";
-import { SCENARIOS } from "./scenarios.ts";
+import { BALANCING_SCENARIOS } from "./scenarios.ts";
 import { SharedCores } from "./shared-cores.ts";
 
 /** Runs a small part of `npm run bench -- balancing`. The same seed gives the same results on every machine. */
 function figuresOf(policy: SimPolicy, name: string, utilisation = 0.8): BalancingResults {
-  const scenario = SCENARIOS[name];
+  const scenario = BALANCING_SCENARIOS[name];
   if (scenario === undefined) throw new Error(`no scenario ${name}`);
   return simulateBalancing({ scenario, policy, utilisation, seed: 7, measuredMs: 3_000 });
 }
 
 test("requests share a server's cores equally", () => {
-  const timeline = new Timeline();
+  const timeline = new SimTimeline();
   const ends: string[] = [];
   const cores = new SharedCores(timeline, 1, 1);
   const run = (name: string, demandMs: number): (() => void) =>
@@ -41,14 +41,17 @@ test.each([
   "masters_lost",
   "zones",
   "zone_lost",
-])("in the scenario %s, the adaptive policy is no worse than round_robin and least_request", (scenario) => {
-  const adaptive = figuresOf("adaptive", scenario);
-  for (const simple of ["round_robin", "least_request"] as const) {
-    const other = figuresOf(simple, scenario);
-    expect(adaptive.p99Ms).toBeLessThan(other.p99Ms * 1.03);
-    expect(adaptive.errorsPercent).toBeLessThanOrEqual(other.errorsPercent + 0.02);
-  }
-});
+])(
+  "in the scenario %s, the adaptive policy is no worse than round_robin and least_request",
+  (scenario) => {
+    const adaptive = figuresOf("adaptive", scenario);
+    for (const simple of ["round_robin", "least_request"] as const) {
+      const other = figuresOf(simple, scenario);
+      expect(adaptive.p99Ms).toBeLessThan(other.p99Ms * 1.03);
+      expect(adaptive.errorsPercent).toBeLessThanOrEqual(other.errorsPercent + 0.02);
+    }
+  },
+);
 
 // Without zone awareness, two thirds of the requests would leave their zone.
 test.each([

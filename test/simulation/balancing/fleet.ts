@@ -6,18 +6,18 @@ import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import type { Random } from "../../../src/shared/core/random.ts";
 import { drawExponential, drawLogNormal } from "../../support/determinism/random-times.ts";
 import { endpointNamed } from "../../support/proxy/loads.ts";
-import { Timeline } from "../timeline.ts";
-import { AgentBalancer, type Balancer, OracleBalancer } from "./balancers.ts";
+import { SimTimeline } from "../timeline.ts";
+import { AgentBalancer, OracleBalancer, type SimBalancer } from "./balancers.ts";
 import { type BalancingResults, LatencyCollector } from "./latencies.ts";
 import { SerialCore } from "./one-at-a-time.ts";
 import { Prequal } from "./prequal.ts";
-import type { Scenario } from "./scenarios.ts";
+import type { BalancingScenario } from "./scenarios.ts";
 import { SharedCores } from "./shared-cores.ts";
 import { SimHost } from "./sim-host.ts";
 
 const ONE_WAY_MS = 0.25;
 const OTHER_ZONE_MS = 1;
-export const DEADLINE_MS = 2_000;
+export const REQUEST_DEADLINE_MS = 2_000;
 const DEFAULT_WARM_UP_MS = 4_000;
 
 const MEAN_CHANGE_MS = 2_000;
@@ -32,7 +32,7 @@ export const ORACLE_POLICIES = ["oracle_shortest", "oracle_least"] as const;
 export type SimPolicy = PolicyName | (typeof ORACLE_POLICIES)[number] | "prequal";
 
 export interface BalancingExperiment {
-  readonly scenario: Scenario;
+  readonly scenario: BalancingScenario;
   readonly policy: SimPolicy;
   /** Offered demand as a share of the mean capacity. */
   readonly utilisation: number;
@@ -48,10 +48,10 @@ export function simulateBalancing(cell: BalancingExperiment): BalancingResults {
 class Fleet {
   readonly #cell: BalancingExperiment;
   readonly #warmUpMs: number;
-  readonly #timeline = new Timeline();
-  readonly #latencies = new LatencyCollector(DEADLINE_MS);
+  readonly #timeline = new SimTimeline();
+  readonly #latencies = new LatencyCollector(REQUEST_DEADLINE_MS);
   readonly #hosts: SimHost[];
-  readonly #clients: readonly Balancer[];
+  readonly #clients: readonly SimBalancer[];
   readonly #arrivals: Random;
   readonly #speeds: Random;
 
@@ -94,7 +94,7 @@ class Fleet {
     return new SimHost(timeline, cores, scenario, index);
   }
 
-  #newClient(policy: SimPolicy, random: Random, zone: string): Balancer {
+  #newClient(policy: SimPolicy, random: Random, zone: string): SimBalancer {
     const { cores } = this.#cell.scenario;
     if (policy === "prequal") return new Prequal(this.#hosts, this.#timeline, random);
     if (policy === "oracle_least") {
@@ -112,7 +112,7 @@ class Fleet {
     const { subset: size } = this.#cell.scenario;
     const subset = size === undefined ? {} : { subset: { size, seed: random() * 2 ** 32 } };
     const locality = { ...NO_LOCALITY, zone };
-    return new AgentBalancer(policy, random, DEADLINE_MS, { locality, ...subset });
+    return new AgentBalancer(policy, random, REQUEST_DEADLINE_MS, { locality, ...subset });
   }
 
   #arrive(): void {
@@ -136,7 +136,7 @@ class Fleet {
         this.#latencies.add(outcome, this.#timeline.nowMs - startedAtMs);
     };
     const attempt = (): void => {
-      cancels.push(this.#attempt(client, demandMs, startedAtMs + DEADLINE_MS, ended));
+      cancels.push(this.#attempt(client, demandMs, startedAtMs + REQUEST_DEADLINE_MS, ended));
     };
     attempt();
     if (hedgeAfterMs !== undefined) cancels.push(this.#timeline.after(hedgeAfterMs, attempt));
@@ -153,7 +153,7 @@ class Fleet {
     ended: (outcome: AttemptOutcome) => void,
   ): () => void {
     const timeline = this.#timeline;
-    const client = this.#clients[index] as Balancer;
+    const client = this.#clients[index] as SimBalancer;
     const chosen = client.begin(timeline.nowMs);
     const host = this.#hosts[chosen.host];
     if (host === undefined) throw new Error(`no host ${chosen.host}`);

@@ -5,7 +5,7 @@ import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
 import type { Random } from "../../../src/shared/core/random.ts";
 import { drawExponential, drawLogNormal } from "../../support/determinism/random-times.ts";
 import { endpointNamed } from "../../support/proxy/loads.ts";
-import { Timeline } from "../timeline.ts";
+import { SimTimeline } from "../timeline.ts";
 import { AgentBalancer } from "./balancers.ts";
 import type { GeneratedFleet } from "./generated-fleet.ts";
 import type { SimCpu } from "./shared-cores.ts";
@@ -13,25 +13,29 @@ import type { SimCpu } from "./shared-cores.ts";
 const ROUND_TRIP_MS = 0.3;
 
 /** An injected result that replaces an instance's normal handling of a request. */
-export interface Incident {
+export interface InjectedOutcome {
   readonly outcome: AttemptOutcome;
   readonly afterMs: number;
 }
 
-export interface RunOptions {
+export interface FleetRunOptions {
   readonly requests: number;
   /**
    * Returns the incident to inject for a request, if any.
    * @param request the request's index in the whole run
    * @param inFlight the number of other requests at the instance
    */
-  readonly incident?: (instance: number, request: number, inFlight: number) => Incident | undefined;
+  readonly incident?: (
+    instance: number,
+    request: number,
+    inFlight: number,
+  ) => InjectedOutcome | undefined;
   /** Models an instance's CPU. By default capacity is unlimited, so load does not affect a request's duration. */
-  readonly coresOf?: (instance: number, timeline: Timeline) => SimCpu;
+  readonly coresOf?: (instance: number, timeline: SimTimeline) => SimCpu;
 }
 
 /** The results of a run. Each array is indexed by request number. */
-export interface RunRecord {
+export interface FleetRunResults {
   readonly instances: Uint8Array;
   readonly latenciesMs: Float64Array;
   readonly isError: Uint8Array;
@@ -41,15 +45,15 @@ export interface RunRecord {
 export function runFleet(
   fleet: GeneratedFleet,
   policy: PolicyName,
-  options: RunOptions,
-): RunRecord {
+  options: FleetRunOptions,
+): FleetRunResults {
   return new Run(fleet, policy, options).run();
 }
 
 class Run {
   readonly #fleet: GeneratedFleet;
-  readonly #options: RunOptions;
-  readonly #timeline = new Timeline();
+  readonly #options: FleetRunOptions;
+  readonly #timeline = new SimTimeline();
   readonly #random: Random;
   readonly #clients: readonly AgentBalancer[];
   readonly #hosts: readonly {
@@ -57,10 +61,10 @@ class Run {
     cores: SimCpu | undefined;
     inFlight: number;
   }[];
-  readonly #record: RunRecord;
+  readonly #record: FleetRunResults;
   #sent = 0;
 
-  constructor(fleet: GeneratedFleet, policy: PolicyName, options: RunOptions) {
+  constructor(fleet: GeneratedFleet, policy: PolicyName, options: FleetRunOptions) {
     const { seed, weights, clients } = fleet;
     const { requests, coresOf } = options;
     this.#fleet = fleet;
@@ -85,7 +89,7 @@ class Run {
     };
   }
 
-  run(): RunRecord {
+  run(): FleetRunResults {
     const { loop, perSecond, responseMs, clients } = this.#fleet;
     if (loop === "open") this.#arrive();
     else {

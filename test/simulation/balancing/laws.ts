@@ -1,9 +1,14 @@
 /** A law from docs/reference/balancing.md. Returns the violations found in the fleet generated from `seed`. */
 import type { PolicyName } from "../../../src/balancing/core/policy.ts";
 import { newFastRandom } from "../../../src/shared/core/fast-random.ts";
-import type { Timeline } from "../timeline.ts";
+import type { SimTimeline } from "../timeline.ts";
 import { type GeneratedFleet, generateFleet, oneOf, randomLogUniform } from "./generated-fleet.ts";
-import { type Incident, type RunOptions, type RunRecord, runFleet } from "./generated-run.ts";
+import {
+  type FleetRunOptions,
+  type FleetRunResults,
+  type InjectedOutcome,
+  runFleet,
+} from "./generated-run.ts";
 import { SerialCore } from "./one-at-a-time.ts";
 import { SharedCores, type SimCpu } from "./shared-cores.ts";
 
@@ -26,7 +31,7 @@ function requestsFor(fleet: GeneratedFleet, instance: number, expected: number):
 /** Returns an instance's traffic since request `from`, relative to its weighted share. NaN if the sample is too small. */
 function relativeTrafficShare(
   fleet: GeneratedFleet,
-  { instances }: RunRecord,
+  { instances }: FleetRunResults,
   instance: number,
   from = 0,
 ): number {
@@ -80,7 +85,7 @@ export const oneSampleNeverStarves: BalancingLaw = (seed, policy) => {
   const unlucky = Math.floor(random() * fleet.weights.length);
   const requests = requestsFor(fleet, unlucky, 450);
   const from = oneOf(random, [0, Math.floor(requests / 10)]);
-  const incident = oneOf<Incident>(random, [
+  const incident = oneOf<InjectedOutcome>(random, [
     { outcome: "failure", afterMs: 0.2 },
     { outcome: "client_error", afterMs: 0.2 },
     { outcome: "success", afterMs: 100 * fleet.responseMs },
@@ -111,7 +116,7 @@ export const recoveredInstanceReturns: BalancingLaw = (seed, policy) => {
   const fleet: GeneratedFleet = { ...generated, loop: "open", perSecond, clients };
   const random = newFastRandom(-seed);
   const bad = fleet.weights.indexOf(Math.max(...fleet.weights));
-  const incident = oneOf<Incident>(random, [
+  const incident = oneOf<InjectedOutcome>(random, [
     { outcome: "failure", afterMs: 0.2 },
     { outcome: "client_error", afterMs: 0.2 },
     { outcome: "success", afterMs: 10 * fleet.responseMs },
@@ -147,14 +152,14 @@ export const noWorseThanRoundRobin: BalancingLaw = (seed, policy) => {
   const usable = capacity - (cores[1] ?? 0) * { none: 0, limit: 0, slow: 0.3, fails: 1 }[trouble];
   const responseMs = (randomLogUniform(random, 0.3, 0.9) * usable * 1_000) / generated.perSecond;
   const fleet = { ...generated, responseMs };
-  const coresOf = (instance: number, timeline: Timeline): SimCpu => {
+  const coresOf = (instance: number, timeline: SimTimeline): SimCpu => {
     const count = cores[instance] ?? 1;
     const speed = trouble === "slow" && instance === 1 ? 0.7 : 1;
     if (kind === "queues") return new SerialCore(timeline, speed * count);
     if (kind === "waits") return new SharedCores(timeline, Number.POSITIVE_INFINITY, speed);
     return new SharedCores(timeline, Math.ceil(count), (speed * count) / Math.ceil(count));
   };
-  const incident: RunOptions["incident"] = (instance, _request, inFlight) => {
+  const incident: FleetRunOptions["incident"] = (instance, _request, inFlight) => {
     const isFull = trouble === "limit" && inFlight >= 3 * Math.ceil(cores[instance] ?? 1);
     const fails = isFull || (trouble === "fails" && instance === 1);
     return fails ? { outcome: "failure", afterMs: 0.2 } : undefined;
@@ -169,7 +174,7 @@ export const noWorseThanRoundRobin: BalancingLaw = (seed, policy) => {
 function worseThanRoundRobin(
   fleet: GeneratedFleet,
   policy: PolicyName,
-  options: RunOptions,
+  options: FleetRunOptions,
 ): string | undefined {
   const figuresOf = (name: PolicyName): { p99Ms: number; errorsPercent: number } => {
     const { latenciesMs, isError } = runFleet(fleet, name, options);

@@ -1,4 +1,4 @@
-import type { Timeline } from "../timeline.ts";
+import type { SimTimeline } from "../timeline.ts";
 import type { SimCpu } from "./shared-cores.ts";
 
 interface Work {
@@ -10,12 +10,12 @@ interface Work {
 export class SerialCore implements SimCpu {
   /** The relative speed. A change applies from the next request on. */
   speed: number;
-  readonly #timeline: Timeline;
+  readonly #timeline: SimTimeline;
   /** The pending work in order of arrival. The first item is running. */
   readonly #queue: Work[] = [];
   #cancelRunning: () => void = () => {};
 
-  constructor(timeline: Timeline, speed: number) {
+  constructor(timeline: SimTimeline, speed: number) {
     this.#timeline = timeline;
     this.speed = speed;
   }

@@ -1,6 +1,6 @@
 import type { Random } from "../../../src/shared/core/random.ts";
-import type { Timeline } from "../timeline.ts";
-import type { Balancer, EndRequestCallback } from "./balancers.ts";
+import type { SimTimeline } from "../timeline.ts";
+import type { EndRequestCallback, SimBalancer } from "./balancers.ts";
 import type { SimHost } from "./sim-host.ts";
 
 const PROBES_PER_REQUEST = 3;
@@ -25,16 +25,16 @@ interface Entry {
  * is not heavily loaded.
  * Source: Wydrowski et al., "Load is not what you should balance: Introducing Prequal", 2024.
  */
-export class Prequal implements Balancer {
+export class Prequal implements SimBalancer {
   readonly #hosts: readonly SimHost[];
-  readonly #timeline: Timeline;
+  readonly #timeline: SimTimeline;
   readonly #random: Random;
   /** Recent probe results, oldest first. */
   #pool: Entry[] = [];
   readonly #loads: number[] = [];
   #requests = 0;
 
-  constructor(hosts: readonly SimHost[], timeline: Timeline, random: Random) {
+  constructor(hosts: readonly SimHost[], timeline: SimTimeline, random: Random) {
     this.#hosts = hosts;
     this.#timeline = timeline;
     this.#random = random;

@@ -4,7 +4,7 @@ import type { Random } from "../../../src/shared/core/random.ts";
 /** The most attractive load report that an endpoint can send. */
 export const ALWAYS_IDLE_REPORT: LoadReport = { inFlight: 0, idleMs: 1, errorRate: 0 };
 
-export interface Scenario {
+export interface BalancingScenario {
   readonly clients: number;
   readonly servers: number;
   /** The number of cores per server. A server's requests share them equally. */
@@ -47,7 +47,7 @@ export interface Scenario {
   readonly reportAgeMs?: number;
 }
 
-const equal: Scenario = {
+const equal: BalancingScenario = {
   clients: 100,
   servers: 100,
   cores: 4,
@@ -57,14 +57,14 @@ const equal: Scenario = {
 };
 
 /** Ten of the hundred servers run at half speed, and ten at a third of the speed. */
-const slowFifth: Scenario = {
+const slowFifth: BalancingScenario = {
   ...equal,
   speedOf: (server) => [1 / 2, 1 / 3][server % 10] ?? 1,
   meanSpeed: 0.8 + 0.1 / 2 + 0.1 / 3,
 };
 
 /** Server speeds fluctuate because other programs compete for their machines. */
-const antagonists: Scenario = {
+const antagonists: BalancingScenario = {
   ...equal,
   speedNow: (random) => {
     const drawn = random();
@@ -76,7 +76,7 @@ const antagonists: Scenario = {
 };
 
 /** Half of the servers are backups. Two fifths of the primaries fail. `utilisation` counts only the primaries' capacity. */
-const mastersLost: Scenario = {
+const mastersLost: BalancingScenario = {
   ...equal,
   meanSpeed: 0.5,
   placeOf: (server) => ({ priority: server < 50 ? 0 : 1 }),
@@ -84,7 +84,7 @@ const mastersLost: Scenario = {
 };
 
 /** Three zones with equal server counts. The zones have 50 %, 30 % and 20 % of the clients. */
-const zones: Scenario = {
+const zones: BalancingScenario = {
   ...equal,
   servers: 99,
   placeOf: (server) => ({ zone: "abc"[server % 3] ?? "" }),
@@ -92,7 +92,7 @@ const zones: Scenario = {
 };
 
 /** The first zone loses 26 of its 33 servers. Clients are spread evenly across the zones. */
-const zoneLost: Scenario = {
+const zoneLost: BalancingScenario = {
   ...zones,
   meanSpeed: 73 / 99,
   zoneOfClient: (client) => "abc"[client % 3] ?? "",
@@ -100,7 +100,7 @@ const zoneLost: Scenario = {
 };
 
 /** Ten of the hundred servers run at a third of the speed. */
-const slowTenth: Scenario = {
+const slowTenth: BalancingScenario = {
   ...equal,
   speedOf: (server) => (server % 10 === 0 ? 1 / 3 : 1),
   meanSpeed: 0.9 + 0.1 / 3,
@@ -123,7 +123,7 @@ export const MAIN_SCENARIOS = {
     measuredMs: 200_000,
   },
   fifo_slow_fifth: { ...slowFifth, cores: 1, isOneAtATime: true, measuredMs: 30_000 },
-} as const satisfies Record<string, Scenario>;
+} as const satisfies Record<string, BalancingScenario>;
 
 function halfSilent(measured: LoadReport, server: number): LoadReport | undefined {
   return server % 2 === 0 ? measured : undefined;
@@ -164,7 +164,7 @@ export const MISLEADING_SCENARIOS = {
   },
   /** Reports are 3 s old, as if a cache sat between the agent and the servers. */
   late: { ...equal, ...learned, reportAgeMs: 3_000 },
-} as const satisfies Record<string, Scenario>;
+} as const satisfies Record<string, BalancingScenario>;
 
 function scaled(measured: LoadReport, factor: number): LoadReport {
   return { ...measured, idleMs: measured.idleMs * factor };
@@ -186,9 +186,9 @@ export const OTHER_SCENARIOS = {
   half_silent: { ...slowFifth, says: halfSilent },
   half_silent_equal: { ...equal, says: halfSilent },
   fast_tenth: { ...equal, speedOf: (server) => (server % 10 === 0 ? 3 : 1), meanSpeed: 1.2 },
-} as const satisfies Record<string, Scenario>;
+} as const satisfies Record<string, BalancingScenario>;
 
-export const SCENARIOS: Readonly<Record<string, Scenario>> = {
+export const BALANCING_SCENARIOS: Readonly<Record<string, BalancingScenario>> = {
   ...MAIN_SCENARIOS,
   ...OTHER_SCENARIOS,
   ...MISLEADING_SCENARIOS,

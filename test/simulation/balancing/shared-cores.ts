@@ -1,5 +1,5 @@
 import TinyQueue from "tinyqueue";
-import type { Timeline } from "../timeline.ts";
+import type { SimTimeline } from "../timeline.ts";
 
 interface Work {
   /** The value of `#givenMs` at which this work is complete. */
@@ -19,7 +19,7 @@ export interface SimCpu {
 }
 
 export class SharedCores implements SimCpu {
-  readonly #timeline: Timeline;
+  readonly #timeline: SimTimeline;
   readonly #count: number;
   #speed: number;
   /** The CPU time that a request running since the start would have received. */
@@ -29,7 +29,7 @@ export class SharedCores implements SimCpu {
   readonly #works = new TinyQueue<Work>([], (a, b) => a.endsAt - b.endsAt);
   #cancelNext: () => void = () => {};
 
-  constructor(timeline: Timeline, count: number, speed: number) {
+  constructor(timeline: SimTimeline, count: number, speed: number) {
     this.#timeline = timeline;
     this.#count = count;
     this.#speed = speed;

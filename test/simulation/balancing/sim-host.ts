@@ -1,9 +1,9 @@
 import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
 import { ServerLoadMeter } from "../../../src/balancing/core/served-load.ts";
 import type { AttemptOutcome } from "../../../src/shared/core/attempt-outcome.ts";
-import type { Timeline } from "../timeline.ts";
+import type { SimTimeline } from "../timeline.ts";
 import { LatenciesByLoad, type PrequalProbe } from "./prequal-server.ts";
-import { ALWAYS_IDLE_REPORT, type Scenario } from "./scenarios.ts";
+import { ALWAYS_IDLE_REPORT, type BalancingScenario } from "./scenarios.ts";
 import type { SimCpu } from "./shared-cores.ts";
 
 const FAILS_AFTER_MS = 1;
@@ -17,12 +17,12 @@ export type HostResponseCallback = (
 /** A simulated instance, together with the sidecar agent that measures and reports its load. */
 export class SimHost {
   readonly cores: SimCpu;
-  fault: Scenario["fault"];
+  fault: BalancingScenario["fault"];
   /** The number of requests at this host or in transit to it. Only the oracle balancers can know this. */
   assigned = 0;
-  readonly #timeline: Timeline;
+  readonly #timeline: SimTimeline;
   readonly #served: ServerLoadMeter;
-  readonly #scenario: Scenario;
+  readonly #scenario: BalancingScenario;
   readonly #index: number;
   /** The queue that delays load reports: the newest report that is old enough, followed by the younger reports. */
   readonly #reports: { readonly atMs: number; readonly report: LoadReport }[] = [];
@@ -32,7 +32,7 @@ export class SimHost {
   /** A counter modulo 10 that selects the failing requests of the `fails_often` fault. */
   #turn = 0;
 
-  constructor(timeline: Timeline, cores: SimCpu, scenario: Scenario, index: number) {
+  constructor(timeline: SimTimeline, cores: SimCpu, scenario: BalancingScenario, index: number) {
     this.#timeline = timeline;
     this.cores = cores;
     this.#served = new ServerLoadMeter(timeline.nowMs);

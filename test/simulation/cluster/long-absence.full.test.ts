@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LOG_ENTRIES } from "../../../src/replication/core/change-log.ts";
+import { MAX_LOG_ENTRIES } from "../../../src/replication/core/change-log.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLeaseKey } from "../../support/registry/builders.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
@@ -55,7 +55,7 @@ test(
     await cluster.pass(1_000);
     // Later changes push the eviction out of the log of the replica that recorded it.
     const others = three.replica.attach("others", { notice() {}, drain() {}, end() {} });
-    for (let i = 0; i <= LOG_ENTRIES; i++)
+    for (let i = 0; i <= MAX_LOG_ENTRIES; i++)
       others.register(aRegisterInput({ service: "other", id: `i${i}` }));
     others.flush();
     const again = cluster.replica("one", "again");

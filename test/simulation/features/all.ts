@@ -3,11 +3,11 @@ import { BASE_PLANTED_FAULTS, type PlantedFault } from "../breaks.ts";
 import {
   generatePlan,
   isLongSilenceSeed,
-  type Plan,
   randomStep,
   SIM_FAULT_KINDS,
+  type SimPlan,
 } from "../plan.ts";
-import type { Feature } from "./feature.ts";
+import type { SimFeature } from "./feature.ts";
 import { LIMITS_FEATURE } from "./limits.ts";
 import { PROCESS_ORDER_FEATURE } from "./process-order.ts";
 import { READINESS_FEATURE } from "./readiness.ts";
@@ -20,7 +20,7 @@ import { WEIGHTS_FEATURE } from "./weights.ts";
 import { WRONG_CLOCKS_FEATURE } from "./wrong-clocks.ts";
 
 /** All simulated features. Register a new feature here. */
-export const FEATURES: readonly Feature[] = [
+export const SIM_FEATURES: readonly SimFeature[] = [
   // Hooks run in this order: each feature receives the options that the previous features produced.
   WEIGHTS_FEATURE,
   PROCESS_ORDER_FEATURE,
@@ -36,21 +36,21 @@ export const FEATURES: readonly Feature[] = [
 
 export const ALL_FAULTS: readonly string[] = [
   ...SIM_FAULT_KINDS,
-  ...FEATURES.flatMap(({ faults = [] }) => faults),
+  ...SIM_FEATURES.flatMap(({ faults = [] }) => faults),
 ];
 
 export const ALL_PLANTED_FAULTS: Readonly<Record<string, PlantedFault>> = Object.assign(
   { ...BASE_PLANTED_FAULTS },
-  ...FEATURES.map(({ breaks }) => breaks),
+  ...SIM_FEATURES.map(({ breaks }) => breaks),
 );
 
 /**
  * Returns a seed's plan with its features' steps interleaved. The base steps keep their times.
  * @param replicaCount overrides the seed's replica count, unless it is 0
  */
-export function planWithFeatures(seed: number, replicaCount = 0): Plan {
+export function planWithFeatures(seed: number, replicaCount = 0): SimPlan {
   const plan = generatePlan(seed, replicaCount);
-  const features = FEATURES.filter(({ isIn }) => isIn(seed));
+  const features = SIM_FEATURES.filter(({ isIn }) => isIn(seed));
   const kinds = features.flatMap(({ steps }) => Object.entries(steps));
   const excluded: readonly string[] = features.flatMap(({ excludes = [] }) => excludes);
   const random = seededRandom(seed ^ 0xfea7);

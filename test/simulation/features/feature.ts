@@ -1,10 +1,10 @@
 import type { PlantedFault } from "../breaks.ts";
-import type { SimFaultKind, Step } from "../plan.ts";
+import type { PlanStep, SimFaultKind } from "../plan.ts";
 import type { ReplicaHooks } from "../sim-world.ts";
-import type { World } from "../world.ts";
+import type { SimulatedMesh } from "../world.ts";
 
 /** A simulated part of the control plane, with its steps and invariants. */
-export interface Feature<Kind extends string = string> {
+export interface SimFeature<Kind extends string = string> {
   readonly name: string;
   /** Whether the feature is enabled for a seed. Features cost time, so most run in only some seeds. */
   readonly isIn: (seed: number) => boolean;
@@ -17,7 +17,7 @@ export interface Feature<Kind extends string = string> {
   /** Injectable bugs that the invariants must detect, keyed by their `--break` name. */
   readonly breaks?: Readonly<Record<string, PlantedFault>>;
   /** Called before any process starts. */
-  readonly open: (world: World) => FeatureRun<NoInfer<Kind>>;
+  readonly open: (world: SimulatedMesh) => FeatureRun<NoInfer<Kind>>;
 }
 
 /** A feature's state and hooks for one run. Continuous invariants report failures with `world.violate`. */
@@ -27,7 +27,7 @@ export interface FeatureRun<Kind extends string = string> extends ReplicaHooks {
   /** Called after the run, however it ended. */
   close?(): void;
   /** The handler for each step kind. A handler returns false if the step is not applicable. */
-  readonly actions: Readonly<Record<Kind, (step: Step) => unknown>>;
+  readonly actions: Readonly<Record<Kind, (step: PlanStep) => unknown>>;
   /** Clears the feature's faults after the last step, before dead processes are restarted. */
   heal?(): void;
   /** How much longer than usual the system may take to converge, by design. */

@@ -3,12 +3,12 @@ import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { resourceKey } from "../../../src/shared/core/resource.ts";
 import { patchMember } from "../breaks.ts";
-import { NAMESPACE, SERVICES } from "../services.ts";
+import { SIM_NAMESPACE, SIM_SERVICES } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 
-const SERVICE = serviceKey(NAMESPACE, SERVICES[1]);
+const SERVICE = serviceKey(SIM_NAMESPACE, SIM_SERVICES[1]);
 const RATE = 100;
 const SPEC = JSON.stringify({ rates: [{ name: "all", perSecond: RATE, shared: true }] });
 
@@ -29,7 +29,7 @@ interface Caller {
 }
 
 /** Simulates agents that share one rate limit while their demand changes. */
-export const LIMITS_FEATURE: Feature<"shift_demand"> = {
+export const LIMITS_FEATURE: SimFeature<"shift_demand"> = {
   name: "limits",
   isIn: (seed) => seed % 12 === 2 || seed % 12 === 5,
   steps: { shift_demand: 5 },
@@ -79,13 +79,13 @@ function fairShare({ perSecond }: Caller, all: readonly Caller[]): number {
 }
 
 /** Whether a replica lost its disk and does not know all its peers, as happens during a partition. */
-function hasUnawareReplica({ fired, replicas }: World): boolean {
+function hasUnawareReplica({ fired, replicas }: SimulatedMesh): boolean {
   const isUnaware = ({ plane }: (typeof replicas)[number]): boolean =>
     (plane?.admin.cluster()?.members.length ?? replicas.length) < replicas.length;
   return fired.has("lost_disk") && replicas.some(isUnaware);
 }
 
-function sendRequests(caller: Caller, world: World): void {
+function sendRequests(caller: Caller, world: SimulatedMesh): void {
   const { plane, process } = caller.agent;
   const allowance = plane?.limitsOf(SERVICE)?.rates[0]?.limiter.allowanceOf("");
   if (allowance === undefined || !process.isRunning) return;
@@ -95,7 +95,11 @@ function sendRequests(caller: Caller, world: World): void {
   caller.share = allowance.share;
 }
 
-function noteReports(world: World, { watches }: ControlPlane, callers: readonly Caller[]): void {
+function noteReports(
+  world: SimulatedMesh,
+  { watches }: ControlPlane,
+  callers: readonly Caller[],
+): void {
   const open = watches.open.bind(watches);
   watches.open = (hello, sink) => {
     const session = open(hello, sink);
@@ -115,7 +119,7 @@ function noteReports(world: World, { watches }: ControlPlane, callers: readonly 
 }
 
 /** Checks that no agent takes the rate limit share of an agent that keeps reporting, even during a partition. */
-function checkExcess(world: World, callers: readonly Caller[]): void {
+function checkExcess(world: SimulatedMesh, callers: readonly Caller[]): void {
   const { nowMs } = world.timeline;
   for (const caller of callers) {
     if (nowMs - caller.roseAtMs < EXCESS_MS) continue;

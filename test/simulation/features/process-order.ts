@@ -1,21 +1,21 @@
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { RegistrationTimes } from "../../../src/registry/core/registration-dates.ts";
 import { ClusterMembers } from "../../../src/replication/cluster-members.ts";
-import { Member } from "../../../src/replication/core/member.ts";
+import { TrackedReplica } from "../../../src/replication/core/member.ts";
 import { NO_LINK_FAULTS } from "../../support/replication/fake-bus-network.ts";
 import { patchGetter, patchMember } from "../breaks.ts";
 import type { LedgerEntry } from "../ledger.ts";
-import type { Step } from "../plan.ts";
+import type { PlanStep } from "../plan.ts";
 import { replicaOf } from "../replica-actions.ts";
 import { SimClient } from "../sim-client.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 
 /** The tolerance for ordering processes: timestamps are whole milliseconds, and a request takes up to 2 ms. */
 const RESOLUTION_MS = 10;
 
 /** Three machines deploy the same instance id in turn. An older process must never supersede a newer process. */
-export const PROCESS_ORDER_FEATURE: Feature<"redeploy" | "slow_bus" | "moved_client"> = {
+export const PROCESS_ORDER_FEATURE: SimFeature<"redeploy" | "slow_bus" | "moved_client"> = {
   name: "process-order",
   isIn: (seed) => seed % 5 === 1,
   // After these faults, a replica cannot know when a process first registered.
@@ -47,7 +47,11 @@ export const PROCESS_ORDER_FEATURE: Feature<"redeploy" | "slow_bus" | "moved_cli
 };
 
 /** Starts a successor process. The old process exits just before that, some seconds later, or never. */
-function redeploy(world: World, machines: readonly SimClient[], { who, what }: Step): void {
+function redeploy(
+  world: SimulatedMesh,
+  machines: readonly SimClient[],
+  { who, what }: PlanStep,
+): void {
   const next = machines[who % machines.length];
   const leave = (): void => {
     for (const old of machines) if (old !== next && (what % 5 > 0 || who % 2 === 0)) old.leave(0);
@@ -58,7 +62,7 @@ function redeploy(world: World, machines: readonly SimClient[], { who, what }: S
 }
 
 /** Delays all bus messages to one replica by 1 to 4 seconds. */
-function slowBus(world: World, { who, what, durationMs }: Step): boolean {
+function slowBus(world: SimulatedMesh, { who, what, durationMs }: PlanStep): boolean {
   const { name } = replicaOf(world, who);
   const others = world.replicas.filter((one) => one.name !== name);
   const links = others.map((one) => world.bus.link(one.name, name));
@@ -71,7 +75,7 @@ function slowBus(world: World, { who, what, durationMs }: Step): boolean {
 }
 
 /** Process order is checked only with several replicas: a lone replica that crashes has only its last snapshot. */
-function isOrderChecked({ replicas }: World): boolean {
+function isOrderChecked({ replicas }: SimulatedMesh): boolean {
   return replicas.length > 1;
 }
 
@@ -81,7 +85,7 @@ function isEarlier(one: LedgerEntry, other: LedgerEntry): boolean {
 
 /** @param silent processes considered dead or superseded, whose id an older process may hold temporarily */
 function checkSupersessions(
-  world: World,
+  world: SimulatedMesh,
   plane: ControlPlane,
   name: string,
   silent: Set<LedgerEntry["life"]>,
@@ -119,7 +123,7 @@ function checkSupersessions(
   });
 }
 
-function whyOlderServes(world: World): string | undefined {
+function whyOlderServes(world: SimulatedMesh): string | undefined {
   const views = isOrderChecked(world) ? world.clients.flatMap((client) => client.views()) : [];
   for (const { registrationId, status } of views) {
     const entry = world.ledger.find(registrationId);
@@ -138,7 +142,7 @@ function whyOlderServes(world: World): string | undefined {
 
 function plantDelayAsOffset(): () => void {
   const repairs = [
-    patchMember(Member.prototype, "measureRoundTrip", () => undefined),
+    patchMember(TrackedReplica.prototype, "measureRoundTrip", () => undefined),
     patchGetter(ClusterMembers.prototype, "clockOffsetsMs", function () {
       return this.list().map(({ clockOffsetMs }) => clockOffsetMs);
     }),

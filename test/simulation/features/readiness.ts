@@ -7,11 +7,11 @@ import { serviceKey } from "../../../src/shared/core/names.ts";
 import type { Bus } from "../../../src/shared/nats/bus.ts";
 import { StreamTurnover } from "../../../src/shared/streams/stream-turnover.ts";
 import { patchGetter, patchMember } from "../breaks.ts";
-import type { Step } from "../plan.ts";
+import type { PlanStep } from "../plan.ts";
 import { replicaOf } from "../replica-actions.ts";
 import type { SimReplica } from "../sim-replica.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 import { replicaKnowsPeer } from "./known-replicas.ts";
 
 /** How long a client may stay at an isolated replica: 8 s to detect, 10 s to leave, 5 s to be disconnected. */
@@ -38,7 +38,7 @@ interface Run {
  * Checks that a replica without the bus gives no authoritative responses and sheds its clients, and that an instance is
  * reported ready only when callers can discover it.
  */
-export const READINESS_FEATURE: Feature<"lone_start"> = {
+export const READINESS_FEATURE: SimFeature<"lone_start"> = {
   name: "readiness",
   isIn: (seed) => seed % 5 !== 0,
   steps: { lone_start: 1 },
@@ -69,7 +69,7 @@ export const READINESS_FEATURE: Feature<"lone_start"> = {
   },
 };
 
-function loneStart(world: World, { who, durationMs }: Step): boolean {
+function loneStart(world: SimulatedMesh, { who, durationMs }: PlanStep): boolean {
   const replica = replicaOf(world, who);
   if (world.replicas.length === 1 || replica.plane === undefined) return false;
   world.say(`${replica.name} starts again, without the bus for ${durationMs} ms`);
@@ -81,13 +81,13 @@ function loneStart(world: World, { who, durationMs }: Step): boolean {
 }
 
 class ReadinessInvariants {
-  readonly #world: World;
+  readonly #world: SimulatedMesh;
   readonly #runs = new Map<string, Run>();
   /** When each link last worked, and when the link was last in a long outage. Keyed by `FROM TO`. */
   readonly #ways = new Map<string, { passedAtMs: number; apartAtMs: number }>();
   readonly #announced = new Set<string>();
 
-  constructor(world: World) {
+  constructor(world: SimulatedMesh) {
     this.#world = world;
   }
 

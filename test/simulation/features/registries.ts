@@ -3,11 +3,11 @@ import { STANDALONE_CONTACT } from "../../../src/registry/contact.ts";
 import type { InstanceRecord } from "../../../src/registry/core/record.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import type { PlantedFault } from "../breaks.ts";
-import type { Step } from "../plan.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { PlanStep } from "../plan.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 import { replicaKnowsPeer } from "./known-replicas.ts";
-import { mayHaveLostDisk, type ProgramProcess, RegistryProgram } from "./registry-program.ts";
+import { mayHaveLostDisk, type ProgramProcess, RegisteringProgram } from "./registry-program.ts";
 import {
   openRegistrationApis,
   REGISTRATION_PROTOCOLS,
@@ -24,7 +24,7 @@ type Kind = "restart_program" | "crash_program" | "program_partition";
  * Simulates programs that register through Consul, Eureka, Nacos or unary calls. A healthy program must stay listed as
  * healthy while its reports are confirmed.
  */
-export const REGISTRIES_FEATURE: Feature<Kind> = {
+export const REGISTRIES_FEATURE: SimFeature<Kind> = {
   name: "registries",
   isIn: (seed) => seed % 7 < 3,
   steps: { restart_program: 12, crash_program: 3, program_partition: 3 },
@@ -34,12 +34,13 @@ export const REGISTRIES_FEATURE: Feature<Kind> = {
     const ports = new Map<string, RegistrationApis>();
     // Two programs use Consul's TTL check, because a service's last instance is never expired.
     const programs = [...REGISTRATION_PROTOCOLS, ...REGISTRATION_PROTOCOLS.slice(0, 1)].map(
-      (protocol, i) => new RegistryProgram(world, ports, i, protocol),
+      (protocol, i) => new RegisteringProgram(world, ports, i, protocol),
     );
-    const chosen = (action: (program: RegistryProgram, step: Step) => unknown) => (step: Step) => {
-      const program = programs[step.who % programs.length];
-      return program !== undefined && action(program, step);
-    };
+    const chosen =
+      (action: (program: RegisteringProgram, step: PlanStep) => unknown) => (step: PlanStep) => {
+        const program = programs[step.who % programs.length];
+        return program !== undefined && action(program, step);
+      };
     world.timeline.after(3_000, () => {
       for (const program of programs) if (program.life === undefined) program.start("nothing");
     });
@@ -59,7 +60,7 @@ export const REGISTRIES_FEATURE: Feature<Kind> = {
   },
 };
 
-function restart(world: World, program: RegistryProgram, { what }: Step): void {
+function restart(world: SimulatedMesh, program: RegisteringProgram, { what }: PlanStep): void {
   const { life } = program;
   const reuse = (["nothing", "id", "place"] as const)[what % 3] ?? "nothing";
   const start = (): void => {
@@ -69,7 +70,7 @@ function restart(world: World, program: RegistryProgram, { what }: Step): void {
   else if (life.state === "running") program.stop(life, start);
 }
 
-function crash(world: World, { life, name }: RegistryProgram): boolean {
+function crash(world: SimulatedMesh, { life, name }: RegisteringProgram): boolean {
   if (life?.state !== "running") return false;
   world.say(`${name} crashes`);
   life.state = "over";
@@ -77,7 +78,11 @@ function crash(world: World, { life, name }: RegistryProgram): boolean {
 }
 
 /** Partitions the program from one or more replicas, in both directions. */
-function cut(world: World, program: RegistryProgram, { what, durationMs }: Step): boolean {
+function cut(
+  world: SimulatedMesh,
+  program: RegisteringProgram,
+  { what, durationMs }: PlanStep,
+): boolean {
   if (program.isCutOff) return false;
   const mask = 1 + (what % (2 ** world.replicas.length - 1));
   const far = world.replicas.filter((_, i) => (mask >> i) % 2 === 1).map(({ name }) => name);
@@ -104,8 +109,8 @@ function isAt({ instance }: InstanceRecord, { host, port }: ProgramProcess): boo
  * replica may learn of a predecessor late.
  */
 function checkHealthyStayPassing(
-  world: World,
-  programs: readonly RegistryProgram[],
+  world: SimulatedMesh,
+  programs: readonly RegisteringProgram[],
   plane: ControlPlane,
   name: string,
 ): void {
@@ -128,7 +133,7 @@ function checkHealthyStayPassing(
   });
 }
 
-function whyWrong(world: World, program: RegistryProgram): string | undefined {
+function whyWrong(world: SimulatedMesh, program: RegisteringProgram): string | undefined {
   const { life, lives, protocol } = program;
   const key = serviceKey("default", protocol.service);
   // A program that sends no reports never learns that its registration was lost, or removed after failed probes.

@@ -1,4 +1,4 @@
-import type { World } from "../world.ts";
+import type { SimulatedMesh } from "../world.ts";
 import {
   type ProgramInstance,
   type ProtocolOutcome,
@@ -23,19 +23,19 @@ export interface ProgramProcess extends ProgramInstance {
 }
 
 /** A program that registers by another registry's protocol, on a machine of its own. */
-export class RegistryProgram {
+export class RegisteringProgram {
   readonly name: string;
   readonly protocol: RegistrationProtocol;
   readonly host: string;
   readonly lives: ProgramProcess[] = [];
   isCutOff = false;
-  readonly #world: World;
+  readonly #world: SimulatedMesh;
   readonly #ports: ReadonlyMap<string, RegistrationApis>;
   readonly #choice: (typeof CHOICES)[number];
   readonly #home: number;
 
   constructor(
-    world: World,
+    world: SimulatedMesh,
     ports: ReadonlyMap<string, RegistrationApis>,
     index: number,
     protocol: RegistrationProtocol,
@@ -148,6 +148,6 @@ function isListening({ state }: ProgramProcess): boolean {
 }
 
 /** Whether a disk fault may have lost a registration that was confirmed but not yet replicated. */
-export function mayHaveLostDisk({ fired }: World): boolean {
+export function mayHaveLostDisk({ fired }: SimulatedMesh): boolean {
   return fired.has("lost_disk") || fired.has("full_disk");
 }

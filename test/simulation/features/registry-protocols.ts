@@ -1,7 +1,7 @@
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
 import { openConsulListener } from "../../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
-import type { RegistryApi } from "../../../src/apps/control-plane/compat/http/registry-http.ts";
+import type { RegistryHttpHandler } from "../../../src/apps/control-plane/compat/http/registry-http.ts";
 import { nacosHttpApi } from "../../../src/apps/control-plane/compat/nacos/nacos-http.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { PeerContact } from "../../../src/registry/contact.ts";
@@ -13,14 +13,14 @@ import type { Principal } from "../../../src/shared/listener/authorizer.ts";
 import { aRegisterInput, quietLog } from "../../support/control-plane/control-plane.ts";
 import { simProber } from "../sim-prober.ts";
 import type { SimProcess } from "../sim-process.ts";
-import type { World } from "../world.ts";
+import type { SimulatedMesh } from "../world.ts";
 
 /** The registration APIs of one replica process. */
 export interface RegistrationApis {
   readonly plane: ControlPlane;
-  readonly consul: RegistryApi;
-  readonly eureka: RegistryApi;
-  readonly nacos: RegistryApi;
+  readonly consul: RegistryHttpHandler;
+  readonly eureka: RegistryHttpHandler;
+  readonly nacos: RegistryHttpHandler;
 }
 
 /** The identity and address of one program process. */
@@ -52,7 +52,7 @@ export interface RegistrationProtocol {
 export const REPORT_INTERVAL_MS = 3_000;
 
 export function openRegistrationApis(
-  world: World,
+  world: SimulatedMesh,
   plane: ControlPlane,
   process: SimProcess,
   { cluster }: ControlPlaneOptions,
@@ -82,7 +82,7 @@ function callerAt({ host }: ProgramInstance): Principal {
 }
 
 async function send(
-  api: RegistryApi,
+  api: RegistryHttpHandler,
   place: ProgramInstance,
   line: string,
   body?: object,

@@ -7,14 +7,14 @@ import type { StreamContent } from "../jetstream/sim-stream.ts";
 import { storeInvariantsOf } from "../jetstream/store-laws.ts";
 import { runOperatorCall } from "../operator.ts";
 import type { SimProcess } from "../sim-process.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 
 /** The interval between repairs, which gives replicas time to catch up. */
 const REPAIR_EVERY_MS = 20_000;
 
 /** Simulates JetStream being wiped or restored from a backup, and then repaired. Requires the `store` feature. */
-export const RESTORES_FEATURE: Feature<"store_backup" | "store_restore" | "store_repair"> = {
+export const RESTORES_FEATURE: SimFeature<"store_backup" | "store_restore" | "store_repair"> = {
   name: "restores",
   isIn: (seed) => seed % 12 === 7 || seed % 12 === 10,
   steps: { store_backup: 3, store_restore: 2, store_repair: 8 },
@@ -65,7 +65,7 @@ export const RESTORES_FEATURE: Feature<"store_backup" | "store_restore" | "store
  * Repairs the store at a replica that reports a replaced stream, and expects that replica's resources to survive.
  * @returns the replica's process, if any
  */
-function repairAtAlarm(world: World, ended: () => void): SimProcess | undefined {
+function repairAtAlarm(world: SimulatedMesh, ended: () => void): SimProcess | undefined {
   const laws = storeInvariantsOf(world);
   const alarmed = world.replicas.filter(
     ({ plane, process }) =>

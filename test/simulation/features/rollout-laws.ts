@@ -9,7 +9,7 @@ import { readRules } from "../../../src/routing/schema/route-documents.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { isEligibleForRequests } from "../agent-check.ts";
 import type { SimAgent } from "../sim-agent.ts";
-import type { World } from "../world.ts";
+import type { SimulatedMesh } from "../world.ts";
 
 /** The longest delay between reading an instance list and storing a rollout decision based on it. */
 const MAX_LAG_MS = 30_000;
@@ -24,7 +24,7 @@ const versionsIn = ({ retired = [] }: RolloutSpec): string[] =>
  * is never retired.
  */
 export class RolloutInvariants {
-  readonly #world: World;
+  readonly #world: SimulatedMesh;
   readonly #service: ServiceKey;
   /** The rules of a second service that routes to the rolled-out service, through a subset with all its instances. */
   readonly #edge: ServiceRules;
@@ -33,7 +33,7 @@ export class RolloutInvariants {
   /** When any replica last listed no healthy instance, by version. */
   readonly #lackingAtMs = new Map<string, number>();
 
-  constructor(world: World, service: ServiceKey) {
+  constructor(world: SimulatedMesh, service: ServiceKey) {
     this.#world = world;
     this.#service = service;
     const spec = JSON.stringify({ rules: [{ backends: [{ service, subset: { pool: "" } }] }] });

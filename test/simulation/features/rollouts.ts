@@ -1,5 +1,5 @@
 import {
-  DEFAULT_PLAN,
+  DEFAULT_SETTINGS,
   isRolloutFinished,
   type RolloutSpec,
 } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
@@ -12,15 +12,15 @@ import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
 import { runOperatorCall } from "../operator.ts";
 import { replicaOf } from "../replica-actions.ts";
-import { NAMESPACE, SERVICES } from "../services.ts";
+import { SIM_NAMESPACE, SIM_SERVICES } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 import { RolloutInvariants } from "./rollout-laws.ts";
 import { OPERATOR_PRINCIPAL } from "./store.ts";
 
-const SERVICE = serviceKey(NAMESPACE, SERVICES[0]);
-const PLAN = { ...DEFAULT_PLAN, steps: [20, 100], stepTimeMs: 4_000, stepTimeoutMs: 15_000 };
+const SERVICE = serviceKey(SIM_NAMESPACE, SIM_SERVICES[0]);
+const PLAN = { ...DEFAULT_SETTINGS, steps: [20, 100], stepTimeMs: 4_000, stepTimeoutMs: 15_000 };
 const [GOOD, SLOW, ABSENT] = ["v1", "v2", "v9"];
 const ROLES = ["fresh", "old"] as const;
 const VERSIONS = [SLOW, GOOD, GOOD, SLOW, GOOD, ABSENT];
@@ -30,7 +30,7 @@ const ACTIONS = ["pause", "resume", "resume", "abort", "promote", "undo", "apply
 const REQUESTS_A_SECOND = 15;
 
 /** Simulates rollouts of a good and a slow version, with traffic reports. Requires the `store` feature. */
-export const ROLLOUTS_FEATURE: Feature<"start_rollout" | "change_rollout"> = {
+export const ROLLOUTS_FEATURE: SimFeature<"start_rollout" | "change_rollout"> = {
   name: "rollouts",
   isIn: (seed) => seed % 12 === 1 || seed % 12 === 4,
   steps: { start_rollout: 20, change_rollout: 12 },
@@ -60,8 +60,8 @@ export const ROLLOUTS_FEATURE: Feature<"start_rollout" | "change_rollout"> = {
       runOperatorCall(replica, async () => {
         const file = {
           kind: "Rollout",
-          namespace: NAMESPACE,
-          name: SERVICES[0],
+          namespace: SIM_NAMESPACE,
+          name: SIM_SERVICES[0],
           etag: "",
           source: "",
         };
@@ -110,7 +110,7 @@ interface Stored {
 
 /** Checks the transition from the previous stored rollout state, and returns the new state. */
 function checkTransition(
-  world: World,
+  world: SimulatedMesh,
   former: Stored | undefined,
   { spec, changedBy }: { readonly spec: RolloutSpec; readonly changedBy: string },
   laws: RolloutInvariants,

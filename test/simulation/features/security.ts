@@ -5,14 +5,14 @@ import { patchMember } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";
 import { setProcessSigner } from "../jetstream/sim-store.ts";
 import type { SimProcess } from "../sim-process.ts";
-import type { World } from "../world.ts";
-import type { Feature, FeatureRun } from "./feature.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { FeatureRun, SimFeature } from "./feature.ts";
 import { PROCESS_ORDER_FEATURE } from "./process-order.ts";
-import { whyNotSecure } from "./security/access-laws.ts";
+import { whyTrustNotConverged } from "./security/access-laws.ts";
 import { MachineFaults } from "./security/machine-faults.ts";
 import { SecureMesh } from "./security/secure-mesh.ts";
 import { seedCrypto } from "./security/seeded-crypto.ts";
-import { TrustChanges } from "./security/trust-changes.ts";
+import { TrustOperatorActions } from "./security/trust-changes.ts";
 
 const MEND_EVERY_MS = 20_000;
 
@@ -34,7 +34,7 @@ const STEPS = {
 type Kind = keyof typeof STEPS;
 
 /** Simulates the replicas' CA and the mesh's members. Runs only in seeds with `restores` and with disk loss. */
-export const SECURITY_FEATURE: Feature<Kind> = {
+export const SECURITY_FEATURE: SimFeature<Kind> = {
   name: "security",
   isIn: (seed) => (seed % 24 === 19 || seed % 24 === 22) && !PROCESS_ORDER_FEATURE.isIn(seed),
   steps: STEPS,
@@ -59,9 +59,9 @@ export const SECURITY_FEATURE: Feature<Kind> = {
   open,
 };
 
-function open(world: World): FeatureRun<Kind> {
+function open(world: SimulatedMesh): FeatureRun<Kind> {
   const mesh = new SecureMesh(world);
-  const [changes, mishaps] = [new TrustChanges(mesh), new MachineFaults(mesh)];
+  const [changes, mishaps] = [new TrustOperatorActions(mesh), new MachineFaults(mesh)];
   const machineOf = ({ name }: SimProcess) =>
     mesh.machines.find(({ replica }) => replica.name === name);
   world.eachSecond(() => mesh.laws.check());
@@ -105,6 +105,6 @@ function open(world: World): FeatureRun<Kind> {
       mishaps.setClockRight();
       for (const member of mesh.members.keys()) if (!member.process.isAlive) member.start();
     },
-    whyNotConverged: () => whyNotSecure(mesh, changes),
+    whyNotConverged: () => whyTrustNotConverged(mesh, changes),
   };
 }

@@ -1,20 +1,20 @@
 import { StreamUsage } from "../../../src/apps/control-plane/resources/core/stream-usage.ts";
 import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
 import { MeshError } from "../../../src/shared/core/mesh-error.ts";
-import type { Leadership } from "../../../src/shared/nats/leadership.ts";
+import type { LeaderElection } from "../../../src/shared/nats/leadership.ts";
 import { patchMember } from "../breaks.ts";
 import { jetStreamOf, type SimJetStream } from "../jetstream/sim-jetstream.ts";
 import { withJetStream } from "../jetstream/sim-store.ts";
 import { lastMessageOf, storedBytesOf } from "../jetstream/sim-stream.ts";
 import { storeInvariantsOf } from "../jetstream/store-laws.ts";
 import { runOperatorCall } from "../operator.ts";
-import type { Step } from "../plan.ts";
+import type { PlanStep } from "../plan.ts";
 import { replicaOf } from "../replica-actions.ts";
-import { NAMESPACE, SERVICES } from "../services.ts";
+import { SIM_NAMESPACE, SIM_SERVICES } from "../services.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { SimReplica } from "../sim-replica.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 
 /** The size of one large Route, as a fraction of the storage capacity. */
 const LARGE_SHARE = 0.03;
@@ -29,7 +29,7 @@ export const OPERATOR_PRINCIPAL = { name: "operator", peer: "" };
 const FAULTS = ["store_election", "store_loses_answers", "store_fills"] as const;
 
 /** Simulates a small, unreliable JetStream that stores the resources and the leader lease. */
-export const STORE_FEATURE: Feature<
+export const STORE_FEATURE: SimFeature<
   (typeof FAULTS)[number] | "change_route" | "release" | "flood"
 > = {
   name: "store",
@@ -56,10 +56,10 @@ export const STORE_FEATURE: Feature<
   open(world) {
     const jetStream = jetStreamOf(world);
     const laws = storeInvariantsOf(world);
-    const leases = new Map<SimProcess, Leadership>();
+    const leases = new Map<SimProcess, LeaderElection>();
     const leaderCount = (): number =>
       [...leases].filter(([{ isAlive }, lease]) => isAlive && lease.term() !== undefined).length;
-    const fail = (fault: keyof SimJetStream["faultsUntilMs"]) => (step: Step) => {
+    const fail = (fault: keyof SimJetStream["faultsUntilMs"]) => (step: PlanStep) => {
       if (leaderCount() > 1) world.violate("two replicas lead");
       world.say(`JetStream has a fault of its ${fault} for ${step.durationMs} ms`);
       jetStream.faultsUntilMs[fault] = world.timeline.nowMs + step.durationMs;
@@ -73,7 +73,7 @@ export const STORE_FEATURE: Feature<
       },
       actions: {
         change_route({ who, what }) {
-          const name = SERVICES[what % SERVICES.length] ?? "";
+          const name = SIM_SERVICES[what % SIM_SERVICES.length] ?? "";
           void change(world, replicaOf(world, who), name, what % 5 === 0 ? undefined : 0);
         },
         release({ who }) {
@@ -98,13 +98,13 @@ export const STORE_FEATURE: Feature<
 };
 
 /** Fills the store with live resources, and then deletes them. */
-async function flood(world: World, replica: SimReplica, bytes: number): Promise<void> {
+async function flood(world: SimulatedMesh, replica: SimReplica, bytes: number): Promise<void> {
   for (const name of FLOOD) if (!(await change(world, replica, name, bytes))) break;
   for (const name of FLOOD) await change(world, replica, name, undefined);
 }
 
 /** Deletes the flood's resources if the store is still full, because an outage made their deletion fail. */
-async function clearIfFull(world: World): Promise<void> {
+async function clearIfFull(world: SimulatedMesh): Promise<void> {
   const replica = world.replicas.find(({ plane }) =>
     plane?.resources.store.state.problem.includes("storage is used up"),
   );
@@ -114,7 +114,7 @@ async function clearIfFull(world: World): Promise<void> {
 
 /** @param bytes the Route's approximate size; `undefined` deletes the Route. @returns true if confirmed */
 function change(
-  world: World,
+  world: SimulatedMesh,
   replica: SimReplica,
   name: string,
   bytes: number | undefined,
@@ -123,7 +123,7 @@ function change(
   const { resources } = replica.plane?.access ?? {};
   if (resources === undefined) return Promise.resolve(false);
   const jetStream = jetStreamOf(world);
-  const route = { kind: "Route", namespace: NAMESPACE, name, etag: "", source: "" };
+  const route = { kind: "Route", namespace: SIM_NAMESPACE, name, etag: "", source: "" };
   const request = { etag: "", requestId: world.newId("change"), isValidateOnly: false };
   const { replacedCount } = jetStream;
   const calmFromMs = world.timeline.nowMs - CALM_AFTER_MS;
@@ -154,7 +154,7 @@ function change(
 }
 
 /** Checks that an out-of-storage error is justified, given that NATS works and holds only Weir's data. */
-function judgeRefusal(world: World, isDeletion: boolean): void {
+function judgeRefusal(world: SimulatedMesh, isDeletion: boolean): void {
   const { stream, capacityBytes } = jetStreamOf(world);
   if (isDeletion) world.violate("a deletion is refused for lack of storage");
   const replaced = stream?.messages.filter((one) => one !== lastMessageOf(stream, one.key)) ?? [];

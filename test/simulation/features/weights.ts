@@ -3,13 +3,13 @@ import { NO_METADATA } from "../../../src/shared/core/instance.ts";
 import { splitServiceKey } from "../../../src/shared/core/names.ts";
 import { patchMember } from "../breaks.ts";
 import { chooseInstance, runOperatorCall } from "../operator.ts";
-import type { Step } from "../plan.ts";
-import { SERVICE_KEYS } from "../services.ts";
-import type { World } from "../world.ts";
-import type { Feature } from "./feature.ts";
+import type { PlanStep } from "../plan.ts";
+import { SIM_SERVICE_KEYS } from "../services.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
 
 /** Operators set weights, and all replicas crash at the end: every confirmed weight must be served. */
-export const WEIGHTS_FEATURE: Feature<"set_weight"> = {
+export const WEIGHTS_FEATURE: SimFeature<"set_weight"> = {
   name: "weights",
   isIn: (seed) => seed % 3 === 0,
   steps: { set_weight: 30 },
@@ -31,7 +31,12 @@ export const WEIGHTS_FEATURE: Feature<"set_weight"> = {
   },
 };
 
-function setWeight(world: World, step: Step, weight: number, weights: Map<string, number>): void {
+function setWeight(
+  world: SimulatedMesh,
+  step: PlanStep,
+  weight: number,
+  weights: Map<string, number>,
+): void {
   const chosen = chooseInstance(world, step.who, step.what);
   if (chosen === undefined) return;
   const { replica, lease } = chosen;
@@ -46,11 +51,11 @@ function setWeight(world: World, step: Step, weight: number, weights: Map<string
 
 /** Checks that every replica serves each id's last confirmed weight, whatever its current process and state. */
 function whyWeightIsLost(
-  { replicas }: World,
+  { replicas }: SimulatedMesh,
   weights: ReadonlyMap<string, number>,
 ): string | undefined {
   for (const { name, plane } of replicas) {
-    for (const key of SERVICE_KEYS) {
+    for (const key of SIM_SERVICE_KEYS) {
       for (const { id, weight } of plane?.discovery.find(key)?.endpoints() ?? []) {
         const wanted = weights.get(`${key}/${id}`) ?? weight;
         if (weight !== wanted) return `${name} gives ${key}/${id} weight ${weight}, not ${wanted}`;

@@ -2,7 +2,7 @@ import { ReceivedChanges } from "../../../src/replication/core/received-changes.
 import { patchMember } from "../breaks.ts";
 import { replicaOf } from "../replica-actions.ts";
 import { WALL_START_MS } from "../sim-process.ts";
-import type { Feature } from "./feature.ts";
+import type { SimFeature } from "./feature.ts";
 import { SECURITY_FEATURE } from "./security.ts";
 
 const DAY_MS = 86_400_000;
@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000;
 const ERRORS_MS = [2, 75, 3_650, -2, -75].map((days) => days * DAY_MS);
 
 /** A machine boots with a clock that is wrong by days or years, until time synchronization corrects it. */
-export const WRONG_CLOCKS_FEATURE: Feature<"wrong_clock_boot"> = {
+export const WRONG_CLOCKS_FEATURE: SimFeature<"wrong_clock_boot"> = {
   name: "wrong-clocks",
   isIn: (seed) => seed % 5 === 3 && !SECURITY_FEATURE.isIn(seed),
   steps: { wrong_clock_boot: 3 },

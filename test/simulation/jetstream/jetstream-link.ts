@@ -5,16 +5,16 @@ import type {
 } from "../../../src/apps/control-plane/resources/io/stream-link.ts";
 import type { Bus } from "../../../src/shared/nats/bus.ts";
 import {
-  disconnectedTrouble,
+  disconnectedProblem,
+  explainJetStreamError,
   isStorageFull,
+  type JetStreamProblem,
   natsStorageFullError,
-  type PolicyTrouble,
-  policyTrouble,
 } from "../../../src/shared/nats/jetstream-trouble.ts";
-import type { LeaseCell } from "../../../src/shared/nats/leadership.ts";
+import type { LeaderLeaseStore } from "../../../src/shared/nats/leadership.ts";
 import { TimedOutError } from "../../../src/shared/nats/within-time.ts";
 import type { SimProcess } from "../sim-process.ts";
-import type { World } from "../world.ts";
+import type { SimulatedMesh } from "../world.ts";
 import { jetStreamOf, type SimJetStream } from "./sim-jetstream.ts";
 import {
   appendToStream,
@@ -35,15 +35,15 @@ const MESSAGES_AT_ONCE = 4;
 /** One process's connection to the simulated JetStream. It is up whenever the process's bus is connected. */
 export class JetStreamLink {
   /** Set while writes of the leader lease fail for lack of storage. */
-  leaseTrouble: PolicyTrouble | undefined;
-  readonly #world: World;
+  leaseTrouble: JetStreamProblem | undefined;
+  readonly #world: SimulatedMesh;
   readonly #jetStream: SimJetStream;
   readonly #process: SimProcess;
   readonly #bus: Bus | undefined;
   /** Incremented on every connect and disconnect. */
   #session = 0;
 
-  constructor(world: World, process: SimProcess, bus: Bus | undefined) {
+  constructor(world: SimulatedMesh, process: SimProcess, bus: Bus | undefined) {
     this.#world = world;
     this.#jetStream = jetStreamOf(world);
     this.#process = process;
@@ -53,7 +53,7 @@ export class JetStreamLink {
   readonly link: StreamLink = (events) => {
     const lose = (): void => {
       this.#session++;
-      this.#process.run(() => events.lost(disconnectedTrouble({ message: "NATS is gone" })));
+      this.#process.run(() => events.lost(disconnectedProblem({ message: "NATS is gone" })));
       this.#connectIn(this.#world.random() * RETRY_MS, events);
     };
     const stop = this.#bus?.onState(({ kind }) => {
@@ -71,7 +71,7 @@ export class JetStreamLink {
     };
   };
 
-  readonly cell: LeaseCell = {
+  readonly cell: LeaderLeaseStore = {
     read: async () => {
       const cell = await this.#ask(() => this.#jetStream.cell);
       if (cell?.revision !== this.#refusedAt) this.leaseTrouble = undefined;
@@ -90,7 +90,7 @@ export class JetStreamLink {
         return revision;
       } catch (error) {
         if (isStorageFull(error))
-          [this.leaseTrouble, this.#refusedAt] = [policyTrouble(error), previous];
+          [this.leaseTrouble, this.#refusedAt] = [explainJetStreamError(error), previous];
         throw error;
       }
     },
@@ -110,7 +110,7 @@ export class JetStreamLink {
       events.ready(this.#streamOf(opened)).catch((error: unknown) => {
         if (opened !== this.#session) return;
         this.#session++;
-        events.failed(policyTrouble(error));
+        events.failed(explainJetStreamError(error));
         this.#connectIn(RETRY_MS, events);
       });
     });

@@ -1,11 +1,11 @@
 import type { StreamMessage } from "../../../src/apps/control-plane/resources/bucket-stream.ts";
-import type { World } from "../world.ts";
+import type { SimulatedMesh } from "../world.ts";
 import { type StreamContent, storedBytesOf } from "./sim-stream.ts";
 
-const OF_WORLD = new WeakMap<World, SimJetStream>();
+const OF_WORLD = new WeakMap<SimulatedMesh, SimJetStream>();
 
 /** Returns the JetStream that all features of a world share. */
-export function jetStreamOf(world: World): SimJetStream {
+export function jetStreamOf(world: SimulatedMesh): SimJetStream {
   const jetStream = OF_WORLD.get(world) ?? new SimJetStream(world);
   OF_WORLD.set(world, jetStream);
   return jetStream;
@@ -29,9 +29,9 @@ export class SimJetStream {
   readonly onStored = new Set<(message: StreamMessage) => void>();
   /** Listeners that drop their connection when NATS restarts. */
   readonly onRestart = new Set<() => void>();
-  readonly #world: World;
+  readonly #world: SimulatedMesh;
 
-  constructor(world: World) {
+  constructor(world: SimulatedMesh) {
     this.#world = world;
     this.capacityBytes = world.random() < 0.15 ? 1_400_000 : 100_000;
     this.allowsRemoval = world.random() < 0.5;

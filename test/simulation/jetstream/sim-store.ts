@@ -1,7 +1,7 @@
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
 import { KEEP_HISTORY_MS } from "../../../src/apps/control-plane/resources/core/clearable.ts";
 import { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
-import { Janitor } from "../../../src/apps/control-plane/resources/janitor.ts";
+import { HistoryJanitor } from "../../../src/apps/control-plane/resources/janitor.ts";
 import type {
   LastGoodCopy,
   SavedResources,
@@ -10,7 +10,7 @@ import type {
 import { LeaderLease } from "../../../src/replication/leader/leader-lease.ts";
 import type { ReplicaDisk } from "../disks.ts";
 import type { SimProcess } from "../sim-process.ts";
-import type { World } from "../world.ts";
+import type { SimulatedMesh } from "../world.ts";
 import { JetStreamLink } from "./jetstream-link.ts";
 
 const COPIES = new WeakMap<ReplicaDisk, { machine: number; saved: SavedResources }>();
@@ -34,7 +34,7 @@ export function saveResourcesOn(disk: ReplicaDisk, saved: SavedResources): void 
 
 /** Adds the production resource store and leader lease to the options, backed by the simulated JetStream. */
 export function withJetStream(
-  world: World,
+  world: SimulatedMesh,
   options: ControlPlaneOptions,
   process: SimProcess,
 ): ControlPlaneOptions {
@@ -60,7 +60,7 @@ export function withJetStream(
   const leadership = new LeaderLease({ replicaId, clock, log, cell: way.cell });
   // Run a second janitor with a clock a month ahead, because no run lasts long enough for history to expire.
   const monthLater = { ...clock, wallMs: () => clock.wallMs() + KEEP_HISTORY_MS };
-  new Janitor({ leadership, store, log, clock: monthLater, intervalMs: 20_000 });
+  new HistoryJanitor({ leadership, store, log, clock: monthLater, intervalMs: 20_000 });
   return { ...options, resourceStore: store, cluster: { ...cluster, leadership } };
 }
 

@@ -1,6 +1,6 @@
 import type {
   PublishOptions,
-  StreamFacts,
+  StreamConfigAndState,
   StreamMessage,
 } from "../../../src/apps/control-plane/resources/bucket-stream.ts";
 import { MAX_REVISIONS } from "../../../src/apps/control-plane/resources/core/revision.ts";
@@ -23,7 +23,7 @@ export function storedBytesOf(messages: readonly StreamMessage[]): number {
   return messages.reduce((sum, { key, value = "" }) => sum + 100 + key.length + value.length, 0);
 }
 
-export function streamFactsOf(stream: StreamContent, allowsRemoval: boolean): StreamFacts {
+export function streamFactsOf(stream: StreamContent, allowsRemoval: boolean): StreamConfigAndState {
   const { messages, ...rest } = stream;
   const copies = { wanted: 1, current: 1 };
   return { ...rest, createdMs: 0, messageCount: messages.length, allowsRemoval, copies };

@@ -2,13 +2,13 @@ import type { Revision } from "../../../src/apps/control-plane/resources/core/re
 import type { ResourceStore } from "../../../src/apps/control-plane/resources/resource-store.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { type ResourceKey, resourceKey } from "../../../src/shared/core/resource.ts";
-import { SERVICE_KEYS } from "../services.ts";
-import type { World } from "../world.ts";
+import { SIM_SERVICE_KEYS } from "../services.ts";
+import type { SimulatedMesh } from "../world.ts";
 import { jetStreamOf } from "./sim-jetstream.ts";
 
-const OF_WORLD = new WeakMap<World, StoreInvariants>();
+const OF_WORLD = new WeakMap<SimulatedMesh, StoreInvariants>();
 
-export function storeInvariantsOf(world: World): StoreInvariants {
+export function storeInvariantsOf(world: SimulatedMesh): StoreInvariants {
   const laws = OF_WORLD.get(world) ?? new StoreInvariants(world);
   OF_WORLD.set(world, laws);
   return laws;
@@ -21,7 +21,7 @@ const FOR_AGENTS = ["Route", "Rollout", "Limits"];
 export class StoreInvariants {
   /** Set by the first repair. After a repair, a replica may adopt resources from a diverged history. */
   hasRepair = false;
-  readonly #world: World;
+  readonly #world: SimulatedMesh;
   /**
    * Each change's position in the store's history. The key includes the change id, as a restored stream reuses
    * revisions.
@@ -33,7 +33,7 @@ export class StoreInvariants {
   readonly #promised = new Map<ResourceKey, { order: number; spec: string | undefined }>();
   #count = 0;
 
-  constructor(world: World) {
+  constructor(world: SimulatedMesh) {
     this.#world = world;
     const jetStream = jetStreamOf(world);
     const seen = new Map<string, number>();
@@ -98,7 +98,7 @@ export class StoreInvariants {
       if (now?.spec !== spec && this.#orderOf(now) <= order) return `a change of ${key} is lost`;
     }
     // Skip services that do not exist, because agents receive resources only together with a service.
-    const existing = SERVICE_KEYS.filter((key) => first.plane.discovery.find(key)?.exists);
+    const existing = SIM_SERVICE_KEYS.filter((key) => first.plane.discovery.find(key)?.exists);
     return this.#whyAgentDiffers(first.store, existing);
   }
 

@@ -14,7 +14,7 @@ function orders(of: Partial<ServiceCallers>): FactsChange {
   return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
 }
 
-export const ACCESS_FAULTS: readonly CheckFaultCase[] = [
+export const ACCESS_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "program-port-open",
     change: orders({ openPorts: ["o-1 at 0.0.0.0:8080"] }),

@@ -10,7 +10,7 @@ import {
   withLocalInstance,
   withOrders,
 } from "./changes.ts";
-import { CHECK_WALL_MS } from "./facts.ts";
+import { CHECK_TIME_MS } from "./facts.ts";
 
 const GRPC = { id: "py", softwareVersion: "gRPC Go 1" };
 
@@ -254,7 +254,7 @@ export const AGENT_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "agent-certificate-expires",
     change: withAgentPages({
-      certificates: [{ file: "shop.crt", expiresAtMs: CHECK_WALL_MS + 86_400_000 }],
+      certificates: [{ file: "shop.crt", expiresAtMs: CHECK_TIME_MS + 86_400_000 }],
     }),
     says: /The certificate expires at/,
     mends: /replace the certificate and key files/,

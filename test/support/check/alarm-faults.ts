@@ -17,7 +17,7 @@ export function withAlarms(of: Partial<AlarmReport>): FactsChange {
   return (well) => ({ ...well, alarms: { alarms: [], channels: [], isSending: true, ...of } });
 }
 
-export const ALARM_FAULTS: readonly CheckFaultCase[] = [
+export const ALARM_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "service-errors",
     change: withAlarms({ alarms: [anAlarm()] }),

@@ -1,10 +1,10 @@
-import type { ProcessState, StateDirectoryState } from "../../../src/api/server.ts";
+import type { ServerProcessState, StateDirectoryState } from "../../../src/api/server.ts";
 import type {
   AgentAdminFacts,
   CheckFacts,
-  TargetFacts,
+  ConnectionFacts,
 } from "../../../src/apps/cli/check/facts.ts";
-import type { PortAnswer } from "../../../src/diagnosis/check-probe.ts";
+import type { PortProbeResult } from "../../../src/diagnosis/check-probe.ts";
 import type { NatsServerFacts } from "../../../src/diagnosis/facts.ts";
 import type {
   BusSummary,
@@ -16,10 +16,10 @@ import type { PolicyStoreState } from "../../../src/shared/nats/policy-store.ts"
 import { aBusSummary, aClusterMember, aClusterSummary } from "./cluster.ts";
 import {
   aCertificate,
-  agentPages,
   aNatsServer,
   aNatsStoreState,
   anAgent,
+  anAgentAdminFacts,
   anInstanceListing,
   aServerState,
   aService,
@@ -29,13 +29,13 @@ import {
 export type FactsChange = (well: CheckFacts) => CheckFacts;
 
 export const withTarget =
-  (of: Partial<TargetFacts>): FactsChange =>
+  (of: Partial<ConnectionFacts>): FactsChange =>
   (well) => ({ ...well, target: { ...well.target, ...of } });
 
 export const withFailedCall = (
   code: MeshErrorCode,
-  kind: PortAnswer["kind"],
-  of: Partial<TargetFacts> = {},
+  kind: PortProbeResult["kind"],
+  of: Partial<ConnectionFacts> = {},
 ): FactsChange =>
   withTarget({ failure: { code, message: "no" }, port: { kind, detail: "so" }, ...of });
 
@@ -51,7 +51,7 @@ export const withStateDirectory = (of: Partial<StateDirectoryState>): FactsChang
     stateDirectory: { path: "/state", freeBytes: 5e10, totalBytes: 1e11, problem: "", ...of },
   });
 
-export const withProcessState = (of: Partial<ProcessState>): FactsChange =>
+export const withProcessState = (of: Partial<ServerProcessState>): FactsChange =>
   withServer({
     process: {
       eventLoopLagMs: 1,
@@ -98,7 +98,7 @@ export const withAgentPages =
   (of: Partial<AgentAdminFacts>): FactsChange =>
   (well) => ({
     ...well,
-    agent: well.agent && { ...well.agent, pages: agentPages(of) },
+    agent: well.agent && { ...well.agent, pages: anAgentAdminFacts(of) },
   });
 
 export const withLocalInstance = (status: string, health: string): FactsChange =>

@@ -20,7 +20,7 @@ const onLoopback: FactsChange = (well) => ({
   }),
 });
 
-export const CLUSTER_FAULTS: readonly CheckFaultCase[] = [
+export const CLUSTER_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "replica-id-twice",
     change: withCluster({ identity: "duplicate" }),

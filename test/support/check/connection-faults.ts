@@ -1,9 +1,9 @@
 import { type CheckFaultCase, withCertificate, withFailedCall } from "./changes.ts";
-import { CHECK_WALL_MS } from "./facts.ts";
+import { CHECK_TIME_MS } from "./facts.ts";
 
 const DAY_MS = 86_400_000;
 
-export const CONNECTION_FAULTS: readonly CheckFaultCase[] = [
+export const CONNECTION_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "control-plane-unreachable",
     change: withFailedCall("UNREACHABLE", "closed"),
@@ -115,19 +115,19 @@ export const CONNECTION_FAULTS: readonly CheckFaultCase[] = [
   },
   {
     id: "certificate-expired",
-    change: withCertificate({ validUntilMs: CHECK_WALL_MS - DAY_MS }),
+    change: withCertificate({ validUntilMs: CHECK_TIME_MS - DAY_MS }),
     says: /1d ago/,
     mends: /systemctl reload/,
   },
   {
     id: "certificate-expires-soon",
-    change: withCertificate({ validUntilMs: CHECK_WALL_MS + 13 * DAY_MS }),
+    change: withCertificate({ validUntilMs: CHECK_TIME_MS + 13 * DAY_MS }),
     says: /in 13d/,
     mends: /systemctl reload/,
   },
   {
     id: "certificate-not-yet-valid",
-    change: withCertificate({ validFromMs: CHECK_WALL_MS + DAY_MS }),
+    change: withCertificate({ validFromMs: CHECK_TIME_MS + DAY_MS }),
     says: /valid from/,
     mends: /timedatectl/,
   },

@@ -1,7 +1,7 @@
 import type {
   AgentSummary,
   InstanceListing,
-  ServerState,
+  ServerStatusResponse,
 } from "../../../src/api/control-plane-api.ts";
 import type { AgentAdminFacts, CheckFacts } from "../../../src/apps/cli/check/facts.ts";
 import type { CertificateFacts } from "../../../src/diagnosis/check-probe.ts";
@@ -13,14 +13,14 @@ import { anInstance } from "../registry/builders.ts";
 import { aClusterSummary } from "./cluster.ts";
 
 /** The time at which checks run in tests, milliseconds since 1970. */
-export const CHECK_WALL_MS = 1_700_000_000_000;
+export const CHECK_TIME_MS = 1_700_000_000_000;
 const DAY_MS = 86_400_000;
 
 /** Returns the `weir check` facts of a healthy mesh. */
 export function healthyFacts(): CheckFacts {
   return {
     cliVersion: "1.0.0",
-    wallMs: CHECK_WALL_MS,
+    wallMs: CHECK_TIME_MS,
     target: {
       address: "127.0.0.1:7400",
       flags: "",
@@ -46,7 +46,7 @@ export function healthyFacts(): CheckFacts {
       address: "127.0.0.1:15000",
       isAsked: false,
       port: { kind: "http1", detail: "it speaks HTTP/1.1" },
-      pages: agentPages(),
+      pages: anAgentAdminFacts(),
       asksForToken: false,
     },
     alarms: { alarms: [], channels: [], isSending: true },
@@ -66,15 +66,15 @@ export function aCertificate(of: Partial<CertificateFacts> = {}): CertificateFac
     subject: "weir",
     issuer: "our CA",
     names: "IP Address:127.0.0.1",
-    validFromMs: CHECK_WALL_MS - DAY_MS,
-    validUntilMs: CHECK_WALL_MS + 90 * DAY_MS,
+    validFromMs: CHECK_TIME_MS - DAY_MS,
+    validUntilMs: CHECK_TIME_MS + 90 * DAY_MS,
     hostProblem: "",
     trustProblem: "",
     ...of,
   };
 }
 
-export function aServerState(of: Partial<ServerState> = {}): ServerState {
+export function aServerState(of: Partial<ServerStatusResponse> = {}): ServerStatusResponse {
   return { ...new FakeControlPlaneApi().state, policyStore: aNatsStoreState(), ...of };
 }
 
@@ -134,7 +134,7 @@ export function anInstanceListing(
     isDraining: isDraining ?? false,
     leaseRemainingMs: leaseRemainingMs ?? 12_000,
     sessionId: "s",
-    registeredAtMs: CHECK_WALL_MS,
+    registeredAtMs: CHECK_TIME_MS,
     operatorRevision: 0,
     isUnannounced: false,
     defaults,
@@ -158,7 +158,7 @@ export function aService(
   };
 }
 
-export function agentPages(of: Partial<AgentAdminFacts> = {}): AgentAdminFacts {
+export function anAgentAdminFacts(of: Partial<AgentAdminFacts> = {}): AgentAdminFacts {
   return {
     id: "web-1",
     version: "1.0.0",
@@ -170,7 +170,7 @@ export function agentPages(of: Partial<AgentAdminFacts> = {}): AgentAdminFacts {
     ],
     instances: [{ key: "default/orders/a", status: "registered", health: "healthy", detail: "" }],
     listener: { address: "127.0.0.1:15001", port: { kind: "http1", detail: "it speaks HTTP/1.1" } },
-    certificates: [{ file: "shop.crt", expiresAtMs: CHECK_WALL_MS + 15 * 86_400_000 }],
+    certificates: [{ file: "shop.crt", expiresAtMs: CHECK_TIME_MS + 15 * 86_400_000 }],
     isOverloaded: false,
     openFiles: { count: 0, limit: 0 },
     retries: [{ service: "default/orders", made: 100, refused: 1 }],

@@ -11,7 +11,7 @@ const missing = [
   { verb: "patch", group: "gateway.networking.k8s.io", resource: "gateways/status" },
 ];
 
-export const KUBERNETES_FAULTS: readonly CheckFaultCase[] = [
+export const KUBERNETES_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "kubernetes-unusable",
     change: kubernetes({ failure: "Kubernetes responded 403: forbidden" }),

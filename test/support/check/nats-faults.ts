@@ -11,7 +11,7 @@ import { aNatsStoreState } from "./facts.ts";
 const lost = { isConnected: false, rttMs: undefined, lastProblem: "the server said no" };
 
 /** Faults of NATS, and of the policy store in JetStream. */
-export const NATS_FAULTS: readonly CheckFaultCase[] = [
+export const NATS_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "nats-unreachable",
     change: withBus({ ...lost, lastProblemKind: "unreachable" }),

@@ -7,7 +7,7 @@ import {
 } from "./changes.ts";
 import { aServerState } from "./facts.ts";
 
-export const SERVER_FAULTS: readonly CheckFaultCase[] = [
+export const SERVER_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "clock-offset",
     change: (well) => ({ ...well, clock: { offsetMs: -3_000, uncertaintyMs: 10 } }),

@@ -1,12 +1,12 @@
 import type {
   CertificateFacts,
-  CheckProbe,
-  PortAnswer,
+  PortInspector,
+  PortProbeResult,
 } from "../../../src/diagnosis/check-probe.ts";
 
 /** A fake probe that returns the ports, pages and certificates set by the test. Other ports are closed. */
-export class FakeCheckProbe implements CheckProbe {
-  readonly ports = new Map<string, PortAnswer["kind"]>();
+export class FakeCheckProbe implements PortInspector {
+  readonly ports = new Map<string, PortProbeResult["kind"]>();
   /** The pages by `ADDRESS/PATH`. */
   readonly pages = new Map<string, { status: number; body: string }>();
   readonly certificates = new Map<string, CertificateFacts>();
@@ -16,7 +16,7 @@ export class FakeCheckProbe implements CheckProbe {
     return this.agents;
   }
 
-  async port(address: string): Promise<PortAnswer> {
+  async port(address: string): Promise<PortProbeResult> {
     const kind = this.ports.get(address) ?? "closed";
     return { kind, detail: kind === "closed" ? "connection refused" : `it is ${kind}` };
   }

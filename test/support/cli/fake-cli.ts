@@ -1,13 +1,13 @@
 import type { CallStatus, MethodCall } from "../../../src/apps/cli/call/method-caller.ts";
 import type { CliContext } from "../../../src/apps/cli/context.ts";
-import type { LocalIdentity } from "../../../src/apps/cli/identity/local-identity.ts";
+import type { LocalIdentityStore } from "../../../src/apps/cli/identity/local-identity.ts";
 import { runCli } from "../../../src/apps/cli/programs/program.ts";
 import type {
   ConfiguredProgram,
-  Flags,
-  Programs,
+  ParsedFlags,
+  ProgramLoader,
 } from "../../../src/apps/cli/programs/programs.ts";
-import { VERBS } from "../../../src/apps/cli/verbs.ts";
+import { CLI_COMMANDS } from "../../../src/apps/cli/verbs.ts";
 import type { SendResult } from "../../../src/apps/control-plane/alarms/alarm-channel.ts";
 import type { MigrationConfig, MirrorConfig } from "../../../src/apps/mirror/config.ts";
 import type { MigrationPlan } from "../../../src/apps/mirror/main.ts";
@@ -24,7 +24,7 @@ import { FakeCheckProbe } from "./fake-check-probe.ts";
 import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
 
 // Load all commands in advance, so that a command waits only for promises during a test.
-await Promise.all(VERBS.map(({ load }) => load()));
+await Promise.all(CLI_COMMANDS.map(({ load }) => load()));
 
 /** A fake terminal, keyboard and control plane for CLI tests. */
 export class FakeCli {
@@ -54,7 +54,7 @@ export class FakeCli {
   /** The started programs, with their settings. */
   readonly started: {
     readonly program: string;
-    readonly flags: Flags;
+    readonly flags: ParsedFlags;
     readonly command: readonly string[];
   }[] = [];
   /** The configuration of the last `weir mirror`. */
@@ -153,7 +153,7 @@ export class FakeCli {
         close: async () => undefined,
       }),
       network: async () => fakeNetwork,
-      localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentity,
+      localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentityStore,
       joinedServers: () => [],
       withIdentity: async (_addresses, access) => access,
       kubernetes: async () => this.kubernetes ?? Promise.reject(new Error("no cluster here")),
@@ -176,10 +176,10 @@ export class FakeCli {
     };
   }
 
-  #programs(): Programs {
+  #programs(): ProgramLoader {
     const configure =
       (program: string) =>
-      async (flags: Flags, command: readonly string[] = []) => {
+      async (flags: ParsedFlags, command: readonly string[] = []) => {
         this.started.push({ program, flags, command });
         if (this.configured instanceof Error) throw this.configured;
         return this.configured;

@@ -1,11 +1,11 @@
 import type { AlarmReport } from "../../../src/api/alarms.ts";
 import type {
   AgentSummary,
+  ApiResponse,
   ControlPlaneApi,
   DrainReport,
   InstanceListing,
-  ResponseOf,
-  ServerState,
+  ServerStatusResponse,
   ServiceSummary,
 } from "../../../src/api/control-plane-api.ts";
 import type { TrafficDetail } from "../../../src/api/traffic.ts";
@@ -51,11 +51,11 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   instances: InstanceListing[] = [];
   agents: AgentSummary[] = [];
   alarms: AlarmReport = { alarms: [], channels: [], isSending: true };
-  explanation: ResponseOf<"discovery", "explain"> | undefined;
+  explanation: ApiResponse<"discovery", "explain"> | undefined;
   cluster: ClusterSummary = STANDALONE_CLUSTER_SUMMARY;
   measured: TrafficDetail[] = [];
   report: DrainReport = { outcome: "safe", pending: [], waitedMs: 12, agentCount: 2 };
-  state: ServerState = {
+  state: ServerStatusResponse = {
     replicaId: "one",
     softwareVersion: "1.0.0",
     epoch: 1,

@@ -1,10 +1,14 @@
 import { EndpointSet } from "../../../src/discovery/core/endpoint-set.ts";
 import type { EndpointsUpdate } from "../../../src/discovery/core/update.ts";
-import { type Digest, digestAdd, EMPTY_DIGEST } from "../../../src/shared/core/digest.ts";
+import {
+  digestAdd,
+  EMPTY_DIGEST,
+  type EndpointSetDigest,
+} from "../../../src/shared/core/digest.ts";
 import type {
   Endpoint,
+  EndpointRemoval,
   EndpointState,
-  Removal,
   RemovalReason,
 } from "../../../src/shared/core/endpoint.ts";
 import { hash64 } from "../../../src/shared/core/hash.ts";
@@ -12,7 +16,7 @@ import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../../src/shared/core/names.ts";
 
 /** Epoch of the server that sends the updates. */
-export const EPOCH = 7;
+export const TEST_EPOCH = 7;
 
 export interface EndpointOverrides {
   readonly process?: string;
@@ -53,11 +57,11 @@ export function aRemoval(
   id: string,
   reason: RemovalReason = "deregistered",
   process = `${id}-1`,
-): Removal {
+): EndpointRemoval {
   return { id: id as InstanceId, registrationId: process as RegistrationId, reason };
 }
 
-export function endpointsDigestOf(endpoints: readonly Endpoint[]): Digest {
+export function endpointsDigestOf(endpoints: readonly Endpoint[]): EndpointSetDigest {
   return endpoints.reduce((digest, { hash }) => digestAdd(digest, hash), EMPTY_DIGEST);
 }
 
@@ -106,11 +110,11 @@ export function endpointIds(set: EndpointSet): string[] {
 
 export function endpointSetOf(...endpoints: Endpoint[]): EndpointSet {
   const set = new EndpointSet();
-  set.apply(aSnapshot(endpoints), EPOCH);
+  set.apply(aSnapshot(endpoints), TEST_EPOCH);
   return set;
 }
 
 export const ENDPOINT_A = anEndpoint("a");
 export const ENDPOINT_B = anEndpoint("b");
 export const ENDPOINT_C = anEndpoint("c");
-export const A_DRAINING = anEndpoint("a", { state: "draining", revision: 1 });
+export const ENDPOINT_A_DRAINING = anEndpoint("a", { state: "draining", revision: 1 });

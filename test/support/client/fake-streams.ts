@@ -2,7 +2,7 @@ import type {
   AttachListener,
   AttachSession,
   AttachSource,
-  LeaseName,
+  LeaseIdentifier,
   Registration,
 } from "../../../src/client/attach-source.ts";
 import type {
@@ -109,8 +109,8 @@ export class FakeWatchSource implements WatchSource {
 export class FakeAttachSession implements AttachSession {
   readonly listener: AttachListener;
   readonly batches: { requestId: number; registrations: readonly Registration[] }[] = [];
-  readonly healths: { lease: LeaseName; health: Health }[] = [];
-  readonly deregistered: LeaseName[] = [];
+  readonly healths: { lease: LeaseIdentifier; health: Health }[] = [];
+  readonly deregistered: LeaseIdentifier[] = [];
   /** Registrations and deregistrations, in order. */
   readonly calls: string[] = [];
   beats = 0;
@@ -153,11 +153,11 @@ export class FakeAttachSession implements AttachSession {
     this.beats++;
   }
 
-  health(reports: readonly { readonly lease: LeaseName; readonly health: Health }[]): void {
+  health(reports: readonly { readonly lease: LeaseIdentifier; readonly health: Health }[]): void {
     this.healths.push(...reports);
   }
 
-  deregister(requestId: number, leases: readonly LeaseName[]): void {
+  deregister(requestId: number, leases: readonly LeaseIdentifier[]): void {
     this.calls.push(`deregister ${leases.map((lease) => lease.registrationId).join(" ")}`);
     this.deregistered.push(...leases);
     if (this.answersGoodbye) this.listener.deregistered(requestId);

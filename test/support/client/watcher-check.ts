@@ -1,4 +1,8 @@
-import { instanceKeyOf, type MeshTruth, type TrueRegistration } from "../registry/mesh-truth.ts";
+import {
+  instanceKeyOf,
+  type RegistrationTruth,
+  type TrueRegistration,
+} from "../registry/mesh-truth.ts";
 
 /** The maximum number of failures described per kind. Further failures are only counted. */
 const MAX_LINES = 10;
@@ -7,7 +11,7 @@ const MAX_LINES = 10;
 const MAX_HISTORY = 8;
 
 /** One change in the list of endpoints that a watcher sends requests to. */
-export interface SeenChange extends TrueRegistration {
+export interface SeenEndpointChange extends TrueRegistration {
   readonly kind: "added" | "removed" | "changed";
   readonly isDraining: boolean;
   /** For a removal: the server reported that its lease expired. */
@@ -35,10 +39,10 @@ export class WatcherCheck {
   resurrected = 0;
   readonly #shrinkLines: string[] = [];
   readonly #resurrectionLines: string[] = [];
-  readonly #truth: MeshTruth;
+  readonly #truth: RegistrationTruth;
   readonly #views = new Map<string, View>();
 
-  constructor(truth: MeshTruth) {
+  constructor(truth: RegistrationTruth) {
     this.#truth = truth;
   }
 
@@ -53,7 +57,7 @@ export class WatcherCheck {
   }
 
   /** Checks the changes that a watcher saw. @param by the source of the changes, for failure reports */
-  saw(watcher: string, changes: readonly SeenChange[], by = ""): void {
+  saw(watcher: string, changes: readonly SeenEndpointChange[], by = ""): void {
     const view = this.#views.get(watcher);
     if (view === undefined) return;
     for (const change of changes) {
@@ -81,7 +85,7 @@ export class WatcherCheck {
     return lines;
   }
 
-  #removed(watcher: string, view: View, change: SeenChange): void {
+  #removed(watcher: string, view: View, change: SeenEndpointChange): void {
     const { registrationId } = change;
     view.seen.delete(instanceKeyOf(change));
     if (change.isExpired !== true) view.removed.add(registrationId);
@@ -91,7 +95,7 @@ export class WatcherCheck {
     say(this.#shrinkLines, view, change, `${watcher} lost ${registrationId}, which is ${phase}`);
   }
 
-  #listed(watcher: string, view: View, change: SeenChange): void {
+  #listed(watcher: string, view: View, change: SeenEndpointChange): void {
     const { registrationId, isDraining } = change;
     view.seen.set(instanceKeyOf(change), registrationId);
     const phase = this.#truth.phaseOf(registrationId);
@@ -115,13 +119,13 @@ export class WatcherCheck {
   }
 }
 
-function say(lines: string[], { history }: View, change: SeenChange, line: string): void {
+function say(lines: string[], { history }: View, change: SeenEndpointChange, line: string): void {
   if (lines.length >= MAX_LINES) return;
   const past = history.get(instanceKeyOf(change))?.join("\n    ");
   lines.push(`${instanceKeyOf(change)}: ${line}\n    ${past}`);
 }
 
-function remember({ history }: View, change: SeenChange, by: string): void {
+function remember({ history }: View, change: SeenEndpointChange, by: string): void {
   const { kind, registrationId, isDraining } = change;
   const past = history.get(instanceKeyOf(change)) ?? [];
   history.set(instanceKeyOf(change), past);

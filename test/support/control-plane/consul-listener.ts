@@ -14,7 +14,7 @@ import type { FakeClock } from "../determinism/fake-clock.ts";
 import { quietLog } from "./control-plane.ts";
 
 /** A response from the Consul API, with its JSON body parsed. */
-export interface ConsulAnswer {
+export interface ConsulTestResponse {
   readonly status: number;
   // biome-ignore lint/suspicious/noExplicitAny: tests look into any answer.
   readonly body: any;
@@ -58,7 +58,7 @@ export class TestConsul {
     method: "GET" | "PUT" | "POST",
     target: string,
     body: unknown = "",
-  ): Promise<ConsulAnswer> {
+  ): Promise<ConsulTestResponse> {
     const url = new URL(target, "http://consul");
     const request = {
       method,
@@ -81,11 +81,11 @@ export class TestConsul {
     };
   }
 
-  get(target: string): Promise<ConsulAnswer> {
+  get(target: string): Promise<ConsulTestResponse> {
     return this.ask("GET", target);
   }
 
-  put(target: string, body?: unknown): Promise<ConsulAnswer> {
+  put(target: string, body?: unknown): Promise<ConsulTestResponse> {
     return this.ask("PUT", target, body);
   }
 }

@@ -1,9 +1,9 @@
-import type { ServerHost } from "../../../src/api/server-host.ts";
+import type { ServerHostState } from "../../../src/api/server-host.ts";
 import { alarmPages } from "../../../src/apps/control-plane/alarms/alarm-views.ts";
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../../src/apps/control-plane/start.ts";
-import type { EndpointsUpdate, Update } from "../../../src/discovery/core/update.ts";
+import type { EndpointsUpdate, WatchUpdate } from "../../../src/discovery/core/update.ts";
 import type { WatchSession, WatchSink } from "../../../src/discovery/watch-service.ts";
 import type { RegisterInput } from "../../../src/registry/core/admission.ts";
 import { noRegistryStore } from "../../../src/registry/store/no-registry-store.ts";
@@ -16,8 +16,8 @@ import { anInstance } from "../registry/builders.ts";
 
 export const quietLog: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** A `ServerHost` stub that returns only empty values. */
-export const emptyServerHost: ServerHost = {
+/** A `ServerHostState` stub that returns only empty values. */
+export const emptyServerHost: ServerHostState = {
   listeners: () => [],
   finishedCalls: () => [],
   dnsAnswers: () => new Map(),
@@ -41,7 +41,7 @@ export const testResolver = {
   },
 };
 
-const encoded = new Map<Uint8Array, Update>();
+const encoded = new Map<Uint8Array, WatchUpdate>();
 
 /** Empty alarm pages, for tests that do not involve alarms. */
 export const NO_ALARMS = alarmPages({ alarms: [], problems: [], channels: [], isSending: true });

@@ -6,12 +6,12 @@ import {
 } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
 import { type GrpcService, startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 
 /** Runs a real gRPC server on a free port until the test ends. @returns the server's address */
 export async function startTestGrpcServer(services: readonly GrpcService[]): Promise<string> {
   const server = await startGrpcServer("127.0.0.1:0", services, {
-    admission: new ProgramAdmission(),
+    admission: new AdmissionQueues(),
   });
   onTestFinished(() => server.stop());
   return server.address;

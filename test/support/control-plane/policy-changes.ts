@@ -1,4 +1,4 @@
-import { asPolicy } from "../../../src/apps/control-plane/policies/policies.ts";
+import { toPolicyRevision } from "../../../src/apps/control-plane/policies/policies.ts";
 import type {
   ResourceChange,
   ResourceStore,
@@ -23,7 +23,7 @@ export function policyChange(
 
 /** Returns a service's policy revisions, newest first. */
 export const policyRevisionsIn = (store: ResourceStore, service: ServiceKey) =>
-  store.history.of(policyKeyOf(service)).map(asPolicy);
+  store.history.of(policyKeyOf(service)).map(toPolicyRevision);
 
 export const balancingPolicyIn = (store: ResourceStore, service: ServiceKey) =>
   policyRevisionsIn(store, service)[0]?.policy?.balancing;

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import {
-  lastGoodFile,
+  lastGoodCopyAt,
   openFileStore,
 } from "../../../src/apps/control-plane/resources/io/file-store.ts";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
@@ -66,7 +66,7 @@ export function createNatsStore(
     log: quietLog,
     bucket: "weir-policies-test",
     replicas: 1,
-    lastGood: lastGoodFile(path, () => undefined),
+    lastGood: lastGoodCopyAt(path, () => undefined),
     ...more,
   });
   onTestFinished(() => store.close());

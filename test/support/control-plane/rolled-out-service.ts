@@ -1,7 +1,7 @@
 import { onTestFinished } from "vitest";
-import { AlarmCollector } from "../../../src/apps/control-plane/alarms/alarm-facts.ts";
+import { AlarmFactsCollector } from "../../../src/apps/control-plane/alarms/alarm-facts.ts";
 import type { RolloutAction } from "../../../src/apps/control-plane/rollouts/core/commands.ts";
-import { DEFAULT_PLAN } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
+import { DEFAULT_SETTINGS } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { ROLLOUT_RULES } from "../../../src/diagnosis/rollout-rules.ts";
 import type { RegistrationId, ServiceKey } from "../../../src/shared/core/names.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
@@ -9,7 +9,7 @@ import { aTrafficReport, equalLatencies } from "../telemetry/traffic-reports.ts"
 import { aControlPlane, aRegisterInput } from "./control-plane.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
-export const ANN_PRINCIPAL = { name: "ann", peer: "" };
+export const TEST_PRINCIPAL = { name: "ann", peer: "" };
 
 /** One second of an instance's traffic. `ms` is the latency. `open` is the number of open connections. */
 type Second = readonly [
@@ -61,12 +61,12 @@ export function aRolloutService(...versions: string[]) {
     },
     start: (version: string, plan = {}) =>
       rollouts.start(
-        ANN_PRINCIPAL,
+        TEST_PRINCIPAL,
         ORDERS,
-        { ...DEFAULT_PLAN, stepTimeMs: 10_000, to: { version }, ...plan },
+        { ...DEFAULT_SETTINGS, stepTimeMs: 10_000, to: { version }, ...plan },
         "",
       ),
-    change: (action: RolloutAction) => rollouts.change(ANN_PRINCIPAL, ORDERS, action, ""),
+    change: (action: RolloutAction) => rollouts.change(TEST_PRINCIPAL, ORDERS, action, ""),
     apply(kind: string, spec: object, name = "orders") {
       const wanted = {
         kind,
@@ -76,7 +76,7 @@ export function aRolloutService(...versions: string[]) {
         etag: "",
         source: "",
       };
-      return plane.access.resources.apply(ANN_PRINCIPAL, [wanted], {
+      return plane.access.resources.apply(TEST_PRINCIPAL, [wanted], {
         isValidateOnly: false,
         requestId: "",
       });
@@ -100,10 +100,10 @@ export function aRolloutService(...versions: string[]) {
       ),
     spec: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec,
     register,
-    status: () => rollouts.get(ANN_PRINCIPAL, ORDERS),
+    status: () => rollouts.get(TEST_PRINCIPAL, ORDERS),
     retired: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec.retired,
     alarms() {
-      const facts = new AlarmCollector(plane).facts([], []);
+      const facts = new AlarmFactsCollector(plane).facts([], []);
       return ROLLOUT_RULES.flatMap(({ id, find }) =>
         find(facts, 0)?.map(({ what }) => `${id}: ${what}`),
       );

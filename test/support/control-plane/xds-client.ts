@@ -198,7 +198,7 @@ export function registerOrders(
 }
 
 /** Creates an Envoy client that subscribes to individual endpoints of `orders` over delta xDS. */
-export function aProxy(plane: ControlPlane): XdsTestClient {
+export function anEnvoyXdsClient(plane: ControlPlane): XdsTestClient {
   const proxy = new XdsTestClient(plane, { userAgent: "envoy", variant: "delta" });
   proxy.request("cluster").ack("cluster").ask("endpoints", "default/orders").ack("endpoints");
   return proxy.ask("member", ...proxy.collections).ack("member");

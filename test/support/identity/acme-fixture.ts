@@ -1,8 +1,8 @@
 import { setImmediate } from "node:timers/promises";
 import type {
   AcmeAuthority,
+  AcmeResult,
   AuthorityFailure,
-  AuthorityResult,
   CertificateKeyOperations,
   HostStore,
   OrderState,
@@ -149,7 +149,7 @@ export class AcmeFixture {
   }
 
   #authority(directory: string, hasEgress: boolean): AcmeAuthority {
-    const answer = async <Value>(work: () => Value): AuthorityResult<Value> =>
+    const answer = async <Value>(work: () => Value): AcmeResult<Value> =>
       hasEgress ? (this.outage ?? { value: work() }) : { kind: "away", problem: "no route" };
     return {
       wallMs: () => answer(() => this.clock.wallMs()),
@@ -162,7 +162,7 @@ export class AcmeFixture {
     };
   }
 
-  #stateOf(url: string, answer: (work: () => unknown) => AuthorityResult<unknown>): OrderState {
+  #stateOf(url: string, answer: (work: () => unknown) => AcmeResult<unknown>): OrderState {
     const order = this.orders[Number(url)];
     if (order === undefined || order.state === "invalid")
       return { status: "invalid", problem: "the validation failed" };

@@ -1,7 +1,7 @@
 import {
   type Authority,
+  type CaRoot,
   DAY_MS,
-  type Root,
 } from "../../../src/apps/control-plane/identity/core/authority.ts";
 import {
   newToken,
@@ -9,7 +9,7 @@ import {
 } from "../../../src/apps/control-plane/identity/core/tokens.ts";
 
 /** Builds an active root that uses `name` as its certificate, anchor and pin. */
-export const anActiveRoot = (name: string): Root => ({
+export const anActiveRoot = (name: string): CaRoot => ({
   cert: name,
   anchor: name,
   pin: name,

@@ -8,7 +8,7 @@ import { calculateJwkThumbprint, decodeProtectedHeader, flattenedVerify, type JW
 import { TestCa } from "./certificates.ts";
 
 /** The requests of an ACME order, in sequence. */
-export const ORDER_STEPS = [
+export const ACME_ORDER_STEPS = [
   "register",
   "open",
   "order",

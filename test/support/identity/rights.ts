@@ -1,6 +1,6 @@
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
-import type { SecurityMode, Trust } from "../../../src/shared/core/trust.ts";
+import type { ClusterTrust, SecurityMode } from "../../../src/shared/core/trust.ts";
 import type { Principal } from "../../../src/shared/listener/authorizer.ts";
 import { aControlPlane, quietLog } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
@@ -18,9 +18,9 @@ export function aCaller(name: string, peer = "127.0.0.1:1"): Principal {
 }
 
 /** Starts a replica of a cluster with identities, on a fake clock. */
-export function aSecuredPlane(mode: SecurityMode, more: Partial<ControlPlaneOptions> = {}) {
+export function aSecuredControlPlane(mode: SecurityMode, more: Partial<ControlPlaneOptions> = {}) {
   const clock = new FakeClock();
-  let trust: Trust = { trustDomain: "weir", version: 1, roots: "", mode, revoked: [] };
+  let trust: ClusterTrust = { trustDomain: "weir", version: 1, roots: "", mode, revoked: [] };
   const audit: Record<string, unknown>[] = [];
   const note = (fields: object) => void ("audit" in fields && audit.push(fields));
   const log = { ...quietLog, info: note, warn: note };

@@ -9,7 +9,7 @@ import { isInitialised } from "../../../src/apps/control-plane/identity/io/state
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import type { ControlPlaneAccessSettings } from "../../../src/client/control-plane-access.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
-import { controlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
+import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import type { CreateTokenRequest } from "../../../src/gen/weir/v1/identity.ts";
 import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
 import type { Log } from "../../../src/shared/log/log.ts";
@@ -22,7 +22,7 @@ export const SILENT_LOG = { debug: nothing, info: nothing, warn: nothing, error:
 
 /** Connects to the control plane API at `address`, until the test ends. */
 export function connectTestApi(address: string, access: ControlPlaneAccessSettings = {}) {
-  const api = connectApi(address, controlPlaneAccess(access, clock, SILENT_LOG));
+  const api = connectApi(address, openControlPlaneAccess(access, clock, SILENT_LOG));
   onTestFinished(() => api.close());
   return api;
 }

@@ -1,11 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { onTestFinished } from "vitest";
-import { weirServices } from "../../../src/api/grpc/weir-services.ts";
+import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
 import { xdsServices } from "../../../src/apps/control-plane/xds/io/xds-server.ts";
-import { FinishedCalls } from "../../../src/shared/grpc/server/finished-calls.ts";
+import { FinishedCallCounter } from "../../../src/shared/grpc/server/finished-calls.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { type RunningGrpcServer, startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import type { Principal } from "../../../src/shared/listener/authorizer.ts";
 import {
   type ListenerSecuritySettings,
@@ -19,7 +19,7 @@ import { FakeClock } from "../determinism/fake-clock.ts";
 /** A control plane's gRPC port with real certificates and tokens. */
 export interface SecureServer extends RunningGrpcServer {
   readonly security: OpenListenerSecurity;
-  readonly finished: FinishedCalls;
+  readonly finished: FinishedCallCounter;
   /** The caller of each permitted call, in order. */
   readonly principals: readonly Principal[];
 }
@@ -38,14 +38,14 @@ export async function aSecureServer(
       },
     },
   });
-  const services = weirServices({
+  const services = weirGrpcServices({
     ...plane.access,
     health: new HealthRegistry(),
     others: xdsServices(plane.access.xds),
   });
-  const finished = new FinishedCalls();
+  const finished = new FinishedCallCounter();
   const server = await startGrpcServer("127.0.0.1:0", services, {
-    admission: new ProgramAdmission(),
+    admission: new AdmissionQueues(),
     security,
     finished,
   });

@@ -1,9 +1,9 @@
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import type { MeshIdentity, Svid } from "../../../src/identity/mesh-identity.ts";
-import { generateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
-import { serviceId } from "../../../src/shared/core/spiffe-id.ts";
-import type { Trust } from "../../../src/shared/core/trust.ts";
+import { serviceSpiffeId } from "../../../src/shared/core/spiffe-id.ts";
+import type { ClusterTrust } from "../../../src/shared/core/trust.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -17,10 +17,10 @@ interface LeafOptions {
 /** A `MeshIdentity` that a test changes by hand. */
 export class TestIdentity implements MeshIdentity {
   #svids: readonly [Svid, ...Svid[]];
-  #trust: Trust;
+  #trust: ClusterTrust;
   readonly #listeners = new Set<() => void>();
 
-  constructor(svids: readonly [Svid, ...Svid[]], trust: Trust) {
+  constructor(svids: readonly [Svid, ...Svid[]], trust: ClusterTrust) {
     this.#svids = svids;
     this.#trust = trust;
   }
@@ -38,7 +38,7 @@ export class TestIdentity implements MeshIdentity {
     return () => void this.#listeners.delete(listener);
   }
 
-  change({ svids, ...trust }: Partial<Trust> & { svids?: readonly [Svid, ...Svid[]] }) {
+  change({ svids, ...trust }: Partial<ClusterTrust> & { svids?: readonly [Svid, ...Svid[]] }) {
     this.#svids = svids ?? this.#svids;
     this.#trust = { ...this.#trust, version: this.#trust.version + 1, ...trust };
     for (const listener of this.#listeners) listener();
@@ -48,7 +48,7 @@ export class TestIdentity implements MeshIdentity {
 /** A root and an issuer in memory, with the certificates that a control plane would issue. */
 export async function testAuthority(trustDomain = "weir") {
   const ca = async (type: "root" | "issuer", by?: { cert: string; key: string }) => {
-    const key = generateKey();
+    const key = generatePrivateKey();
     const cert = await signCertificate({
       type,
       trustDomain,
@@ -62,10 +62,16 @@ export async function testAuthority(trustDomain = "weir") {
   };
   const root = await ca("root");
   const issuer = await ca("issuer", root);
-  const trust: Trust = { trustDomain, version: 1, roots: root.cert, mode: "strict", revoked: [] };
+  const trust: ClusterTrust = {
+    trustDomain,
+    version: 1,
+    roots: root.cert,
+    mode: "strict",
+    revoked: [],
+  };
   const svid = async (id: string, options: LeafOptions = {}, services: string[] = []) => {
     const { lifeMs = HOUR_MS, holder = "test.1", hosts = [] } = options;
-    const key = generateKey();
+    const key = generatePrivateKey();
     const expiresAtMs = Math.floor((Date.now() + lifeMs) / 1_000) * 1_000;
     const leaf = await signCertificate({
       type: "leaf",
@@ -83,7 +89,9 @@ export async function testAuthority(trustDomain = "weir") {
   /** Issues one certificate per service. @param names service names, such as `orders` or `shop/orders` */
   const svids = (names: string | string[], options?: LeafOptions) => {
     const keys = [names].flat().map((name) => (name.includes("/") ? name : `default/${name}`));
-    const all = keys.map((key) => svid(serviceId(trustDomain, key as ServiceKey), options, keys));
+    const all = keys.map((key) =>
+      svid(serviceSpiffeId(trustDomain, key as ServiceKey), options, keys),
+    );
     return Promise.all(all) as Promise<[Svid, ...Svid[]]>;
   };
   const identity = async (names: string | string[], options?: LeafOptions) =>

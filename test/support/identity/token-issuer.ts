@@ -2,8 +2,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 
-export const ISSUER = "https://login.example.com/";
-export const AUDIENCE = "shop";
+export const JWT_ISSUER = "https://login.example.com/";
+export const JWT_AUDIENCE = "shop";
 
 /** A key pair that signs tokens, which are valid for an hour unless their claims say otherwise. */
 export async function aSigningKey(kid: string, alg = "ES256") {
@@ -18,7 +18,12 @@ export async function aSigningKey(kid: string, alg = "ES256") {
 }
 
 export function validClaims(): JWTPayload {
-  return { iss: ISSUER, aud: AUDIENCE, sub: "ann", exp: Math.floor(Date.now() / 1_000) + 3_600 };
+  return {
+    iss: JWT_ISSUER,
+    aud: JWT_AUDIENCE,
+    sub: "ann",
+    exp: Math.floor(Date.now() / 1_000) + 3_600,
+  };
 }
 
 /** Serves `keys` as a JSON Web Key Set on this machine. */
@@ -35,7 +40,11 @@ export async function aKeyServer(keys: object[]) {
   return Object.assign(state, {
     port,
     /** The JWT filter configuration that accepts tokens signed with these keys. */
-    jwt: { issuer: ISSUER, audiences: [AUDIENCE], jwksUri: `http://127.0.0.1:${port}/jwks.json` },
+    jwt: {
+      issuer: JWT_ISSUER,
+      audiences: [JWT_AUDIENCE],
+      jwksUri: `http://127.0.0.1:${port}/jwks.json`,
+    },
     stop: (): undefined => void server.close().closeAllConnections(),
   });
 }

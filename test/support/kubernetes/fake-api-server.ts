@@ -21,7 +21,7 @@ import { scratchFolder } from "../harness/scratch-folder.ts";
 type Stored = KubernetesObject & Record<string, unknown>;
 type Reply = readonly [status: number, body: object];
 
-export interface FakeRequest {
+export interface FakeApiRequest {
   readonly method: string;
   readonly plural: string;
   readonly namespace: string | undefined;
@@ -45,13 +45,13 @@ const PATH = /^\/(?:api|apis\/[^/]+)\/[^/]+(?:\/namespaces\/([^/]+)(?=\/))?\/([^
  * `a=b`, `a!=b`, `a` and `!a`.
  */
 export class FakeApiServer {
-  readonly requests: FakeRequest[] = [];
+  readonly requests: FakeApiRequest[] = [];
   /** Overrides the response to a request. Return `undefined` for the default, or `"hang"` to send no response. */
-  intercept: (request: FakeRequest) => Reply | "hang" | undefined = () => undefined;
+  intercept: (request: FakeApiRequest) => Reply | "hang" | undefined = () => undefined;
   url = "";
   readonly kubeconfig = join(scratchFolder(), "kubeconfig");
   readonly #kinds = new Map<string, Map<string, Stored>>();
-  readonly #watches = new Map<ServerResponse, FakeRequest>();
+  readonly #watches = new Map<ServerResponse, FakeApiRequest>();
   readonly #pages = new Map<string, { rest: Stored[]; version: number }>();
   #changes: Change[] = [];
   #version = 1;
@@ -175,7 +175,7 @@ export class FakeApiServer {
       .end(JSON.stringify(reply));
   }
 
-  #watch(request: FakeRequest, response: ServerResponse): void {
+  #watch(request: FakeApiRequest, response: ServerResponse): void {
     const from = Number(request.query.get("resourceVersion"));
     response.flushHeaders();
     if (from < this.#oldest) {
@@ -190,7 +190,7 @@ export class FakeApiServer {
     response.on("close", () => this.#watches.delete(response));
   }
 
-  #list(request: FakeRequest): Reply {
+  #list(request: FakeApiRequest): Reply {
     const token = request.query.get("continue");
     const first = () => ({
       rest: this.all(request).filter((one) => isSelected(request, one)),
@@ -204,7 +204,7 @@ export class FakeApiServer {
     return [200, { items, metadata: { resourceVersion: String(list.version), continue: next } }];
   }
 
-  #change(request: FakeRequest): Reply {
+  #change(request: FakeApiRequest): Reply {
     const { method, namespace, body, query } = request;
     const name = request.name ?? body?.metadata.name ?? randomUUID();
     const key = objectKey({ namespace, name });
@@ -233,7 +233,7 @@ export function kubernetesErrorReply(code: number, message: string): Reply {
   return [code, { kind: "Status", code, message }];
 }
 
-function isConflict({ method, body }: FakeRequest, { metadata }: Stored): boolean {
+function isConflict({ method, body }: FakeApiRequest, { metadata }: Stored): boolean {
   const { uid = metadata.uid } = (body?.["preconditions"] ?? {}) as { uid?: string };
   const version = body?.metadata?.resourceVersion ?? metadata.resourceVersion;
   return method === "POST" || uid !== metadata.uid || version !== metadata.resourceVersion;
@@ -249,7 +249,7 @@ function merged(target: unknown, patch: unknown): unknown {
   return result;
 }
 
-function isSelected({ namespace, query }: FakeRequest, object: Stored | undefined): boolean {
+function isSelected({ namespace, query }: FakeApiRequest, object: Stored | undefined): boolean {
   if (object === undefined) return false;
   const { labels = {}, namespace: own } = object.metadata;
   const terms = (query.get("labelSelector") ?? "").split(",").filter(Boolean);
@@ -261,7 +261,7 @@ function isSelected({ namespace, query }: FakeRequest, object: Stored | undefine
   return (namespace ?? own) === own && terms.every(holds);
 }
 
-function writeEvent(response: ServerResponse, request: FakeRequest, change: Change): void {
+function writeEvent(response: ServerResponse, request: FakeApiRequest, change: Change): void {
   const [was, is] = [change.before, change.after].map((one) => isSelected(request, one));
   if (change.plural !== request.plural || !(was || is)) return;
   const kept = was ? "MODIFIED" : "ADDED";

@@ -1,11 +1,11 @@
 /** Builders of Gateway API objects for tests. The default namespace is `shop`. */
 import type {
-  Cluster,
+  ClusterResources,
   Gateway,
+  GatewayApiRoute,
   GatewayClass,
   ListenerSpec,
   ReferenceGrant,
-  Route,
   RouteRule,
   Secret,
   Service,
@@ -14,11 +14,11 @@ import { GATEWAY_API_GROUP, keyOf } from "../../../src/apps/kubernetes/gateways/
 import { translateCluster } from "../../../src/apps/kubernetes/gateways/core/translate.ts";
 import { checkRule } from "../../../src/apps/kubernetes/gateways/weir-routes.ts";
 
-export const CONTROLLER_NAME = "weir.mesh/gateway";
+export const GATEWAY_CONTROLLER = "weir.mesh/gateway";
 
 export const GATEWAY_CLASS: GatewayClass = {
   metadata: { name: "weir" },
-  spec: { controllerName: CONTROLLER_NAME },
+  spec: { controllerName: GATEWAY_CONTROLLER },
 };
 
 export const HTTP_LISTENER: ListenerSpec = { name: "http", port: 80, protocol: "HTTP" };
@@ -55,8 +55,8 @@ export function aRuleForServices(...services: string[]): RouteRule {
 export function aRoute(
   key: string,
   rules: readonly RouteRule[],
-  more: Partial<Route["spec"]> = {},
-): Route {
+  more: Partial<GatewayApiRoute["spec"]> = {},
+): GatewayApiRoute {
   return {
     kind: "HTTPRoute",
     metadata: named(key),
@@ -82,7 +82,7 @@ export function aGrant(from: string, kind: string, name?: string): ReferenceGran
 }
 
 export interface ClusterObjects
-  extends Partial<Pick<Cluster, "classes" | "gateways" | "routes" | "grants">> {
+  extends Partial<Pick<ClusterResources, "classes" | "gateways" | "routes" | "grants">> {
   readonly services?: readonly Service[];
   readonly foreign?: readonly string[];
 }
@@ -94,7 +94,7 @@ export interface ClusterObjects
 export function translateObjects({ services = [], foreign = [], ...objects }: ClusterObjects) {
   const byKey = <T extends Secret | Service>(all: T[]) =>
     new Map(all.map((one) => [keyOf(one), one]));
-  const cluster: Cluster = {
+  const cluster: ClusterResources = {
     classes: [GATEWAY_CLASS],
     gateways: [aGateway()],
     routes: [],
@@ -106,6 +106,10 @@ export function translateObjects({ services = [], foreign = [], ...objects }: Cl
   };
   const checkCertificate = ({ metadata }: Secret) =>
     metadata.name === "bad" ? "it is not PEM" : undefined;
-  const context = { controllerName: CONTROLLER_NAME, managedBy: "test", foreign: new Set(foreign) };
+  const context = {
+    controllerName: GATEWAY_CONTROLLER,
+    managedBy: "test",
+    foreign: new Set(foreign),
+  };
   return translateCluster(cluster, { ...context, checkRule, checkCertificate });
 }

@@ -5,7 +5,7 @@ import { scratchFolder } from "../harness/scratch-folder.ts";
 import { aFakeApiServer } from "./fake-api-server.ts";
 
 /** Starts a fake Kubernetes API server that validates its pods' tokens. It stops when the test ends. */
-export async function aClusterWithAccounts() {
+export async function aFakeTokenReviewer() {
   const server = await aFakeApiServer();
   const users = new Map<string, { readonly user: object; readonly audience: string }>();
   server.intercept = ({ plural, body }) => {

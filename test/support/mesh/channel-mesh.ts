@@ -16,14 +16,14 @@ import {
   aSnapshot,
   EMPTY_SNAPSHOT,
   type EndpointOverrides,
-  EPOCH,
+  TEST_EPOCH,
 } from "../client/endpoint-updates.ts";
 import { FakeLog } from "../client/fake-streams.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import type { EchoServer } from "../proxy/echo-server.ts";
 
 /** Builds the endpoint for a test server, with its real address. */
-export function endpointOf(
+export function endpointForServer(
   server: Pick<EchoServer, "name" | "port">,
   overrides: EndpointOverrides = {},
 ): Endpoint {
@@ -32,7 +32,7 @@ export function endpointOf(
 }
 
 /** A gRPC channel balancer whose endpoints are set by the test instead of a control plane. */
-export class ChannelMesh {
+export class FakeChannelMesh {
   readonly table: ServiceTable;
   readonly services: ChannelBalancer;
   /** The ids of draining or removed endpoints that have no request in flight. */
@@ -79,7 +79,7 @@ export class ChannelMesh {
       endpoints.length === 0
         ? { ...EMPTY_SNAPSHOT, kind: "absent" as const, exists: false }
         : aSnapshot([...endpoints]);
-    this.table.apply({ ...update, service, version }, EPOCH);
+    this.table.apply({ ...update, service, version }, TEST_EPOCH);
   }
 
   upstream(service = "orders"): UpstreamService {

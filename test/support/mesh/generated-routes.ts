@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { type Decision, decideRoute } from "../../../src/routing/core/decide.ts";
+import { decideRoute, type RoutingDecision } from "../../../src/routing/core/decide.ts";
 import type { LocationSpec, MatchSpec, RouteSpec } from "../../../src/routing/core/route-spec.ts";
 import type { ServiceRules } from "../../../src/routing/core/service-rules.ts";
 import { readRules } from "../../../src/routing/schema/route-documents.ts";
@@ -81,11 +81,11 @@ export function compileRouteSpec(route: RouteSpec): ServiceRules {
 }
 
 /** Returns a gateway's routing decision, or a plain client's if `appliesFilters` is false. */
-export function decisionFor(
+export function routeDecisionFor(
   rules: ServiceRules,
   { host, path, method = "GET", v = "" }: SampleRequest,
   appliesFilters = true,
-): Decision {
+): RoutingDecision {
   const request = { host, method, header: (name: string): string => (name === "v" ? v : "") };
   return decideRoute(
     rules,

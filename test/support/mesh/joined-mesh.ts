@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 import { onTestFinished, vi } from "vitest";
-import { weirServices } from "../../../src/api/grpc/weir-services.ts";
+import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
@@ -11,7 +11,7 @@ import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { resourceKey } from "../../../src/shared/core/resource.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { startGrpcServer } from "../../../src/shared/grpc/server/server.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { aControlPlane } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
@@ -34,13 +34,13 @@ function once(stop: () => Promise<void>) {
 }
 
 /** Starts a plaintext control plane, for agents whose identities the test creates and changes directly. */
-export async function aJoinedMesh() {
+export async function aMeshWithIdentities() {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
   const plane = aControlPlane(new FakeClock(), { clock: systemClock, encoder: updateEncoder });
   const others = [resourceService(plane.access.resources), ...plane.features.open.gateways.grpc()];
-  const services = weirServices({ ...plane.access, health: new HealthRegistry(), others });
+  const services = weirGrpcServices({ ...plane.access, health: new HealthRegistry(), others });
   const server = await startGrpcServer("127.0.0.1:0", services, {
-    admission: new ProgramAdmission(),
+    admission: new AdmissionQueues(),
   });
   const stop = once(async () => {
     await plane.stop();

@@ -3,7 +3,7 @@ import type { ConnectOptions, Mesh } from "../../../src/apps/library/main.ts";
 import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "./mesh.ts";
 
 /** A request as its service received it, with the whole body. */
-export interface SeenRequest {
+export interface EchoedRequest {
   readonly method: string | undefined;
   readonly url: string | undefined;
   readonly headers: IncomingHttpHeaders;
@@ -11,7 +11,7 @@ export interface SeenRequest {
 }
 
 /** Starts a mesh with one real HTTP server for each service. */
-export async function aMeshOf(
+export async function aMeshWithServices(
   services: Readonly<Record<string, RequestListener>>,
   options: ConnectOptions = {},
 ): Promise<Mesh> {
@@ -27,5 +27,5 @@ export async function aMeshOf(
 export const echoRequest: RequestListener = async (request, response) => {
   const { method, url, headers } = request;
   const body = Buffer.concat(await request.toArray()).toString();
-  response.end(JSON.stringify({ method, url, headers, body } satisfies SeenRequest));
+  response.end(JSON.stringify({ method, url, headers, body } satisfies EchoedRequest));
 };

@@ -104,7 +104,7 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
   return mesh;
 }
 
-export function askHttp1(
+export function sendRoutedHttp1(
   address: string,
   path: string,
   asked: RoutedRequestOptions = {},
@@ -126,7 +126,7 @@ export function askHttp1(
   });
 }
 
-export async function askHttp2(
+export async function sendRoutedHttp2(
   address: string,
   path: string,
   asked: RoutedRequestOptions = {},

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } 
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../harness/scratch-folder.ts";
-import { builtProgram } from "./built-program.ts";
+import { ensureProgramBundle } from "./built-program.ts";
 
 /** A fake build script that concatenates the sources, and fails if one contains "bad". */
 const BUILD = `
@@ -26,19 +26,19 @@ function checkout() {
   write("scripts/program.mjs", "");
   write("scripts/build-program.mjs", BUILD);
   write("src/a.ts", "one");
-  return { root, write, built: () => readFileSync(builtProgram(root), "utf8") };
+  return { root, write, built: () => readFileSync(ensureProgramBundle(root), "utf8") };
 }
 
-test("builtProgram does not rebuild when only a test file changes", () => {
+test("ensureProgramBundle does not rebuild when only a test file changes", () => {
   const { root, write } = checkout();
-  const { ino } = statSync(builtProgram(root));
+  const { ino } = statSync(ensureProgramBundle(root));
   write("src/a.test.ts", "test");
-  expect(statSync(builtProgram(root)).ino).toBe(ino);
+  expect(statSync(ensureProgramBundle(root)).ino).toBe(ino);
 });
 
-test("builtProgram rebuilds after a source is changed, added or removed, and keeps the previous build", () => {
+test("ensureProgramBundle rebuilds after a source is changed, added or removed, and keeps the previous build", () => {
   const { root, write, built } = checkout();
-  const first = builtProgram(root);
+  const first = ensureProgramBundle(root);
   write("src/a.ts", "two");
   expect(built()).toBe("two");
   write("src/b.ts", "more");
@@ -48,7 +48,7 @@ test("builtProgram rebuilds after a source is changed, added or removed, and kee
   expect(readFileSync(first, "utf8")).toBe("one");
 });
 
-test("builtProgram throws if the build fails, instead of returning the previous build", () => {
+test("ensureProgramBundle throws if the build fails, instead of returning the previous build", () => {
   const { write, built } = checkout();
   built();
   write("src/a.ts", "bad");

@@ -34,7 +34,7 @@ const KEEP_UNUSED_MS = 6 * 3_600_000;
  * named by the hash of its inputs, so it cannot be stale, and concurrent runs do not conflict. `dist` is unsuitable,
  * because `npm pack` replaces it.
  */
-export function builtProgram(root = ROOT): string {
+export function ensureProgramBundle(root = ROOT): string {
   const builds = join(root, "node_modules", ".cache", "weir-programs");
   const home = join(builds, hashOfInputs(root));
   if (existsSync(home)) {
@@ -53,7 +53,7 @@ export function builtProgram(root = ROOT): string {
   } finally {
     rmSync(fresh, { recursive: true, force: true });
   }
-  return builtProgram(root);
+  return ensureProgramBundle(root);
 }
 
 function hashOfInputs(root: string): string {

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { RunningProcess } from "../harness/running-process.ts";
-import { builtProgram } from "./built-program.ts";
+import { ensureProgramBundle } from "./built-program.ts";
 
 /** The path of the `weir` command, bundled from the current sources. */
-export const WEIR_BUNDLE_PATH = builtProgram();
+export const WEIR_BUNDLE_PATH = ensureProgramBundle();
 
 /** Node's compile cache, which cuts startup time by a fifth. It is removed along with its build. */
 export const COMPILE_CACHE = join(WEIR_BUNDLE_PATH, "../../../../compile-cache");

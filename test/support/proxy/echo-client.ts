@@ -14,7 +14,7 @@ const { unary, clientStream, serverStream, bidi } = ECHO_METHODS;
 /** The default call deadline, long enough for a busy machine. A test that exceeds it fails. */
 const DEADLINE_MS = 10_000;
 
-export interface CallOptions {
+export interface EchoCallOptions {
   readonly deadlineMs?: number;
   readonly waitForReady?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
@@ -37,14 +37,14 @@ export class EchoClient {
   }
 
   /** Makes a unary call. @returns the response, or `CODE: details` on failure */
-  say(request = "hello", options: CallOptions = {}): Promise<string> {
+  say(request = "hello", options: EchoCallOptions = {}): Promise<string> {
     return new Promise((resolve) => {
       this.start(request, resolve, options);
     });
   }
 
   /** Like `say`, but returns the call so that the test can cancel it. */
-  start(request: string, done: (answer: string) => void, options: CallOptions = {}) {
+  start(request: string, done: (answer: string) => void, options: EchoCallOptions = {}) {
     const metadata = new Metadata({ waitForReady: options.waitForReady ?? false });
     for (const [name, value] of Object.entries(options.headers ?? {})) metadata.set(name, value);
     const deadline = Date.now() + (options.deadlineMs ?? DEADLINE_MS);

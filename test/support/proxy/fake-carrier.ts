@@ -79,7 +79,7 @@ export class FakeStreamConnection implements StreamConnection {
 }
 
 /** A `StreamHandler` that only counts the bytes sent. */
-export class FakeStreamUser implements StreamHandler {
+export class FakeStreamHandler implements StreamHandler {
   sentBytes = 0;
 
   data(): void {}

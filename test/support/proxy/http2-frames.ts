@@ -4,17 +4,22 @@ import {
   connect as connectSocket,
   createServer as createSocketServer,
 } from "node:net";
-import { DATA, FRAME_HEAD_BYTES, HEADERS, PREFACE } from "../../../src/proxy/http2/frames.ts";
+import {
+  CLIENT_PREFACE,
+  DATA,
+  FRAME_HEAD_BYTES,
+  HEADERS,
+} from "../../../src/proxy/http2/frames.ts";
 
 /** One HTTP/2 frame, as tests write and read it. */
-export interface Frame {
+export interface Http2Frame {
   readonly type: number;
   readonly flags: number;
   readonly id: number;
   readonly payload: Buffer;
 }
 
-export function encodeFrame({ type, flags, id, payload }: Frame): Buffer {
+export function encodeFrame({ type, flags, id, payload }: Http2Frame): Buffer {
   const head = Buffer.alloc(FRAME_HEAD_BYTES);
   head.writeUIntBE(payload.length, 0, 3);
   head[3] = type;
@@ -24,8 +29,8 @@ export function encodeFrame({ type, flags, id, payload }: Frame): Buffer {
 }
 
 /** Parses all complete frames in a buffer that has no connection preface. */
-export function parseFrames(bytes: Buffer): Frame[] {
-  const frames: Frame[] = [];
+export function parseFrames(bytes: Buffer): Http2Frame[] {
+  const frames: Http2Frame[] = [];
   for (let at = 0; at + FRAME_HEAD_BYTES <= bytes.length; ) {
     const end = at + FRAME_HEAD_BYTES + bytes.readUIntBE(at, 3);
     if (end > bytes.length) break;
@@ -44,17 +49,19 @@ export interface RequestToRecord {
 }
 
 /** The frames that Node's client writes on one connection for these requests, settings included. */
-export async function recordRequestFrames(requests: readonly RequestToRecord[]): Promise<Frame[]> {
+export async function recordRequestFrames(
+  requests: readonly RequestToRecord[],
+): Promise<Http2Frame[]> {
   const server = createSocketServer((socket) => socket.on("error", () => {}));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   client.on("error", () => {});
-  const frames = await new Promise<Frame[]>((resolve) => {
+  const frames = await new Promise<Http2Frame[]>((resolve) => {
     let received = Buffer.alloc(0);
     server.on("connection", (socket) => {
       socket.on("data", (piece: Buffer) => {
         received = Buffer.concat([received, piece]);
-        const whole = parseFrames(received.subarray(PREFACE.length));
+        const whole = parseFrames(received.subarray(CLIENT_PREFACE.length));
         if (endsOf(whole) >= requests.length) resolve(whole);
       });
     });
@@ -74,7 +81,7 @@ export async function recordResponseFrames(
   headers: OutgoingHttpHeaders,
   body: string,
   trailers: OutgoingHttpHeaders = {},
-): Promise<Frame[]> {
+): Promise<Http2Frame[]> {
   const server = createServer();
   server.on("stream", (stream) => {
     stream.respond(headers, { waitForTrailers: true });
@@ -84,8 +91,8 @@ export async function recordResponseFrames(
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const request = await recordRequestFrames([{ headers: { ":path": "/" } }]);
   const socket = connectSocket((server.address() as AddressInfo).port, "127.0.0.1");
-  socket.write(Buffer.concat([PREFACE, ...request.map(encodeFrame)]));
-  const frames = await new Promise<Frame[]>((resolve) => {
+  socket.write(Buffer.concat([CLIENT_PREFACE, ...request.map(encodeFrame)]));
+  const frames = await new Promise<Http2Frame[]>((resolve) => {
     let received = Buffer.alloc(0);
     socket.on("data", (piece: Buffer) => {
       received = Buffer.concat([received, piece]);
@@ -99,7 +106,7 @@ export async function recordResponseFrames(
 }
 
 /** Counts the frames that end a stream. */
-function endsOf(frames: readonly Frame[]): number {
+function endsOf(frames: readonly Http2Frame[]): number {
   return frames.filter(({ type, flags }) => (type === DATA || type === HEADERS) && flags % 2 === 1)
     .length;
 }

@@ -55,7 +55,7 @@ export function echoHttp2(request: Http2ServerRequest, response: Http2ServerResp
 }
 
 /** A response as an HTTP/2 client received it. */
-export interface Http2Answer extends TestResponse {
+export interface Http2TestResponse extends TestResponse {
   readonly headers: IncomingHttpHeaders;
   readonly trailers: IncomingHttpHeaders;
 }
@@ -81,7 +81,7 @@ export class Http2Client {
   }
 
   /** Sends a request. Rejects if the response is incomplete. */
-  async ask(asked: TestRequestOptions = {}): Promise<Http2Answer> {
+  async ask(asked: TestRequestOptions = {}): Promise<Http2TestResponse> {
     const stream = this.start(asked);
     let trailers: IncomingHttpHeaders = {};
     stream.on("trailers", (received) => {

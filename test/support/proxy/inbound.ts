@@ -6,7 +6,7 @@ import { InboundRequestHandler } from "../../../src/proxy/request/inbound-path.t
 import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { anInstance } from "../registry/builders.ts";
@@ -30,7 +30,7 @@ export async function startInboundTo(
   const listener = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
   const { address, stop } = await openInboundListener(listener, {
     pools,
-    admission: new ProgramAdmission(),
+    admission: new AdmissionQueues(),
     identity,
   });
   onTestFinished(async () => {

@@ -1,5 +1,5 @@
 import { EndpointLoad } from "../../../src/balancing/core/endpoint-load.ts";
-import { Scorekeeper } from "../../../src/balancing/core/scorekeeper.ts";
+import { EndpointScorer } from "../../../src/balancing/core/scorekeeper.ts";
 import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../../src/shared/core/names.ts";
@@ -36,8 +36,8 @@ export function equalLoads(count: number): EndpointLoad[] {
   return loadsWithWeights(...new Array<number>(count).fill(100));
 }
 
-export function scorekeeperOf(loads: readonly EndpointLoad[]): Scorekeeper {
-  const scores = new Scorekeeper();
+export function scorekeeperOf(loads: readonly EndpointLoad[]): EndpointScorer {
+  const scores = new EndpointScorer();
   scores.update(loads);
   return scores;
 }

@@ -6,12 +6,15 @@ import {
   ProxyListener,
   type ProxyListenerOptions,
 } from "../../../src/proxy/relay/proxy-listener.ts";
-import { RequestPath, type ServiceLookup } from "../../../src/proxy/request/request-path.ts";
-import { Sessions } from "../../../src/proxy/request/sessions.ts";
+import {
+  OutboundRequestHandler,
+  type ServiceLookup,
+} from "../../../src/proxy/request/request-path.ts";
+import { SessionAffinity } from "../../../src/proxy/request/sessions.ts";
 import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
 import { AllowedSockets } from "../../../src/proxy/upstream/allowed-sockets.ts";
 import { poolKey } from "../../../src/proxy/upstream/attempt-target.ts";
-import { Ejections } from "../../../src/proxy/upstream/ejections.ts";
+import { UnreachableEjector } from "../../../src/proxy/upstream/ejections.ts";
 import {
   type ServiceSettings,
   UpstreamService,
@@ -30,10 +33,10 @@ import {
   type RegistrationId,
   serviceKey,
 } from "../../../src/shared/core/names.ts";
-import { ProgramAdmission } from "../../../src/shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { tcpProber } from "../../../src/shared/probe/tcp-prober.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
-import { sessionSigner } from "../../../src/shared/tls/session-signer.ts";
+import { createSessionSigner } from "../../../src/shared/tls/session-signer.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import { Fixture } from "../harness/fixture.ts";
 
@@ -44,8 +47,8 @@ export interface TestProxy {
   readonly url: string;
   readonly listener: ProxyListener;
   readonly pools: EndpointPools;
-  readonly admission: ProgramAdmission;
-  readonly path: RequestPath;
+  readonly admission: AdmissionQueues;
+  readonly path: OutboundRequestHandler;
   readonly service: UpstreamService;
   readonly accessLines: object[];
   retire(id: string): void;
@@ -86,23 +89,23 @@ export async function startProxy(
   const accessLines: object[] = [];
   const random = seededRandom(7);
   const pools = new EndpointPools(identity);
-  const ejections = new Ejections({
+  const ejections = new UnreachableEjector({
     clock: systemClock,
     random,
     prober: tcpProber,
     retirePool: (key) => pools.retire(key),
   });
-  const path = new RequestPath({
+  const path = new OutboundRequestHandler({
     clock: systemClock,
     random,
     table: tableOf(service),
     routes: routeTable("default", options.routes ?? []),
     accessLog: new AccessLog(logTo(accessLines), "all"),
     ejections,
-    sessions: new Sessions(sessionSigner(undefined)),
+    sessions: new SessionAffinity(createSessionSigner(undefined)),
     ...(options.maxInFlight === undefined ? {} : { maxInFlight: options.maxInFlight }),
   });
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   const listener = new ProxyListener({ handler: path, pools, admission, ...options.listener });
   const address = await listener.listen(options.listen ?? "127.0.0.1:0", {
     takeOver: options.takeOver ?? false,
@@ -137,7 +140,7 @@ function logTo(lines: object[]) {
   return { debug: keep, info: keep, warn: keep, error: keep };
 }
 
-export function endpointAt(
+export function endpointAtPort(
   id: string,
   port: number,
   address?: Address,

@@ -1,13 +1,15 @@
 import type { Socket } from "node:net";
-import { HEADERS, PREFACE, SETTINGS } from "../../../src/proxy/http2/frames.ts";
-import { encodeFrame, type Frame, parseFrames } from "./http2-frames.ts";
+import { CLIENT_PREFACE, HEADERS, SETTINGS } from "../../../src/proxy/http2/frames.ts";
+import { encodeFrame, type Http2Frame, parseFrames } from "./http2-frames.ts";
 import { type RawEndpoint, startRawEndpoint } from "./raw-endpoint.ts";
 
 /** An HTTP/2 endpoint that answers each request with exactly these frames, valid or not. */
-export function startRawHttp2Endpoint(answer: readonly Omit<Frame, "id">[]): Promise<RawEndpoint> {
+export function startRawHttp2Endpoint(
+  answer: readonly Omit<Http2Frame, "id">[],
+): Promise<RawEndpoint> {
   const answered = new WeakMap<Socket, number>();
   return startRawEndpoint((socket, text) => {
-    const ids = parseFrames(Buffer.from(text, "latin1").subarray(PREFACE.length))
+    const ids = parseFrames(Buffer.from(text, "latin1").subarray(CLIENT_PREFACE.length))
       .filter(({ type }) => type === HEADERS)
       .map(({ id }) => id);
     const known = answered.get(socket);

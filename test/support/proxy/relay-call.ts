@@ -7,7 +7,7 @@ import type { TestProxy } from "./proxy.ts";
 /** `grpc` is HTTP/2 with gRPC's content type, so that a test sees what is on the wire. */
 export type ClientProtocol = "http1" | "http2" | "grpc";
 
-export interface CallResult {
+export interface RelayCallResult {
   status: number;
   headers: IncomingHttpHeaders;
   body: string;
@@ -20,23 +20,23 @@ export interface CallResult {
 /** A POST request in progress, over any `ClientProtocol`. */
 export interface CallInProgress {
   /** Filled as the response arrives. */
-  readonly seen: CallResult;
-  readonly result: Promise<CallResult>;
+  readonly seen: RelayCallResult;
+  readonly result: Promise<RelayCallResult>;
   cancel(): void;
 }
 
-export interface CallOptions {
+export interface RelayCallOptions {
   readonly headers?: Record<string, string>;
   readonly body?: string;
   readonly trailers?: Record<string, string>;
 }
 
-export function startCall(
+export function startRelayCall(
   protocol: ClientProtocol,
   proxy: TestProxy,
-  options: CallOptions = {},
+  options: RelayCallOptions = {},
 ): CallInProgress {
-  const seen: CallResult = {
+  const seen: RelayCallResult = {
     status: 0,
     headers: {},
     body: "",
@@ -50,15 +50,19 @@ export function startCall(
 }
 
 /** The status of a gRPC call, from its trailers or from a response that consists of trailers only. */
-export function grpcStatusOf({ headers, trailers }: CallResult): number {
+export function grpcStatusOf({ headers, trailers }: RelayCallResult): number {
   return Number(trailers["grpc-status"] ?? headers["grpc-status"]);
 }
 
-function overHttp1({ port }: TestProxy, options: CallOptions, seen: CallResult): CallInProgress {
+function overHttp1(
+  { port }: TestProxy,
+  options: RelayCallOptions,
+  seen: RelayCallResult,
+): CallInProgress {
   const headers = { host: "orders.weir", te: "trailers", ...options.headers };
   const request = httpRequest({ port, host: "127.0.0.1", method: "POST", headers, agent: false });
   onTestFinished(() => void request.destroy());
-  const result = new Promise<CallResult>((resolve) => {
+  const result = new Promise<RelayCallResult>((resolve) => {
     const broken = () => resolve(Object.assign(seen, { isBroken: true }));
     request.on("error", broken).on("response", (response) => {
       Object.assign(seen, { status: response.statusCode, headers: response.headers });
@@ -75,7 +79,11 @@ function overHttp1({ port }: TestProxy, options: CallOptions, seen: CallResult):
   return { seen, result, cancel: () => void request.destroy() };
 }
 
-function overHttp2(proxy: TestProxy, options: CallOptions, seen: CallResult): CallInProgress {
+function overHttp2(
+  proxy: TestProxy,
+  options: RelayCallOptions,
+  seen: RelayCallResult,
+): CallInProgress {
   const { headers, body, trailers } = options;
   const stream = new Http2Client(proxy).session.request(
     { ":method": "POST", ":authority": "orders.weir", ...headers },
@@ -88,7 +96,7 @@ function overHttp2(proxy: TestProxy, options: CallOptions, seen: CallResult): Ca
     seen.body += piece;
   });
   stream.on("error", () => {});
-  const result = new Promise<CallResult>((resolve) => {
+  const result = new Promise<RelayCallResult>((resolve) => {
     stream.on("close", () => {
       const resetCode = stream.rstCode;
       resolve(Object.assign(seen, { resetCode, isBroken: resetCode !== 0 }));

@@ -1,7 +1,7 @@
 import type { ClientOptions } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
 import { EchoClient } from "./echo-client.ts";
-import { endpointAt, startProxy, type TestProxy, type TestProxyOptions } from "./proxy.ts";
+import { endpointAtPort, startProxy, type TestProxy, type TestProxyOptions } from "./proxy.ts";
 
 /** Starts a proxy to the gRPC servers until the test ends. Its endpoints are `orders-0`, `orders-1`, and so on. */
 export async function startGrpcProxy(
@@ -9,7 +9,7 @@ export async function startGrpcProxy(
   options?: TestProxyOptions,
 ): Promise<TestProxy> {
   const endpoints = servers.map(({ port }, index) =>
-    endpointAt(`orders-${index}`, port, undefined, "grpc"),
+    endpointAtPort(`orders-${index}`, port, undefined, "grpc"),
   );
   const proxy = await startProxy(endpoints, options);
   onTestFinished(() => proxy.stop());

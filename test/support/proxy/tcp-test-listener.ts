@@ -13,7 +13,7 @@ export interface TestTcpListener {
 }
 
 /** Opens a TCP listener for `orders` on the proxy, until the test ends. */
-export async function openListener(
+export async function openTestTcpListener(
   { path, pools }: TestProxy,
   settings: Partial<TcpListenerSpec> = {},
   takeOver = false,

@@ -2,7 +2,7 @@ import { type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
 
 /** A proxy's response to a CONNECT request from Node's own client. */
-export interface TunnelAnswer {
+export interface ConnectResponse {
   readonly status: number;
   readonly reason: string;
   readonly socket: Socket;
@@ -11,11 +11,11 @@ export interface TunnelAnswer {
 }
 
 /** Sends a CONNECT request to a proxy. @param target the destination, such as `orders.weir:80` */
-export function connectThrough(
+export function connectViaProxy(
   proxyPort: number,
   target: string,
   headers: Record<string, string> = {},
-): Promise<TunnelAnswer> {
+): Promise<ConnectResponse> {
   return new Promise((resolve, reject) => {
     const asking = request({
       port: proxyPort,

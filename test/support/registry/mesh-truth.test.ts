@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { type SeenChange, WatcherCheck } from "../client/watcher-check.ts";
-import { MeshTruth } from "./mesh-truth.ts";
+import { type SeenEndpointChange, WatcherCheck } from "../client/watcher-check.ts";
+import { RegistrationTruth } from "./mesh-truth.ts";
 
 const KEY = "orders/a";
 
@@ -10,16 +10,16 @@ function one(registrationId: string) {
 
 function aTruth() {
   let nowMs = 0;
-  const truth = new MeshTruth(() => nowMs);
+  const truth = new RegistrationTruth(() => nowMs);
   return { truth, wait: (ms: number) => (nowMs += ms) };
 }
 
-function live(truth: MeshTruth, registrationId: string): void {
+function live(truth: RegistrationTruth, registrationId: string): void {
   truth.starting(one(registrationId));
   truth.live(registrationId);
 }
 
-describe("a registration in MeshTruth", () => {
+describe("a registration in RegistrationTruth", () => {
   test("a watcher must list a registration once a server has confirmed it", () => {
     const { truth } = aTruth();
     truth.starting(one("r1"));
@@ -81,7 +81,7 @@ describe("WatcherCheck", () => {
     const { truth } = aTruth();
     const check = new WatcherCheck(truth);
     check.watches("w", ["orders"]);
-    const see = (kind: SeenChange["kind"], registrationId: string, isDraining = false) =>
+    const see = (kind: SeenEndpointChange["kind"], registrationId: string, isDraining = false) =>
       check.saw("w", [{ kind, isDraining, ...one(registrationId) }]);
     const counts = () => [check.shrinks, check.resurrected];
     live(truth, "r1");

@@ -29,7 +29,7 @@ interface Claim {
 export type ListingVerdict = "right" | "lost" | "zombie";
 
 /** The ground truth about all registrations, against which every endpoint list in the mesh is checked. */
-export class MeshTruth {
+export class RegistrationTruth {
   readonly #nowMs: () => number;
   readonly #known = new Map<string, TrackedRegistration>();
   readonly #claims = new Map<string, Claim>();

@@ -1,4 +1,4 @@
-import { type ProcessState, UNDECIDED } from "../../../src/registry/core/instance-state.ts";
+import { NO_DRAIN_DECISION, type ProcessState } from "../../../src/registry/core/instance-state.ts";
 import type { InstanceRecord } from "../../../src/registry/core/record.ts";
 import { Registry } from "../../../src/registry/core/registry.ts";
 import type { RegistryListener } from "../../../src/registry/core/registry-listener.ts";
@@ -58,7 +58,7 @@ export function aProcessState(
       isSuspect,
       owner: { replicaId: owner, epoch: 1 },
     },
-    decision: UNDECIDED,
+    decision: NO_DRAIN_DECISION,
     end: undefined,
     ...state,
   };

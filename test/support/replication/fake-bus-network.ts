@@ -1,6 +1,6 @@
 import type { Random } from "../../../src/shared/core/random.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
-import { FakeBus, type FakeNetwork, type Packet } from "./fake-bus.ts";
+import { type BusNetworkView, type BusPacket, FakeBus } from "./fake-bus.ts";
 
 /** Faults of the link from one node to another. Shares are between 0 and 1. */
 export interface LinkFaults {
@@ -39,7 +39,7 @@ interface Link extends LinkFaults {
 }
 
 /** How often each fault happened. */
-export interface FaultCounts {
+export interface BusFaultCounts {
   dropped: number;
   cut: number;
   duplicated: number;
@@ -61,10 +61,10 @@ export interface FakeBusNetworkOptions {
  * A message bus in memory on a fake clock. The same seed and the same calls give the same deliveries. Faults
  * are set per link, from node to node; `outage` affects all nodes.
  */
-export class FakeBusNetwork implements FakeNetwork {
+export class FakeBusNetwork implements BusNetworkView {
   readonly clock: Clock;
   readonly maxPayloadBytes: number;
-  readonly fired: FaultCounts = {
+  readonly fired: BusFaultCounts = {
     dropped: 0,
     cut: 0,
     duplicated: 0,
@@ -186,7 +186,7 @@ export class FakeBusNetwork implements FakeNetwork {
   }
 
   /** Sends a packet to all other subscribed nodes. @returns the number of those nodes */
-  broadcast(from: FakeBus, packet: Packet): number {
+  broadcast(from: FakeBus, packet: BusPacket): number {
     let count = 0;
     for (const node of this.#nodes.values()) {
       if (node === from || !node.isSubscribedTo(packet.subject)) continue;

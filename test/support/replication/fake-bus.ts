@@ -1,10 +1,10 @@
 import { BusRequestError } from "../../../src/replication/core/bus-request-error.ts";
 import type {
   Bus,
-  BusChange,
   BusMessage,
   BusProblem,
   BusState,
+  BusStateChange,
   BusSubscription,
 } from "../../../src/shared/nats/bus.ts";
 import { isSubject, matchesSubject } from "../../../src/shared/nats/core/subjects.ts";
@@ -13,7 +13,7 @@ import type { Clock } from "../../../src/shared/timing/clock.ts";
 const GONE: BusProblem = { kind: "unreachable", message: "the fake network is gone" };
 
 /** A message on the fake bus. For a request, `reply` identifies who receives the response. */
-export interface Packet {
+export interface BusPacket {
   readonly subject: string;
   readonly payload: Uint8Array;
   readonly reply:
@@ -22,11 +22,11 @@ export interface Packet {
 }
 
 /** The network from a node's point of view. */
-export interface FakeNetwork {
+export interface BusNetworkView {
   readonly clock: Clock;
   readonly maxPayloadBytes: number;
   /** Sends a packet to all other subscribed nodes. @returns the number of those nodes */
-  broadcast(from: FakeBus, packet: Packet): number;
+  broadcast(from: FakeBus, packet: BusPacket): number;
   /** Calls `arrive` when the message reaches `to`, unless a fault loses it. */
   send(from: FakeBus, to: FakeBus, arrive: () => void): void;
   /** Draws the delay of one message. */
@@ -43,11 +43,11 @@ interface Entry {
 /** One node's end of a `FakeBusNetwork`. */
 export class FakeBus implements Bus {
   readonly name: string;
-  readonly #network: FakeNetwork;
+  readonly #network: BusNetworkView;
   readonly #entries = new Set<Entry>();
   /** Cached listeners by subject; cleared at each change. */
   readonly #heard = new Map<string, readonly Entry[]>();
-  readonly #listeners = new Set<(change: BusChange) => void>();
+  readonly #listeners = new Set<(change: BusStateChange) => void>();
   readonly #requests = new Set<(reason: BusRequestError["reason"]) => void>();
   #isConnected = false;
   #isClosed = false;
@@ -59,7 +59,7 @@ export class FakeBus implements Bus {
   /** Identifies the current connection. Messages sent to earlier connections are lost. */
   session = 0;
 
-  constructor(name: string, network: FakeNetwork) {
+  constructor(name: string, network: BusNetworkView) {
     this.name = name;
     this.#network = network;
     this.#sinceMs = network.clock.nowMs();
@@ -126,7 +126,7 @@ export class FakeBus implements Bus {
     });
   }
 
-  onState(listener: (change: BusChange) => void): () => void {
+  onState(listener: (change: BusStateChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -154,7 +154,7 @@ export class FakeBus implements Bus {
   }
 
   /** Called by the network when a packet arrives. */
-  receive(packet: Packet): void {
+  receive(packet: BusPacket): void {
     const { subject, payload } = packet;
     const message = {
       subject,
@@ -184,7 +184,7 @@ export class FakeBus implements Bus {
     this.#tell({ kind: "disconnected", problem: GONE });
   }
 
-  #reply(packet: Packet, payload: Uint8Array): boolean {
+  #reply(packet: BusPacket, payload: Uint8Array): boolean {
     const { reply } = packet;
     const refusal = this.#refusal(packet.subject, payload);
     if (reply === undefined || refusal !== undefined) return this.#drop();
@@ -215,7 +215,7 @@ export class FakeBus implements Bus {
     return false;
   }
 
-  #tell(change: BusChange): void {
+  #tell(change: BusStateChange): void {
     for (const listener of [...this.#listeners]) this.#guarded(() => listener(change));
   }
 

@@ -1,7 +1,7 @@
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { ReplicationWire } from "../../../src/replication/wire/replication.ts";
 import { ClusterSubjects } from "../../../src/shared/nats/core/subjects.ts";
-import type { Leadership } from "../../../src/shared/nats/leadership.ts";
+import type { LeaderElection } from "../../../src/shared/nats/leadership.ts";
 import { aControlPlane } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
@@ -23,7 +23,7 @@ export class FakeCluster {
     replicaId: string,
     node = replicaId,
     options: Parameters<typeof aControlPlane>[1] = {},
-    leadership?: Leadership,
+    leadership?: LeaderElection,
   ): ControlPlane {
     return aControlPlane(this.clock, {
       ...options,

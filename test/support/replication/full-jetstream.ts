@@ -7,13 +7,13 @@ import type { NatsServerProcess } from "./nats-server.ts";
 const STORAGE_BYTES = 64 * 1024;
 
 /** A NATS server whose storage another stream can use up. */
-export interface SmallJetStream {
+export interface FillableJetStream {
   readonly server: NatsServerProcess;
   fill(): Promise<void>;
   free(): Promise<void>;
 }
 
-export async function startSmallJetStream(): Promise<SmallJetStream> {
+export async function startFillableJetStream(): Promise<FillableJetStream> {
   const config = `jetstream { store_dir: "${scratchFolder()}", max_file_store: ${STORAGE_BYTES} }`;
   const server = await startNatsServer({ config });
   const connection = await connect({ servers: server.url });

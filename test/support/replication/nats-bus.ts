@@ -1,6 +1,6 @@
 import { onTestFinished } from "vitest";
 import { NatsBus, type NatsBusOptions } from "../../../src/replication/bus/nats-bus.ts";
-import type { BusChange } from "../../../src/shared/nats/bus.ts";
+import type { BusStateChange } from "../../../src/shared/nats/bus.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { FakeLog } from "../client/fake-streams.ts";
 import { waitUntil } from "../harness/wait-until.ts";
@@ -17,18 +17,20 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
 }
 
 /** A bus, with its reported changes and log lines. */
-export interface WatchedBus {
+export interface RecordedNatsBus {
   readonly bus: NatsBus;
-  readonly changes: readonly BusChange[];
+  readonly changes: readonly BusStateChange[];
   readonly log: FakeLog;
   /** Resolves when the bus is connected. */
   connected(): Promise<void>;
   /** Resolves with the first problem or disconnect whose message matches. */
-  problem(pattern: RegExp): Promise<BusChange>;
+  problem(pattern: RegExp): Promise<BusStateChange>;
 }
 
 /** A bus that is closed when the test ends. */
-export function openNatsBus(options: Partial<NatsBusOptions> & { servers: string[] }): WatchedBus {
+export function openNatsBus(
+  options: Partial<NatsBusOptions> & { servers: string[] },
+): RecordedNatsBus {
   const log = new FakeLog();
   const bus = new NatsBus({
     name: "test",
@@ -39,9 +41,9 @@ export function openNatsBus(options: Partial<NatsBusOptions> & { servers: string
     ...options,
   });
   onTestFinished(() => bus.close());
-  const changes: BusChange[] = [];
+  const changes: BusStateChange[] = [];
   bus.onState((change) => changes.push(change));
-  const isAbout = (change: BusChange, pattern: RegExp): boolean =>
+  const isAbout = (change: BusStateChange, pattern: RegExp): boolean =>
     change.kind !== "connected" && pattern.test(change.problem.message);
   return {
     bus,

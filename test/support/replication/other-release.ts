@@ -1,5 +1,5 @@
 import { Envelope } from "../../../src/gen/weir/replication/v1/replication.ts";
-import { repeat } from "../../../src/shared/timing/repeat.ts";
+import { repeatEvery } from "../../../src/shared/timing/repeat.ts";
 import type { ReplicaPair } from "./replica-pair.ts";
 import { aHeartbeat } from "./replication.ts";
 
@@ -10,7 +10,7 @@ export function sendOtherReleaseHeartbeats(
   { protocolVersion = 2, capabilities = [] as string[] } = {},
 ) {
   const { bus, codec, subjects } = pair.join(id);
-  return repeat(pair.clock, 1_000, () => {
+  return repeatEvery(pair.clock, 1_000, () => {
     const heartbeat = aHeartbeat(id, 1, { capabilities, wallMs: pair.clock.wallMs() });
     const envelope = { ...Envelope.decode(codec.encode(heartbeat)), protocolVersion };
     bus.publish(subjects.of("hb", id), Envelope.encode(envelope).finish());

@@ -79,13 +79,13 @@ function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
 
 /** The metric files that several programs share, keyed by the function that writes their metrics. */
 const SHARED: Readonly<Record<string, string>> = {
-  routeMetrics: "src/telemetry/core/route-metrics.ts",
-  connectionMetrics: "src/telemetry/core/connection-metrics.ts",
+  writeRouteMetrics: "src/telemetry/core/route-metrics.ts",
+  writeConnectionMetrics: "src/telemetry/core/connection-metrics.ts",
 };
 
 function metricsIn(path: string, prefix = ""): DeclaredMetric[] {
   const text = read(path);
-  if (!text.includes("MetricsText")) return [];
+  if (!text.includes("MetricsBuilder")) return [];
   const shared = [...text.matchAll(/(\w+)\(\s*text,\s*"(\w+)"/g)].flatMap(([, name = "", given]) =>
     SHARED[name] ? metricsIn(SHARED[name], given) : [],
   );

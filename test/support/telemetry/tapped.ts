@@ -24,7 +24,7 @@ export function aTappedRequest(more: Partial<TappedRequest> = {}): TappedRequest
  * Builds one second of counters for `default/orders`, with one request in flight.
  * @param attempts the number of attempts per endpoint id; all succeed instantly
  */
-export function aTappedService(attempts: Readonly<Record<string, number>>): ServiceCounters {
+export function aServiceCounters(attempts: Readonly<Record<string, number>>): ServiceCounters {
   const counters = (count: number): AttemptCounters => ({
     inFlight: 0,
     begun: count,

@@ -3,7 +3,7 @@ import {
   aSnapshot,
   ENDPOINT_A,
   ENDPOINT_B,
-  EPOCH,
+  TEST_EPOCH,
 } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
 import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
@@ -13,7 +13,7 @@ import { adminPages } from "./pages.ts";
 
 test("the admin port shows which endpoints this agent cannot connect to, and why", () => {
   const { table, clock, watch } = startOrdersWatch();
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
   const upstream = upstreamOf(table);
   const load = [...upstream.loads].find(({ endpoint }) => endpoint.id === "b");
   if (load === undefined) throw new Error("b is missing");

@@ -4,19 +4,19 @@ import {
   EMPTY_SNAPSHOT,
   ENDPOINT_A,
   ENDPOINT_B,
-  EPOCH,
+  TEST_EPOCH,
 } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
 import { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { explainPage } from "./explain-page.ts";
-import { knownService } from "./known-service.ts";
+import { requireKnownService } from "./known-service.ts";
 import { trafficPage } from "./traffic-page.ts";
 
 const NAME = "default/orders";
 
 test("the explain page shows the agent's request statistics for each endpoint, and their age", () => {
   const { table, clock, watch } = startOrdersWatch();
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
   const upstream = upstreamOf(table);
   const [first] = upstream.loads;
   if (first === undefined) throw new Error("an endpoint was expected");
@@ -27,7 +27,7 @@ test("the explain page shows the agent's request statistics for each endpoint, a
   upstream.end(first, "success", beganAtMs, clock.nowMs());
   clock.advance(1_000);
   const page = explainPage(
-    knownService(table.entries(), NAME),
+    requireKnownService(table.entries(), NAME),
     undefined,
     watch.state,
     clock.nowMs(),
@@ -43,8 +43,8 @@ test("the explain page shows the agent's request statistics for each endpoint, a
 test("the explain page reports that an endpoint is unused because the settings forbid its unix socket", () => {
   const { table, clock, watch } = startOrdersWatch();
   const address = { kind: "unix", value: "/run/engine.sock" } as const;
-  table.apply(aSnapshot([ENDPOINT_A, { ...ENDPOINT_B, address }]), EPOCH);
-  const entry = knownService(table.entries(), NAME);
+  table.apply(aSnapshot([ENDPOINT_A, { ...ENDPOINT_B, address }]), TEST_EPOCH);
+  const entry = requireKnownService(table.entries(), NAME);
   const { endpoints } = explainPage(entry, undefined, watch.state, clock.nowMs());
   expect(endpoints).toMatchObject([
     { id: "a", probability: 1, reason: null },
@@ -55,7 +55,7 @@ test("the explain page reports that an endpoint is unused because the settings f
 
 test("the traffic page counts attempts per endpoint and per service", () => {
   const { table, clock } = startOrdersWatch();
-  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
   const upstream = upstreamOf(table);
   const [first] = upstream.loads;
   if (first === undefined) throw new Error("an endpoint was expected");
@@ -80,25 +80,25 @@ test("the traffic page counts attempts per endpoint and per service", () => {
 test("the explain page fails with a specific error for an invalid query or unknown service", () => {
   const { table, clock, watch } = startOrdersWatch();
   const ask = (name: string | undefined, key?: string) => () =>
-    explainPage(knownService(table.entries(), name), key, watch.state, clock.nowMs());
+    explainPage(requireKnownService(table.entries(), name), key, watch.state, clock.nowMs());
   expect(ask(undefined)).toThrow("service: write NAMESPACE/NAME");
   expect(ask("orders")).toThrow("service: write NAMESPACE/NAME");
   expect(ask("default/films")).toThrow(/knows no service default\/films: .*first request/);
   expect(ask(NAME)).toThrow("no control plane has told it yet");
-  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, EPOCH);
+  table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, TEST_EPOCH);
   expect(ask(NAME)).toThrow("no instance of it was ever registered");
-  table.apply(aSnapshot([ENDPOINT_A], { version: 2 }), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A], { version: 2 }), TEST_EPOCH);
   expect(ask(NAME, "")).toThrow("key: is empty");
   expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");
 });
 
 test("the explain page shows that an ejected endpoint gets no requests if a Route has a fallback service", () => {
   const { table, clock, watch } = startOrdersWatch();
-  table.apply(aSnapshot([ENDPOINT_A]), EPOCH);
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   const upstream = upstreamOf(table);
   for (const load of upstream.loads) upstream.eject(load, { why: "refused", sinceMs: 0 });
   const explained = () =>
-    explainPage(knownService(table.entries(), NAME), undefined, watch.state, clock.nowMs());
+    explainPage(requireKnownService(table.entries(), NAME), undefined, watch.state, clock.nowMs());
   expect(explained().endpoints).toMatchObject([{ probability: 1 }]);
   upstream.fallback = () => [new EndpointLoad(ENDPOINT_B)];
   expect(explained().endpoints).toMatchObject([

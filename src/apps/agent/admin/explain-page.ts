@@ -1,16 +1,16 @@
 import type {
   EndpointExplanation,
-  ListSource,
+  EndpointListSource,
   ServiceExplanation,
 } from "../../../api/service-explanation.ts";
 import { isUsable } from "../../../balancing/core/candidates.ts";
 import type { Ejection, EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
-import { type ExplainedEndpoint, explain } from "../../../balancing/core/explain.ts";
+import { type ExplainedEndpoint, explainBalancing } from "../../../balancing/core/explain.ts";
 import type { AvoidanceReason } from "../../../balancing/core/reason.ts";
 import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
-import { whyForbidden } from "../../../proxy/upstream/why-empty.ts";
+import { explainForbidden } from "../../../proxy/upstream/why-empty.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { formatAddress } from "../../../shared/core/instance.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
@@ -29,7 +29,7 @@ export function explainPage(
   const { upstream } = entry;
   const { policy, locality, hashOn = "ip", session = null } = upstream.settings;
   const objection = (endpoint: Endpoint) => objectionOf(endpoint, upstream);
-  const { endpoints, picks } = explain(
+  const { endpoints, picks } = explainBalancing(
     { policy, locality, subset: upstream.subset, loads: upstream.loads, objection, nowMs },
     key,
   );
@@ -46,7 +46,7 @@ export function explainPage(
   };
 }
 
-export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number) {
+export function describeEjection({ why, sinceMs, untilMs }: Ejection, nowMs: number) {
   const endsInMs = untilMs === undefined ? null : Math.max(0, Math.round(untilMs - nowMs));
   return { why, forMs: Math.round(nowMs - sinceMs), endsInMs };
 }
@@ -63,7 +63,7 @@ function objectionOf(endpoint: Endpoint, upstream: UpstreamService): AvoidanceRe
   if (!upstream.allows(endpoint)) {
     const place = endpoint.address.kind === "unix" ? "unix-socket" : "loopback";
     const by = upstream.transport.refuses(endpoint) ? "strict-mode" : place;
-    return { by, why: whyForbidden(endpoint, upstream) };
+    return { by, why: explainForbidden(endpoint, upstream) };
   }
   if (upstream.targetOf(endpoint, "http") !== undefined) return undefined;
   const names = endpoint.ports.map(({ name }) => name).join(", ");
@@ -75,7 +75,7 @@ function sourceOf(
   { origin, set, updatedAtMs }: ServiceEntry,
   { isConnected, replicaId, problem }: ConnectionState,
   nowMs: number,
-): ListSource {
+): EndpointListSource {
   const ageMs = updatedAtMs === undefined ? null : Math.round(nowMs - updatedAtMs);
   const lost = isConnected ? "" : `no connection to a control plane: ${problem}`;
   if (origin === "saved") {
@@ -100,7 +100,7 @@ function endpointView(
     priority,
     probability,
     reason: reason ?? null,
-    ejection: ejection === undefined ? null : ejectionView(ejection, nowMs),
+    ejection: ejection === undefined ? null : describeEjection(ejection, nowMs),
     measured: {
       inFlight: load.inFlight,
       responseMs: ewmaMs === 0 ? null : rounded(ewmaMs),

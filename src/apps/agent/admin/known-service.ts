@@ -6,7 +6,7 @@ import { invalidArgument } from "../../../shared/core/violations.ts";
  * @param name `NAMESPACE/NAME`
  * @throws MeshError INVALID_ARGUMENT without a name, SERVICE_NOT_FOUND if this agent does not know the service.
  */
-export function knownService(
+export function requireKnownService(
   services: Iterable<ServiceEntry>,
   name: string | undefined,
 ): ServiceEntry {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
-import { mergedMetrics } from "./merged-metrics.ts";
+import { mergeMetrics } from "./merged-metrics.ts";
 
 const family = (name: string, type: MetricFamily["type"], values: Record<string, number>) => ({
   name,
@@ -16,14 +16,14 @@ test.each([
   ["weir_agent_endpoints", "gauge", 2],
 ] as const)("merging the values 2 and 3 of %s (a %s) gives %i", (name, type, merged) => {
   const of = (value: number) => [family(name, type, { "a b": value })];
-  expect(mergedMetrics([of(2), of(3)])).toEqual(of(merged));
+  expect(mergeMetrics([of(2), of(3)])).toEqual(of(merged));
 });
 
 test("merged metrics keep the counters of an exited worker, but not its gauges", () => {
   const counts = (values: Record<string, number>) => family("n_total", "counter", values);
   const inFlight = (a: number) => family("weir_agent_in_flight", "gauge", { a });
   const ended = [counts({ a: 7, gone: 1 }), inFlight(9)];
-  expect(mergedMetrics([[counts({ a: 1 }), inFlight(1)]], ended)).toEqual([
+  expect(mergeMetrics([[counts({ a: 1 }), inFlight(1)]], ended)).toEqual([
     counts({ a: 8 }),
     inFlight(1),
   ]);

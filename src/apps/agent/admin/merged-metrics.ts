@@ -26,7 +26,7 @@ type Metrics = readonly MetricFamily[];
  * @param sources the metrics of each running process, starting with the primary
  * @param ended the last metrics of workers that have exited. Their counts remain, so that no counter decreases.
  */
-export function mergedMetrics(sources: readonly Metrics[], ended: Metrics = []): MetricFamily[] {
+export function mergeMetrics(sources: readonly Metrics[], ended: Metrics = []): MetricFamily[] {
   const merged = new Map<string, { family: MetricFamily; byId: Map<string, MetricSeries> }>();
   const add = (family: MetricFamily, addsSeries: boolean): void => {
     const entry = merged.get(family.name) ?? { family, byId: new Map<string, MetricSeries>() };

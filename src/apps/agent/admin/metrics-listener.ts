@@ -1,10 +1,10 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import type { Caller, MeshIdentity } from "../../../identity/mesh-identity.ts";
-import { MeshPort } from "../../../identity/tls/mesh-port.ts";
+import type { InboundCaller, MeshIdentity } from "../../../identity/mesh-identity.ts";
+import { MutualTlsAcceptor } from "../../../identity/tls/mesh-port.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
-import { adminServer } from "../../../shared/http/admin-server.ts";
+import { createAdminServer } from "../../../shared/http/admin-server.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import { errorToHttpAnswer } from "../../../shared/http/http-caller.ts";
 import { type Listener, listen } from "../../../shared/listener/listen.ts";
@@ -37,9 +37,9 @@ export async function startMetricsPort(
   page: AdminRoutes[string],
   { identity, ...options }: BindOptions & { readonly identity: MeshIdentity },
 ): Promise<Listener> {
-  const mesh = new MeshPort(identity);
-  const callers = new WeakMap<Socket, Caller>();
-  const server = adminServer(async (request, response) => {
+  const mesh = new MutualTlsAcceptor(identity);
+  const callers = new WeakMap<Socket, InboundCaller>();
+  const server = createAdminServer(async (request, response) => {
     // Disables keep-alive, so that no connection needs replacing when a certificate is rotated.
     response.shouldKeepAlive = false;
     const { id: name = "", distrust } = callers.get(request.socket) ?? {};

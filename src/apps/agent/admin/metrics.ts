@@ -3,12 +3,16 @@ import type { Svid } from "../../../identity/mesh-identity.ts";
 import type { AttemptStats } from "../../../proxy/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { AdmissionStats } from "../../../shared/core/admission-queue.ts";
-import { type MetricFamily, MetricsText, type Sample } from "../../../shared/core/metrics-text.ts";
+import {
+  type MetricFamily,
+  type MetricSample,
+  MetricsBuilder,
+} from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../shared/core/request-outcome.ts";
-import { connectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
+import { writeConnectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
 import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
-import { routeMetrics } from "../../../telemetry/core/route-metrics.ts";
+import { writeRouteMetrics } from "../../../telemetry/core/route-metrics.ts";
 
 export interface ProcessStats {
   readonly residentBytes: number;
@@ -50,7 +54,7 @@ const CODE_CLASSES = [
 ] as const;
 
 export function agentMetrics(input: MetricsInput): MetricFamily[] {
-  const text = new MetricsText();
+  const text = new MetricsBuilder();
   const services = [...input.services];
   // Clears expired ejections, which would otherwise remain while there is no traffic.
   for (const { upstream } of services) upstream.reviewEjections(input.nowMs);
@@ -63,8 +67,8 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const routes = services.flatMap(({ key, upstream }) =>
     Array.from(upstream.stats.routes.all(), (counts) => [key, counts] as const),
   );
-  routeMetrics(text, "weir_agent_route", routes);
-  connectionMetrics(
+  writeRouteMetrics(text, "weir_agent_route", routes);
+  writeConnectionMetrics(
     text,
     "weir_agent",
     services.map(({ key, upstream }) => [key, upstream.stats.connections?.read()]),
@@ -109,7 +113,7 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   return text.families;
 }
 
-function controlPlane(text: MetricsText, input: MetricsInput, services: ServiceEntry[]): void {
+function controlPlane(text: MetricsBuilder, input: MetricsInput, services: ServiceEntry[]): void {
   const { watch, lastHeardAtMs, nowMs } = input;
   const connected = "1 while the agent is connected to a control plane.";
   text.gauge("weir_agent_control_plane_connected", connected, one(watch.isConnected ? 1 : 0));
@@ -128,7 +132,7 @@ function controlPlane(text: MetricsText, input: MetricsInput, services: ServiceE
 }
 
 function outcomes(
-  text: MetricsText,
+  text: MetricsBuilder,
   services: readonly ServiceEntry[],
   served: readonly (readonly [ServiceKey, OutcomeCounts])[],
 ): void {
@@ -152,7 +156,7 @@ function outcomes(
   text.counter("weir_agent_outcomes_total", help, [...sent, ...received]);
 }
 
-function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
+function attempts(text: MetricsBuilder, services: readonly ServiceEntry[]): void {
   text.counter(
     "weir_agent_requests_total",
     "Request attempts by service, endpoint and outcome. Failures include 5xx responses, connection errors and timeouts.",
@@ -191,7 +195,7 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
 }
 
-function limited(text: MetricsText, services: readonly ServiceEntry[]): void {
+function limited(text: MetricsBuilder, services: readonly ServiceEntry[]): void {
   text.counter(
     "weir_agent_limited_total",
     "Requests rejected by a service's Limits resource. The limit label is the name of the rate limit, or (concurrency).",
@@ -206,7 +210,7 @@ function limited(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
 }
 
-function counters(text: MetricsText, services: readonly ServiceEntry[]): void {
+function counters(text: MetricsBuilder, services: readonly ServiceEntry[]): void {
   const families = [
     ["weir_agent_retries_total", "Retries that this agent sent.", "retries"],
     [
@@ -230,7 +234,7 @@ function counters(text: MetricsText, services: readonly ServiceEntry[]): void {
   }
 }
 
-function endpoints(text: MetricsText, services: readonly ServiceEntry[]): void {
+function endpoints(text: MetricsBuilder, services: readonly ServiceEntry[]): void {
   text.gauge(
     "weir_agent_endpoints",
     "Endpoints known, by service.",
@@ -258,11 +262,11 @@ function ejectedCount({ upstream }: ServiceEntry): number {
   return Array.from(upstream.loads).filter(({ ejection }) => ejection !== undefined).length;
 }
 
-function one(value: number): Sample[] {
+function one(value: number): MetricSample[] {
   return [{ value }];
 }
 
-function admission(text: MetricsText, process: ProcessStats): void {
+function admission(text: MetricsBuilder, process: ProcessStats): void {
   const byKind = (read: (stats: AdmissionStats) => number) =>
     Object.entries(process.admission).map(([kind, stats]) => ({
       labels: { kind },

@@ -5,7 +5,7 @@ import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
-import { whyForbidden } from "../../../proxy/upstream/why-empty.ts";
+import { explainForbidden } from "../../../proxy/upstream/why-empty.ts";
 import { formatAddress } from "../../../shared/core/instance.ts";
 import {
   formatMetrics,
@@ -14,10 +14,10 @@ import {
 } from "../../../shared/core/metrics-text.ts";
 import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
-import type { AdminRequest, PlainRoutes } from "../../../shared/http/admin-http.ts";
+import type { AdminRequest, SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
-import { ejectionView, explainPage } from "./explain-page.ts";
-import { knownService } from "./known-service.ts";
+import { describeEjection, explainPage } from "./explain-page.ts";
+import { requireKnownService } from "./known-service.ts";
 import { readinessChecks, whyNotServing } from "./readiness.ts";
 import { tapPage } from "./tap-page.ts";
 import { trafficPage } from "./traffic-page.ts";
@@ -38,7 +38,7 @@ export interface AdminPagesInput {
   readonly inboundServices: () => readonly string[];
 }
 
-export function adminPages(input: AdminPagesInput): PlainRoutes {
+export function adminPages(input: AdminPagesInput): SyncAdminRoutes {
   const ready = ({ query }: Pick<AdminRequest, "query">) => readiness(input, query.has("verbose"));
   return {
     "/healthz": () => text(200, "ok"),
@@ -51,13 +51,13 @@ export function adminPages(input: AdminPagesInput): PlainRoutes {
     "/metrics": () => metricsPage(input.metrics()),
     "/endpoints": ({ query }) => json(endpointsPage(input, query.get("service"))),
     "/explain": ({ query }) => {
-      const entry = knownService(input.services(), query.get("service"));
+      const entry = requireKnownService(input.services(), query.get("service"));
       return json(explainPage(entry, query.get("key"), input.watch(), input.nowMs()));
     },
     "/traffic": ({ query }) => {
       const name = query.get("service");
       const services = [...input.services()];
-      const wanted = name === undefined ? services : [knownService(services, name)];
+      const wanted = name === undefined ? services : [requireKnownService(services, name)];
       return json(trafficPage(wanted, input.nowMs()));
     },
     "/resources": () => json({ resources: [...input.services()].flatMap(resourceViews) }),
@@ -140,7 +140,7 @@ function endpointView(
     metadata: Object.fromEntries(endpoint.metadata),
     isPicked,
     ...(isPicked ? {} : { whyNot: whyNot(load, upstream, nowMs) }),
-    ...(ejection === undefined ? {} : { ejected: ejectionView(ejection, nowMs) }),
+    ...(ejection === undefined ? {} : { ejected: describeEjection(ejection, nowMs) }),
     inFlight: load.inFlight,
     ewmaMs: Math.round(load.ewmaMs * 1_000) / 1_000,
     requests: { succeeded: stats.succeeded, failed: stats.failed, cancelled: stats.cancelled },
@@ -148,7 +148,7 @@ function endpointView(
 }
 
 function whyNot(load: EndpointLoad, upstream: UpstreamService, nowMs: number): string {
-  if (!upstream.allows(load.endpoint)) return whyForbidden(load.endpoint, upstream);
+  if (!upstream.allows(load.endpoint)) return explainForbidden(load.endpoint, upstream);
   return whyNotCandidate(load, upstream.candidates[0], nowMs).why;
 }
 

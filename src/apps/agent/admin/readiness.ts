@@ -2,9 +2,9 @@ import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import {
-  degradedIfProblem,
   type ReadinessCheck,
   readinessCheck,
+  readinessFromProblem,
 } from "../../../shared/core/readiness-check.ts";
 
 interface ReadinessInput {
@@ -24,12 +24,12 @@ export function readinessChecks(
   const absent = input.instances().filter(({ status }) => status !== "registered");
   return [
     readinessCheck("endpoints", missing.length === 0 ? "ok" : "failing", missing.join("; ")),
-    degradedIfProblem("control-plane", isLost || ""),
-    degradedIfProblem(
+    readinessFromProblem("control-plane", isLost || ""),
+    readinessFromProblem(
       "last-known-good",
       saved.map(({ key }) => `${key} is served from disk`).join("; "),
     ),
-    degradedIfProblem(
+    readinessFromProblem(
       "instances",
       absent.map(({ key, status }) => `${key} is ${status}`).join("; "),
     ),

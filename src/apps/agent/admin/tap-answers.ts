@@ -4,16 +4,16 @@ import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { countersBetween } from "../../../telemetry/core/tap/counter-sums.ts";
+import { counterDeltas } from "../../../telemetry/core/tap/counter-sums.ts";
 import { truncateTappedTraffic } from "../../../telemetry/core/tap/merge-batches.ts";
 import {
+  type AgentTapRequest,
+  type AgentTapResponse,
   NOTHING_TAPPED,
   TAP_COUNT_INTERVAL_MS,
   TAP_IDLE_TIMEOUT_MS,
-  type TapAnswer,
   type TappedTraffic,
   type TapQuery,
-  type TapQuestion,
 } from "../../../telemetry/core/tap/tap.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { trafficPage } from "./traffic-page.ts";
@@ -21,7 +21,7 @@ import { trafficPage } from "./traffic-page.ts";
 /** The maximum number of open taps in this agent, from all replicas together. Each replica has its own limit too. */
 const MAX_TAPS = 20;
 
-export interface TappedWorkers {
+export interface WorkerTapSource {
   /** Makes the workers send the service's request records to the primary process for a few seconds. */
   openTap(service: string): void;
   /** Adds the workers' counters to those of the primary process. */
@@ -32,7 +32,7 @@ export interface TapResponderOptions {
   readonly clock: Clock;
   readonly tap: RequestTap;
   readonly services: () => Iterable<ServiceEntry>;
-  readonly workers?: TappedWorkers | undefined;
+  readonly workers?: WorkerTapSource | undefined;
 }
 
 interface OpenTap {
@@ -51,7 +51,7 @@ export class TapResponder {
   }
 
   /** Never rejects: an error is returned in the answer's `problem` field. */
-  async answer({ number, query, limit }: TapQuestion): Promise<TapAnswer> {
+  async answer({ number, query, limit }: AgentTapRequest): Promise<AgentTapResponse> {
     try {
       const open = this.#renew(query);
       const tapped = query.counts ? await this.#count(query) : this.#poll(query, open);
@@ -96,6 +96,6 @@ export class TapResponder {
     const read = async () => (await workers?.counters(own)) ?? own();
     const before = await read();
     await pause(clock, TAP_COUNT_INTERVAL_MS);
-    return { ...NOTHING_TAPPED, services: countersBetween(before, await read()) };
+    return { ...NOTHING_TAPPED, services: counterDeltas(before, await read()) };
   }
 }

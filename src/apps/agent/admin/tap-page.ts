@@ -2,8 +2,8 @@ import type { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
-import type { TappedRequests } from "../../../telemetry/core/tap/tapped-requests.ts";
-import { knownService } from "./known-service.ts";
+import type { AgentTapPage } from "../../../telemetry/core/tap/tapped-requests.ts";
+import { requireKnownService } from "./known-service.ts";
 
 interface Tapped {
   readonly tap: RequestTap;
@@ -19,11 +19,11 @@ interface Tapped {
 export function tapPage(
   { tap, services, inboundServices }: Tapped,
   query: ReadonlyMap<string, string>,
-): TappedRequests {
+): AgentTapPage {
   const name = query.get("service") ?? "";
   const service = inboundServices().includes(name)
     ? (name as ServiceKey)
-    : knownService(services(), name).key;
+    : requireKnownService(services(), name).key;
   return tap.poll({ service, onlyFailed: query.has("failed") }, sequenceIn(query.get("after")));
 }
 

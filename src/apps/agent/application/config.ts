@@ -1,4 +1,4 @@
-import { AUTO, LOOPBACK } from "../../../client/own-address.ts";
+import { AUTO_ADDRESS, LOOPBACK } from "../../../client/own-address.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import {
   applyInboundSettings,
@@ -7,7 +7,7 @@ import {
   withAdvertisedAddress,
 } from "../../../proxy/inbound-settings.ts";
 import { parseLocalInstances } from "../../../proxy/local-instances.ts";
-import { splitServiceName, watchPlan } from "../../../proxy/settings.ts";
+import { splitServiceName, toWatchPlan } from "../../../proxy/settings.ts";
 import type { PathRoute } from "../../../routing/core/match.ts";
 import type { Upstream } from "../../../routing/core/upstream.ts";
 import {
@@ -21,10 +21,10 @@ import { withoutSecrets } from "../../../shared/config/without-secrets.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type AgentConfigInput, exposedTokenViolations } from "../config/input.ts";
-import { type AgentSettings, commandShape } from "../config/schema.ts";
-import { exposedTcpPortViolations, type TcpPort, tcpPorts } from "../config/tcp.ts";
-import { type SpansTarget, spansTarget } from "../config/traces.ts";
-import { upstreamsOf, withCaptureInbound } from "../config/upstreams.ts";
+import { type AgentSettings, commandFields } from "../config/schema.ts";
+import { exposedTcpPortViolations, parseTcpPorts, type TcpPort } from "../config/tcp.ts";
+import { resolveSpanExport, type SpanExportTarget } from "../config/traces.ts";
+import { parseUpstreams, withCaptureInbound } from "../config/upstreams.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 
 /** The settings of a proxy for local applications. `listen` is `""` if the applications send no requests to it. */
@@ -67,7 +67,7 @@ export function applicationConfig(
   if (exposed.length > 0) throw errorOf?.(exposed) ?? settingsError(exposed, placeOf);
   const listed = joined === undefined ? settings.instances : [...settings.instances, joined];
   const entries = settings.capture ? listed.map(withCaptureInbound) : listed;
-  const { upstreams, violations: ofUpstreams } = upstreamsOf(settings, entries);
+  const { upstreams, violations: ofUpstreams } = parseUpstreams(settings, entries);
   const of = parseLocalInstances(entries.map(withAdvertisedAddress), namespace, settings.locality);
   const violations = [...inboundViolations(entries), ...of.violations, ...ofUpstreams];
   if (violations.length > 0) {
@@ -76,16 +76,16 @@ export function applicationConfig(
       path[0] === "instances" && path[1] === settings.instances.length;
     throw settingsError(violations, (path) => (isJoined(path) ? "--service" : placeOf(path)));
   }
-  const spans = spansTarget(settings.traces, env);
+  const spans = resolveSpanExport(settings.traces, env);
   return {
     ...settings,
     traces: spans?.url,
     // Subscribes to the called services at startup, because database clients have short connect timeouts.
-    ...watchPlan({
+    ...toWatchPlan({
       ...settings,
       subscribe: [...settings.subscribe, ...calledServices(settings, upstreams)],
     }),
-    tcp: tcpPorts(settings),
+    tcp: parseTcpPorts(settings),
     upstream: upstreams,
     instances: of.instances.map((local, i) =>
       applyInboundSettings(local, entries[i] ?? {}, settings.capture),
@@ -132,12 +132,12 @@ function withAddresses(of: SettingSource, { controlPlane }: ApplicationSettings)
   const isLocal = controlPlane.every(isLoopback);
   const value = of.value.map((entry: InboundInstanceSettings) => ({
     ...entry,
-    address: entry.address ?? (isLocal && entry.inbound !== AUTO ? LOOPBACK : AUTO),
+    address: entry.address ?? (isLocal && entry.inbound !== AUTO_ADDRESS ? LOOPBACK : AUTO_ADDRESS),
   }));
   return { ...of, value };
 }
 
-function withSpans(of: SettingSource, spans: SpansTarget | undefined): SettingSource {
+function withSpans(of: SettingSource, spans: SpanExportTarget | undefined): SettingSource {
   if (of.name !== "traces" || spans?.variable === undefined) return of;
   return { ...of, value: withoutSecrets(spans.url), source: spans.variable };
 }
@@ -157,6 +157,6 @@ function withJoined(
 /** Returns the names of the settings that the user has set but that matter only if the agent runs a command. */
 export function commandOnlySettings({ sources }: ApplicationConfig): string[] {
   return sources.flatMap(({ name, source }) =>
-    source !== "default" && name in commandShape ? [name] : [],
+    source !== "default" && name in commandFields ? [name] : [],
   );
 }

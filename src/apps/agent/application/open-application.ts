@@ -2,7 +2,7 @@
 
 import { ANY_HOST } from "../../../routing/core/match.ts";
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
-import { isPortMoved, withoutPort } from "../../../shared/core/host-port.ts";
+import { hasPortChanged, withoutPort } from "../../../shared/core/host-port.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock } from "../../../shared/timing/system-clock.ts";
 import type { ConfigChange } from "../runtime/change.ts";
@@ -11,9 +11,13 @@ import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import { openProxy, type ProcessRuntime, type ProxyOptions } from "../runtime/open-runtime.ts";
 import type { Upstreams } from "../upstreams/upstreams.ts";
 import type { ApplicationConfig } from "./config.ts";
-import { LISTEN_KEY, outboundListeners, tcpKeys } from "./io/outbound-listeners.ts";
+import {
+  outboundListeners,
+  REQUEST_LISTENER_KEY,
+  tcpListenerKeys,
+} from "./io/outbound-listeners.ts";
 import { planApplicationReload } from "./reload-plan.ts";
-import { ServicePorts } from "./service-ports.ts";
+import { ServicePortManager } from "./service-ports.ts";
 
 export interface PortChoice {
   readonly listen: string;
@@ -63,7 +67,7 @@ export async function openApplication(
   // Registered first, so it runs after the proxy has closed: open connections still need the capture rules.
   cleanup.defer(() => upstreams?.stop());
   const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
-  const servicePorts = new ServicePorts(
+  const servicePorts = new ServicePortManager(
     proxy.plane.table,
     systemClock,
     log,
@@ -99,7 +103,7 @@ export async function openApplication(
     });
   };
 
-  const listenAddress = (): string => proxy.listeners.addresses.get(LISTEN_KEY) ?? "";
+  const listenAddress = (): string => proxy.listeners.addresses.get(REQUEST_LISTENER_KEY) ?? "";
   return {
     proxy,
     get config() {
@@ -109,7 +113,7 @@ export async function openApplication(
       return listenAddress();
     },
     get tcpAddresses() {
-      return tcpKeys(current.tcp).map((key) => proxy.listeners.addresses.get(key) ?? "");
+      return tcpListenerKeys(current.tcp).map((key) => proxy.listeners.addresses.get(key) ?? "");
     },
     get movedPorts() {
       return {
@@ -130,7 +134,7 @@ export async function openApplication(
 }
 
 function ifMoved(wanted: string, bound: string): string | undefined {
-  return isPortMoved(wanted, bound) ? wanted : undefined;
+  return hasPortChanged(wanted, bound) ? wanted : undefined;
 }
 
 function configuredPorts({ listen }: ApplicationConfig): PortChoice {

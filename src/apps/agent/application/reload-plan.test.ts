@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { agentConfigFrom } from "../config.ts";
-import { instanceChanges } from "../runtime/instance-changes.ts";
+import { diffInstances } from "../runtime/instance-changes.ts";
 import { planApplicationReload } from "./reload-plan.ts";
 
 const config = (fileText: string) => agentConfigFrom({ flags: {}, env: {}, fileText });
@@ -57,7 +57,10 @@ test.each([
   [", probe: { http: /up }", "updated"],
   [", probe: { none: true }", "started"],
   [", inbound: auto", "started"],
-])("when %s is added to an instance's settings, a reload lists the instance as %s", (more, kind) => {
-  const changes = instanceChanges(config(instance()).instances, config(instance(more)).instances);
-  expect(Object.entries(changes).flatMap(([name, list]) => list.map(() => name))).toEqual([kind]);
-});
+])(
+  "when %s is added to an instance's settings, a reload lists the instance as %s",
+  (more, kind) => {
+    const changes = diffInstances(config(instance()).instances, config(instance(more)).instances);
+    expect(Object.entries(changes).flatMap(([name, list]) => list.map(() => name))).toEqual([kind]);
+  },
+);

@@ -1,4 +1,4 @@
-import { liveKeysOf } from "../../../shared/config/setting.ts";
+import { reloadableKeysOf } from "../../../shared/config/setting.ts";
 import { agentSchema } from "../config/schema.ts";
 import {
   type DependentSettings,
@@ -7,7 +7,7 @@ import {
 } from "../runtime/reload-plan.ts";
 import type { ApplicationConfig } from "./config.ts";
 
-const LIVE: readonly string[] = liveKeysOf(agentSchema.shape);
+const LIVE: readonly string[] = reloadableKeysOf(agentSchema.shape);
 
 const DEPENDENTS: DependentSettings = {
   namespace: ["routes", "instances", "upstream", "tcp"],

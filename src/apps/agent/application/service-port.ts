@@ -1,4 +1,4 @@
-import type { Destination } from "../../../routing/core/port-choice.ts";
+import type { CallDestination } from "../../../routing/core/port-choice.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 
 /** A local port whose connections all go to one service. */
@@ -6,7 +6,7 @@ export interface ServicePort {
   /** The `host:port` to which the application connects. */
   readonly address: string;
   readonly service: ServiceKey;
-  readonly destination: Destination;
+  readonly destination: CallDestination;
   /** Whether the settings declare the service as TCP. If false, the instances' protocol decides. */
   readonly isTcp: boolean;
   /** Whether connections wait for the first endpoint list, instead of being refused. */

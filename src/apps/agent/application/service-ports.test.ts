@@ -5,9 +5,9 @@ import { settingsFor } from "../../../proxy/settings.ts";
 import { TrafficReporter } from "../../../proxy/telemetry/traffic-reporter.ts";
 import { ServiceTable } from "../../../proxy/upstream/service-table.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
-import { hasNoInstanceResult } from "../../../telemetry/core/request-rows.ts";
+import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import { agentConfigFrom } from "../config.ts";
-import { ServicePorts } from "./service-ports.ts";
+import { ServicePortManager } from "./service-ports.ts";
 
 function aPortWithoutInstances(keepsOpen: boolean) {
   const [clock, config] = [new FakeClock(), agentConfigFrom({ flags: {}, env: {} })];
@@ -24,7 +24,7 @@ function aPortWithoutInstances(keepsOpen: boolean) {
   });
   table.subscribe("default", "db");
   const setAccepting = vi.fn(async () => {});
-  const stop = new ServicePorts(table, clock, quietLog, keepsOpen).follow({
+  const stop = new ServicePortManager(table, clock, quietLog, keepsOpen).follow({
     address: "db:5432",
     service: serviceKey("default", "db"),
     destination: {},
@@ -45,7 +45,7 @@ test("a closed local port of a TCP service is reported as failed calls, so that 
   expect(setAccepting.mock.calls).toEqual([[false]]);
   const report = reportAfter(60_000);
   expect(report).toMatchObject([{ service: "db", unavailable: 6 }]);
-  expect(report.map((one) => !one.isServed && hasNoInstanceResult(one))).toEqual([true]);
+  expect(report.map((one) => !one.isServed && hasNoInstanceFailure(one))).toEqual([true]);
   stop();
   expect(reportAfter(60_000)).toEqual([]);
 });

@@ -1,19 +1,19 @@
 import {
-  canReach,
+  hasUsableDestination,
   portForNewConnection,
   whyNoDestination,
 } from "../../../proxy/upstream/destination.ts";
 import type { ServiceTable } from "../../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
-import type { Destination } from "../../../routing/core/port-choice.ts";
+import type { CallDestination } from "../../../routing/core/port-choice.ts";
 import { portOf } from "../../../shared/core/host-port.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import { NO_INSTANCE } from "../../../shared/core/request-outcome.ts";
+import { NO_INSTANCE_RESULT } from "../../../shared/core/request-outcome.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { ServicePort } from "./service-port.ts";
 
 /** How often the agent tries to reopen a port that another process has taken. */
@@ -39,7 +39,7 @@ interface PortState {
  * Closes the local ports of a TCP service while the service has no usable instance. Start scripts and database clients
  * take an accepted connection as proof that the server is up.
  */
-export class ServicePorts {
+export class ServicePortManager {
   readonly #table: ServiceTable;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -95,7 +95,7 @@ export class ServicePorts {
       state.stopCounting?.();
       state.stopCounting = isAccepting
         ? undefined
-        : repeat(this.#clock, FAILURE_EVERY_MS, () => this.#countFailure(port));
+        : repeatEvery(this.#clock, FAILURE_EVERY_MS, () => this.#countFailure(port));
       void this.#apply(port, state);
     }
     if (upstream !== undefined) this.#logChange(port, state, upstream);
@@ -133,7 +133,7 @@ export class ServicePorts {
     const stats = this.#table.entry(service)?.upstream.stats;
     if (stats === undefined) return;
     stats.unavailable += 1;
-    stats.requests.add("", "", NO_INSTANCE, 0);
+    stats.requests.add("", "", NO_INSTANCE_RESULT, 0);
   }
 
   /** Whether the service, or any service to which its routes lead, has a usable instance. */
@@ -142,7 +142,7 @@ export class ServicePorts {
     for (const key of keys) {
       const upstream = this.#table.entry(key)?.upstream;
       if (upstream === undefined) continue;
-      if (canReach(upstream, destination)) return true;
+      if (hasUsableDestination(upstream, destination)) return true;
       for (const other of upstream.rules?.others ?? []) keys.add(other);
     }
     return false;
@@ -159,7 +159,7 @@ export class ServicePorts {
 
   /** Warns if two upstreams with different ports reach the same instance port, which is almost always a mistake. */
   #warnIfShared({ address, service, destination }: ServicePort, name: string): void {
-    const isImplicit = ({ calledPort, targetPort }: Destination): boolean =>
+    const isImplicit = ({ calledPort, targetPort }: CallDestination): boolean =>
       calledPort !== undefined && targetPort === undefined;
     for (const [other, { reached }] of this.#ports) {
       const { calledPort, instance } = other.destination;

@@ -12,12 +12,17 @@ import {
 } from "../../../shared/config/fields.ts";
 import { logShape } from "../../../shared/config/log-fields.ts";
 import { networkField } from "../../../shared/config/networks.ts";
-import { filePath, securityShape } from "../../../shared/config/security-fields.ts";
+import { filePathField, securityShape } from "../../../shared/config/security-fields.ts";
 import { RELOADABLE, setting } from "../../../shared/config/setting.ts";
-import { idField, oneOf, serviceField, wholeNumber } from "../../../shared/config/word-fields.ts";
+import {
+  enumField,
+  idField,
+  serviceField,
+  wholeNumberField,
+} from "../../../shared/config/word-fields.ts";
 import { hostPartOfId } from "../../../shared/core/names.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../../shared/core/signals.ts";
-import { tracesShape } from "./traces.ts";
+import { traceFields } from "./traces.ts";
 
 const MAX_WORKERS = 64;
 
@@ -26,14 +31,14 @@ const networks = wordsField.pipe(z.array(networkField));
 
 /** A probe of the pod. A probe without `container` is not from the pod spec, and only checks the service's port. */
 const podProbe = probeSchema.omit({ none: true }).extend({
-  port: wholeNumber(1, 65_535),
+  port: wholeNumberField(1, 65_535),
   container: z.string().optional(),
   delay: boundedDuration({ minMs: 0, maxMs: 86_400_000 }).default(0),
   isStartup: z.boolean().default(false),
 });
 
 /** Builds the id `HOST:SUFFIX`, which is stable across restarts and unique across hosts. */
-export function defaultId(suffix: number | string, fallbackHost = "host"): string {
+export function defaultAgentId(suffix: number | string, fallbackHost = "host"): string {
   return `${hostPartOfId(hostname(), fallbackHost)}:${suffix}`;
 }
 
@@ -41,10 +46,12 @@ export function defaultId(suffix: number | string, fallbackHost = "host"): strin
 export const agentInstanceSchema = z.preprocess((entry) => {
   const { id, port, ports } = Object(entry);
   const first: unknown = port ?? ports?.[0]?.port;
-  return id === undefined && first ? { ...Object(entry), id: defaultId(Number(first)) } : entry;
+  return id === undefined && first
+    ? { ...Object(entry), id: defaultAgentId(Number(first)) }
+    : entry;
 }, inboundInstanceSchema);
 
-export const proxyShape = {
+export const proxyFields = {
   ...dataPlaneShape,
   // If empty, the id is the host name and listener port, which is unique and stable across restarts.
   id: setting(
@@ -75,15 +82,15 @@ export const proxyShape = {
     RELOADABLE,
   ),
   sessionKeyFile: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> file with a secret that protects sticky-session cookies, so that clients cannot choose an instance. Give all agents the same secret",
   ),
   accessLog: setting(
-    oneOf(ACCESS_LOG_MODES).default("off"),
+    enumField(ACCESS_LOG_MODES).default("off"),
     "<off|errors|all> which requests to write to the access log",
     RELOADABLE,
   ),
-  ...tracesShape,
+  ...traceFields,
   ...logShape,
   ...securityShape,
   ...identityFields,
@@ -98,7 +105,7 @@ export const proxyShape = {
       .preprocess(
         (value) =>
           value === "auto" ? Math.min(MAX_WORKERS, availableParallelism()) : Number(value) || value,
-        wholeNumber(1, MAX_WORKERS),
+        wholeNumberField(1, MAX_WORKERS),
       )
       .refine((count) => count === 1 || platform() === "linux", {
         error: "more than one needs Linux",
@@ -108,17 +115,17 @@ export const proxyShape = {
   ),
 };
 
-export type ProxySettings = z.infer<z.ZodObject<typeof proxyShape>>;
+export type ProxySettings = z.infer<z.ZodObject<typeof proxyFields>>;
 
 /** The settings for the child process of `weir agent -- COMMAND`. */
-export const commandShape = {
+export const commandFields = {
   // With the default drain and close timeouts, a shutdown takes at most 85 s; systemd allows 90 s.
   stopTimeout: setting(
     boundedDuration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
     "<duration> time that the application has to exit before the agent sends SIGKILL",
   ),
   stopSignals: setting(
-    wordsField.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
+    wordsField.pipe(z.array(enumField([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
     "<names> additional signals that make the agent drain and stop the application, for example SIGWINCH",
   ),
   // Off by default, because SIGHUP terminates a program that does not handle it.
@@ -139,8 +146,8 @@ export const agentSchema = z.strictObject({
     "<host:port> listen address of the proxy to which applications send their outgoing requests",
     RELOADABLE,
   ),
-  ...proxyShape,
-  ...commandShape,
+  ...proxyFields,
+  ...commandFields,
   // The default is longer than a typical request, and shorter than the stop timeout of supervisors.
   drainDeadline: setting(
     boundedDuration({ minMs: 0, maxMs: 600_000 }).default(20_000),
@@ -161,11 +168,11 @@ export const agentSchema = z.strictObject({
     .strictObject({
       host: setting(z.string().min(1), "<host> IP address of the pod"),
       port: setting(
-        wholeNumber(1, 65_535),
+        wholeNumberField(1, 65_535),
         "<n> port on which the agent serves the kubelet's probes and lifecycle hooks",
       ),
       leaveFile: setting(
-        filePath,
+        filePathField,
         "<file> the agent starts draining the pod when this file is created",
       ),
       uid: setting(

@@ -4,8 +4,13 @@ import { inboundSettingSchema, sourceAddressSchema } from "../../../proxy/inboun
 import { statusesField } from "../../../proxy/settings-schema.ts";
 import { parseSettings, settingsError } from "../../../shared/config/parse-settings.ts";
 import { setting } from "../../../shared/config/setting.ts";
-import { idField, oneOf, serviceField, wholeNumber } from "../../../shared/config/word-fields.ts";
-import { type AgentSettings, agentInstanceSchema, defaultId } from "./schema.ts";
+import {
+  enumField,
+  idField,
+  serviceField,
+  wholeNumberField,
+} from "../../../shared/config/word-fields.ts";
+import { type AgentSettings, agentInstanceSchema, defaultAgentId } from "./schema.ts";
 
 /** The flags that describe one entry of `instances`. */
 export const serviceFlagsSchema = z.strictObject({
@@ -13,9 +18,12 @@ export const serviceFlagsSchema = z.strictObject({
     serviceField.optional(),
     "<name> register the application as an instance of this service; requires --port",
   ),
-  port: setting(wholeNumber(1, 65_535).optional(), "<n> port on which the application listens"),
+  port: setting(
+    wholeNumberField(1, 65_535).optional(),
+    "<n> port on which the application listens",
+  ),
   protocol: setting(
-    oneOf(["http1", "http2", "grpc", "tcp"] as const).optional(),
+    enumField(["http1", "http2", "grpc", "tcp"] as const).optional(),
     "<http1|http2|grpc|tcp> protocol that the application serves on --port",
     { default: "http1" },
   ),
@@ -30,12 +38,12 @@ export const serviceFlagsSchema = z.strictObject({
     { default: "200-399" },
   ),
   priority: setting(
-    wholeNumber(0, 127).optional(),
+    wholeNumberField(0, 127).optional(),
     "<n> priority of the instance, from 0 to 127; an instance with a higher number is a backup for those with a lower number",
     { default: "0" },
   ),
   weight: setting(
-    wholeNumber(0, 10_000).optional(),
+    wholeNumberField(0, 10_000).optional(),
     "<n> weight of the instance, from 0 to 10000, which sets its share of the requests within its priority",
     { default: "100" },
   ),
@@ -127,5 +135,5 @@ export function withPortDerivedDefaults(
   isDefault: (name: keyof AgentSettings) => boolean,
 ): AgentSettings {
   const stateDir = isDefault("stateDir") ? `${settings.stateDir}-${port}` : settings.stateDir;
-  return { ...settings, id: settings.id || defaultId(port), stateDir };
+  return { ...settings, id: settings.id || defaultAgentId(port), stateDir };
 }

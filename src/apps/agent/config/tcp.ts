@@ -11,7 +11,7 @@ export interface TcpPort extends Omit<AgentSettings["tcp"][number], "service"> {
   readonly service: ServiceKey;
 }
 
-export function tcpPorts({ tcp, namespace: own }: AgentSettings): TcpPort[] {
+export function parseTcpPorts({ tcp, namespace: own }: AgentSettings): TcpPort[] {
   return tcp.map(({ service: text, ...port }) => {
     const { service, namespace } = splitServiceName(text, own);
     return {

@@ -4,7 +4,7 @@ import { RELOADABLE, setting } from "../../../shared/config/setting.ts";
 /** The path at which collectors accept spans. Source: the OTLP specification. */
 const SPANS_PATH = "v1/traces";
 
-export const tracesShape = {
+export const traceFields = {
   traces: setting(
     z
       .string()
@@ -28,7 +28,7 @@ export const tracesShape = {
   ),
 };
 
-export interface SpansTarget {
+export interface SpanExportTarget {
   readonly url: string;
   /** The environment variable that supplied the URL; `undefined` if the `traces` setting did. */
   readonly variable?: string;
@@ -39,10 +39,10 @@ export interface SpansTarget {
  * variables are not validated, because they may be meant for other programs.
  * @returns `undefined` if span export is off.
  */
-export function spansTarget(
+export function resolveSpanExport(
   traces: string | undefined,
   env: Readonly<Record<string, string | undefined>>,
-): SpansTarget | undefined {
+): SpanExportTarget | undefined {
   if (traces !== undefined) {
     return { url: new URL(traces).pathname === "/" ? below(traces, SPANS_PATH) : traces };
   }

@@ -4,7 +4,7 @@ import type { SettingViolation } from "../../../shared/config/parse-settings.ts"
 import type { AgentSettings } from "./schema.ts";
 
 /** @param entries all instances, including the `--service` instance */
-export function upstreamsOf(
+export function parseUpstreams(
   { upstream: texts, namespace, capture, captureAllow }: AgentSettings,
   entries: readonly InboundInstanceSettings[],
 ): { readonly upstreams: Upstream[]; readonly violations: SettingViolation[] } {

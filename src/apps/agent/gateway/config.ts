@@ -1,24 +1,28 @@
 import { z } from "zod";
 import { withTokenAddresses } from "../../../identity/identity-fields.ts";
 import type { GatewaySettings } from "../../../proxy/gateway.ts";
-import { splitServiceName, watchPlan } from "../../../proxy/settings.ts";
+import { splitServiceName, toWatchPlan } from "../../../proxy/settings.ts";
 import { timeoutsSetting } from "../../../proxy/settings-schema.ts";
 import { hostPattern } from "../../../routing/schema/route-schema.ts";
 import { addressField, boundedDuration, flagField } from "../../../shared/config/fields.ts";
 import { type SettingViolation, settingsError } from "../../../shared/config/parse-settings.ts";
-import { filePath, securityViolations } from "../../../shared/config/security-fields.ts";
+import { filePathField, securityViolations } from "../../../shared/config/security-fields.ts";
 import { RELOADABLE, setting } from "../../../shared/config/setting.ts";
-import { serviceField, wholeNumber } from "../../../shared/config/word-fields.ts";
+import { serviceField, wholeNumberField } from "../../../shared/config/word-fields.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import { type AgentConfigInput, exposedTokenViolations, parseInput } from "../config/input.ts";
-import { agentSchema, proxyShape } from "../config/schema.ts";
-import { spansTarget } from "../config/traces.ts";
+import { agentSchema, proxyFields } from "../config/schema.ts";
+import { resolveSpanExport } from "../config/traces.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 
 // Certificates are selected by the client's SNI name; the first is the default.
 const certificateList = z
   .array(
-    z.strictObject({ cert: filePath, key: filePath, host: hostPattern.toLowerCase().optional() }),
+    z.strictObject({
+      cert: filePathField,
+      key: filePathField,
+      host: hostPattern.toLowerCase().optional(),
+    }),
   )
   .default([]);
 
@@ -36,7 +40,7 @@ const directory = z.string().refine(
 );
 
 export const gatewaySchema = z.strictObject({
-  ...proxyShape,
+  ...proxyFields,
   // The default request timeout is long, because browser applications keep long polls open for 25 to 60 s.
   timeouts: timeoutsSetting(120_000),
   admin: setting(
@@ -50,7 +54,7 @@ export const gatewaySchema = z.strictObject({
   ),
   // Empty by default, because clients of a public port may claim any address.
   trustForwardedFor: setting(
-    proxyShape.trustForwardedFor.unwrap().default([]),
+    proxyFields.trustForwardedFor.unwrap().default([]),
     "<networks> networks of the load balancers whose X-Forwarded-* headers are trusted",
     RELOADABLE,
   ),
@@ -69,11 +73,11 @@ export const gatewaySchema = z.strictObject({
     RELOADABLE,
   ),
   httpsCert: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> certificate for the --https listener (PEM)",
     RELOADABLE,
   ),
-  httpsKey: setting(filePath.optional(), "<file> private key for --https-cert", RELOADABLE),
+  httpsKey: setting(filePathField.optional(), "<file> private key for --https-cert", RELOADABLE),
   certificates: setting(
     certificateList,
     "additional HTTPS certificates, selected by the host name that the client requests (SNI)",
@@ -88,14 +92,14 @@ export const gatewaySchema = z.strictObject({
     "<address> contact email address for the ACME account",
   ),
   acmeCa: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> CA certificate for verifying the ACME server (PEM)",
     {
       default: "the system's CAs",
     },
   ),
   proxyProtocol: setting(
-    proxyShape.trustForwardedFor.unwrap().default([]),
+    proxyFields.trustForwardedFor.unwrap().default([]),
     "<networks> networks of the load balancers that send a PROXY protocol header",
   ),
   listeners: setting(
@@ -116,7 +120,7 @@ export const gatewaySchema = z.strictObject({
     ...RELOADABLE,
   }),
   redirectPort: setting(
-    wholeNumber(1, 65_535).optional(),
+    wholeNumberField(1, 65_535).optional(),
     "<n> port number to use in redirects to HTTPS",
     { default: "the port of the HTTPS listener", ...RELOADABLE },
   ),
@@ -126,7 +130,7 @@ export const gatewaySchema = z.strictObject({
     RELOADABLE,
   ),
   maxConnections: setting(
-    wholeNumber(1, 1_000_000).default(10_000),
+    wholeNumberField(1, 1_000_000).default(10_000),
     "<n> maximum number of open client connections",
   ),
   headTimeout: setting(
@@ -166,9 +170,9 @@ export function gatewayConfigFrom(input: AgentConfigInput): GatewayConfig {
   if (violations.length > 0) throw settingsError(violations, placeOf);
   return {
     ...settings,
-    ...watchPlan(settings),
+    ...toWatchPlan(settings),
     role: "gateway",
-    traces: spansTarget(settings.traces, input.env)?.url,
+    traces: resolveSpanExport(settings.traces, input.env)?.url,
     // A gateway has no instances to drain.
     drainDeadline: 0,
     sources,

@@ -7,7 +7,7 @@ import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import { NO_ROUTE_PHRASE } from "../../../shared/core/problem-phrases.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
-import { startAdmin } from "../../../shared/http/admin-listener.ts";
+import { startAdminPort } from "../../../shared/http/admin-listener.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
@@ -17,7 +17,7 @@ import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import {
   openProxy,
   openRuntime,
-  type StartOptions,
+  type RuntimeStartOptions,
   withKnownReplicas,
 } from "../runtime/open-runtime.ts";
 import { isDefaultSetting, processesSharingLimit } from "../runtime/settings.ts";
@@ -44,7 +44,7 @@ export interface RunningGateway {
 export function runGateway(
   config: GatewayConfig,
   softwareVersion = "unknown",
-  options: StartOptions = {},
+  options: RuntimeStartOptions = {},
 ): Promise<RunningGateway> {
   return startWithCleanup(options.signal, (cleanup) =>
     startGateway(config, softwareVersion, options, cleanup),
@@ -54,7 +54,7 @@ export function runGateway(
 async function startGateway(
   given: GatewayConfig,
   softwareVersion: string,
-  { movesDefaultPorts = false, identity }: StartOptions,
+  { movesDefaultPorts = false, identity }: RuntimeStartOptions,
   cleanup: CleanupStack,
 ): Promise<RunningGateway> {
   const first = gatewaySettings(given);
@@ -74,7 +74,11 @@ async function startGateway(
   };
   const opened = await openProxy(current, runtime, options, cleanup);
   const { proxy, pools, workers } = opened;
-  const listeners = publicListenersOf(current, proxy, { pools, admission: runtime.admission, log });
+  const listeners = createPublicListeners(current, proxy, {
+    pools,
+    admission: runtime.admission,
+    log,
+  });
   cleanup.defer(() => listeners.certificates.stop());
   const kept = await cleanup.open(
     () =>
@@ -140,7 +144,7 @@ async function startGateway(
   };
 }
 
-export function publicListenersOf(
+export function createPublicListeners(
   config: GatewayConfig,
   proxy: MeshProxy,
   deps: Pick<PublicListenersOptions, "pools" | "admission" | "log">,
@@ -159,7 +163,7 @@ function probesListeners({ probes }: GatewaySettings, pages: AdminRoutes): Liste
     ([path]) => path === "/ready" || path === "/metrics",
   );
   const open: ListenerSpec["open"] = (address, bind) =>
-    startAdmin(address, Object.fromEntries(exposed), { ...bind, flag: "--probes" });
+    startAdminPort(address, Object.fromEntries(exposed), { ...bind, flag: "--probes" });
   return probes === undefined ? [] : [{ key: "probes", address: probes, open }];
 }
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { liveKeysOf } from "../../../shared/config/setting.ts";
+import { reloadableKeysOf } from "../../../shared/config/setting.ts";
 import {
   type DependentSettings,
   planProxyReload,
@@ -7,7 +7,7 @@ import {
 } from "../runtime/reload-plan.ts";
 import { type GatewayConfig, gatewaySchema, gatewaySettings, gatewayViolations } from "./config.ts";
 
-const LIVE: readonly string[] = liveKeysOf(gatewaySchema.shape);
+const LIVE: readonly string[] = reloadableKeysOf(gatewaySchema.shape);
 const PORTS = ["http", "https", "listeners", "redirect", "redirectPort"];
 const CERTIFICATES = ["httpsCert", "httpsKey", "certificates"];
 

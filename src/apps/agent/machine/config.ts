@@ -21,7 +21,7 @@ import {
   applicationConfig,
   type SettingsOrigin,
 } from "../application/config.ts";
-import { type AgentSettings, agentSchema, defaultId } from "../config/schema.ts";
+import { type AgentSettings, agentSchema, defaultAgentId } from "../config/schema.ts";
 import { instanceFromServiceFlags, serviceFlagsSchema } from "../config/service-flags.ts";
 
 /** Each program uses two streams to the control plane, and about ten sockets. */
@@ -133,9 +133,9 @@ function programConfig(
 }
 
 /** Returns the agent id of a `programs` entry that has no request port from which to derive an id. */
-export function idOfProgram(program: ServiceKey): string {
-  const id = defaultId(programDirName(program), "agent");
-  return isInstanceId(id) ? id : defaultId(hash64(program).toString(16), "agent");
+export function defaultProgramId(program: ServiceKey): string {
+  const id = defaultAgentId(programDirName(program), "agent");
+  return isInstanceId(id) ? id : defaultAgentId(hash64(program).toString(16), "agent");
 }
 
 export function programDirName(program: ServiceKey): string {
@@ -174,7 +174,7 @@ function programSettings(entry: ProgramEntry, machine: AgentSettings) {
       ? undefined
       : instanceFromServiceFlags({ ...Object.fromEntries(flags), service });
   const program = serviceKey(namespace, service);
-  const idWithoutMachine = listen === "" ? idOfProgram(program) : "";
+  const idWithoutMachine = listen === "" ? defaultProgramId(program) : "";
   const all = [...entry.instances, ...(short === undefined ? [] : [short])];
   return {
     program,

@@ -18,13 +18,13 @@ import { ListenerSet } from "../runtime/listener-set.ts";
 import {
   openRuntime,
   type ProcessRuntime,
-  type StartOptions,
+  type RuntimeStartOptions,
   withKnownReplicas,
 } from "../runtime/open-runtime.ts";
 import { isDefaultSetting } from "../runtime/settings.ts";
 import { type MachineConfig, type ProgramConfig, programDirName } from "./config.ts";
 import { machinePages, type ProgramView, programView } from "./pages.ts";
-import { type OpenedProgram, Programs } from "./programs.ts";
+import { type OpenedProgram, ProgramManager } from "./programs.ts";
 import { requireSvid, ServiceIdentity } from "./service-identity.ts";
 
 /** Settings that the process reads only at startup. If one of them changes, a reload leaves all programs unchanged. */
@@ -56,7 +56,7 @@ export interface RunningMachine {
 export function runMachine(
   config: MachineConfig,
   softwareVersion: string,
-  options: StartOptions = {},
+  options: RuntimeStartOptions = {},
 ): Promise<RunningMachine> {
   return startWithCleanup(options.signal, (cleanup) =>
     startMachine(config, softwareVersion, options, cleanup),
@@ -66,7 +66,7 @@ export function runMachine(
 async function startMachine(
   first: MachineConfig,
   version: string,
-  { movesDefaultPorts = false, signal }: StartOptions,
+  { movesDefaultPorts = false, signal }: RuntimeStartOptions,
   cleanup: CleanupStack,
 ): Promise<RunningMachine> {
   const runtime = await openRuntime(first, version, { address: first.admin }, cleanup);
@@ -76,7 +76,13 @@ async function startMachine(
   let current = first;
   let isFileInForce = true;
   const open = (config: ProgramConfig, own: CleanupStack) => openProgram(config, runtime, own);
-  const programs = new Programs(first.programs, { clock, random: Math.random, log, changes, open });
+  const programs = new ProgramManager(first.programs, {
+    clock,
+    random: Math.random,
+    log,
+    changes,
+    open,
+  });
   const pages = machinePages({
     version,
     config: () => current.sources,

@@ -1,18 +1,18 @@
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
-import { type MetricFamily, MetricsText } from "../../../shared/core/metrics-text.ts";
-import type { PlainRoutes } from "../../../shared/http/admin-http.ts";
+import { type MetricFamily, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
-import { mergedMetrics } from "../admin/merged-metrics.ts";
+import { mergeMetrics } from "../admin/merged-metrics.ts";
 import { metricsPage } from "../admin/pages.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
-import type { Program } from "./programs.ts";
+import type { ProgramState } from "./programs.ts";
 
 const OF_PROGRAMS = ["/endpoints", "/explain", "/instances", "/resources", "/tap", "/traffic"];
 
 export interface MachinePagesInput {
   readonly version: string;
   readonly config: () => unknown;
-  readonly programs: () => readonly Program[];
+  readonly programs: () => readonly ProgramState[];
   /** Whether the settings file is fully applied. False after a reload that failed or needs a restart. */
   readonly isFileInForce: () => boolean;
 }
@@ -27,10 +27,10 @@ export interface ProgramView {
 }
 
 /** The admin pages that cover all programs. Each program serves its own pages on its own admin port. */
-export function machinePages(input: MachinePagesInput): PlainRoutes {
+export function machinePages(input: MachinePagesInput): SyncAdminRoutes {
   const { version, config, programs } = input;
   const check =
-    (word: string, whyNot: (proxy: MeshProxy) => readonly string[]): PlainRoutes[string] =>
+    (word: string, whyNot: (proxy: MeshProxy) => readonly string[]): SyncAdminRoutes[string] =>
     ({ query }) => {
       const only = query.get("program");
       const asked = programs().filter((one) => (only ?? one.config.program) === one.config.program);
@@ -62,7 +62,7 @@ export function machinePages(input: MachinePagesInput): PlainRoutes {
   };
 }
 
-export function programView({ config, running, problem, notApplied }: Program): ProgramView {
+export function programView({ config, running, problem, notApplied }: ProgramState): ProgramView {
   return {
     service: config.program,
     listen: running?.application.listenAddress ?? config.listen,
@@ -73,8 +73,8 @@ export function programView({ config, running, problem, notApplied }: Program): 
   };
 }
 
-function metricsOf(programs: readonly Program[], isFileInForce: boolean): MetricFamily[] {
-  const own = new MetricsText();
+function metricsOf(programs: readonly ProgramState[], isFileInForce: boolean): MetricFamily[] {
+  const own = new MetricsBuilder();
   own.gauge(
     "weir_agent_programs_reload_applied",
     "0 if the last reload was not fully applied, so some previous settings remain in effect. Applies to agents that use the programs setting.",
@@ -101,5 +101,5 @@ function metricsOf(programs: readonly Program[], isFileInForce: boolean): Metric
         series: family.series.map((one) => ({ ...one, labels: { program, ...one.labels } })),
       })),
   );
-  return mergedMetrics([own.families, ...labelled, sources[0]?.families.filter(isOfProcess) ?? []]);
+  return mergeMetrics([own.families, ...labelled, sources[0]?.families.filter(isOfProcess) ?? []]);
 }

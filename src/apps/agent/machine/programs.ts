@@ -10,9 +10,9 @@ import type { Clock } from "../../../shared/timing/clock.ts";
 import type { ApplicationProxy } from "../application/open-application.ts";
 import type { ConfigChange } from "../runtime/change.ts";
 import type { ChangeQueue } from "../runtime/change-queue.ts";
-import { idOfProgram, type ProgramConfig } from "./config.ts";
+import { defaultProgramId, type ProgramConfig } from "./config.ts";
 
-export interface Program {
+export interface ProgramState {
   config: ProgramConfig;
   /** `undefined` while the entry has not started. */
   running: RunningProgram | undefined;
@@ -49,10 +49,10 @@ export interface ProgramsDependencies {
  * Manages the entries of `programs`. A reload changes all entries or none. An entry that fails at startup does not
  * block the others: it is retried in the background, and is excluded from reloads until it runs.
  */
-export class Programs {
+export class ProgramManager {
   readonly #deps: ProgramsDependencies;
   readonly #backoff: Backoff;
-  #programs: readonly Program[] = [];
+  #programs: readonly ProgramState[] = [];
   /** The pending background work: start attempts, and removed entries that still drain or have open connections. */
   readonly #background = new Set<Promise<void>>();
   #cancelRetry: (() => void) | undefined;
@@ -65,14 +65,14 @@ export class Programs {
   }
 
   /** All entries, in the order of the settings. */
-  get all(): readonly Program[] {
+  get all(): readonly ProgramState[] {
     return this.#programs;
   }
 
   /** Starts every entry that can start. @throws MeshError if all entries fail with non-transient errors */
   async start(signal: AbortSignal | undefined): Promise<void> {
     await this.startWaiting(signal);
-    const hasHope = ({ running, problem }: Program): boolean =>
+    const hasHope = ({ running, problem }: ProgramState): boolean =>
       running !== undefined || isTransient(problem);
     const [first] = this.#programs;
     if (first !== undefined && !this.#programs.some(hasHope)) throw first.problem;
@@ -113,7 +113,7 @@ export class Programs {
   ): Promise<SettingsReloadResult> {
     const known = new Map(this.#programs.map((one) => [one.config.program, one]));
     const [applied, needRestart]: [string[], string[]] = [[], []];
-    const next: Program[] = [];
+    const next: ProgramState[] = [];
     for (const one of this.#programs) one.notApplied = undefined;
     for (const config of wanted) {
       const program = known.get(config.program) ?? newProgram(config, false);
@@ -153,7 +153,7 @@ export class Programs {
   }
 
   async #prepareEntry(
-    program: Program,
+    program: ProgramState,
     config: ProgramConfig,
     isNew: boolean,
     change: ConfigChange,
@@ -171,13 +171,13 @@ export class Programs {
     const { application, reload } = program.running;
     // Keeps the default agent id that was derived at startup, even if `listen` is added or removed.
     const isDerived = ({ id }: { readonly id: string }): boolean =>
-      id === "" || id === idOfProgram(config.program);
+      id === "" || id === defaultProgramId(config.program);
     const { id } = isDerived(config) && isDerived(application.config) ? application.config : config;
     return reload({ ...config, id }, withEntryErrors(change));
   }
 
   /** Never rejects. Joins the cluster outside the `ChangeQueue`, so that a slow control plane blocks no reload. */
-  async #tryStart(program: Program, signal: AbortSignal | undefined): Promise<void> {
+  async #tryStart(program: ProgramState, signal: AbortSignal | undefined): Promise<void> {
     const { config, takeOver } = program;
     // A reload may change or remove the `programs` entry during this start attempt.
     const isWanted = (): boolean =>
@@ -211,7 +211,7 @@ export class Programs {
   async #open(config: ProgramConfig, cleanup: CleanupStack): Promise<RunningProgram> {
     // The default id is derived from the port. Use another id if a running entry had this port at its start.
     const isTaken = this.#programs.some(({ running }) => running?.firstListen === config.listen);
-    const id = config.id === "" && isTaken ? idOfProgram(config.program) : config.id;
+    const id = config.id === "" && isTaken ? defaultProgramId(config.program) : config.id;
     return {
       ...(await this.#deps.open({ ...config, id }, cleanup)),
       cleanup,
@@ -246,7 +246,7 @@ export class Programs {
 }
 
 async function prepareStart(
-  program: Program,
+  program: ProgramState,
   running: RunningProgram,
   change: ConfigChange,
 ): Promise<void> {
@@ -256,7 +256,7 @@ async function prepareStart(
   });
 }
 
-function newProgram(config: ProgramConfig, takeOver: boolean): Program {
+function newProgram(config: ProgramConfig, takeOver: boolean): ProgramState {
   return {
     config,
     running: undefined,

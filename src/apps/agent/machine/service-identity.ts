@@ -2,7 +2,7 @@ import type { MeshIdentity, Svid } from "../../../identity/mesh-identity.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
-import type { Trust } from "../../../shared/core/trust.ts";
+import type { ClusterTrust } from "../../../shared/core/trust.ts";
 
 /** Exposes one service's certificate from an identity that may cover several services. `use` swaps that identity. */
 export class ServiceIdentity implements MeshIdentity {
@@ -32,7 +32,7 @@ export class ServiceIdentity implements MeshIdentity {
     return this.#own;
   }
 
-  trust(): Trust {
+  trust(): ClusterTrust {
     return this.#source.trust();
   }
 

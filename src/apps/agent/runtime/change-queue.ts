@@ -3,7 +3,7 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
-import type { ConfigChange, PortOffer } from "./change.ts";
+import type { ConfigChange, ReleasedPort } from "./change.ts";
 
 export interface StartChangeOptions {
   /** Whether to share the ports with the running process that has bound them. */
@@ -50,7 +50,7 @@ export class ChangeQueue {
     const preparations: (() => unknown)[] = [];
     const commits: (() => void)[] = [];
     const retirements: (() => unknown)[] = [];
-    const offers: PortOffer[] = [];
+    const offers: ReleasedPort[] = [];
     const inherited: string[] = [];
     const rollback = new CleanupStack();
     const committed = Promise.withResolvers<void>();
@@ -104,7 +104,7 @@ async function settled(work: Promise<unknown>): Promise<void> {
 /** Checks that a listener may take over a released port. The kernel would not report conflicts. @throws MeshError */
 function checkInheritance(
   { address, inboundOf }: ListenerSpec,
-  offers: readonly PortOffer[],
+  offers: readonly ReleasedPort[],
   inherited: readonly string[],
 ): void {
   if (inherited.some((other) => addressesOverlap(other, address)))

@@ -19,7 +19,7 @@ export interface ConfigChange {
   /** Registers a step to run after the commit, such as a drain. The next reload waits for the step. */
   onRetire(step: () => unknown): void;
   /** Releases the port of a listener that the new configuration does not need, so that another listener may take it. */
-  offer(offer: PortOffer): void;
+  offer(offer: ReleasedPort): void;
   /**
    * Takes over a port that another listener has released with `offer`.
    * @returns whether the address was released
@@ -28,7 +28,7 @@ export interface ConfigChange {
   inherit(spec: ListenerSpec): boolean;
 }
 
-export interface PortOffer {
+export interface ReleasedPort {
   /** The configured address and the bound address. They differ if a host name was configured. */
   readonly addresses: readonly string[];
   /**

@@ -4,7 +4,7 @@ import { createServer as http2Server } from "node:http2";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { createServer as tlsServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { whyNotHttp } from "./http-detector.ts";
+import { detectNonHttp } from "./http-detector.ts";
 
 const answering = (text: string) => () =>
   createServer((socket) => socket.on("error", () => {}).once("data", () => socket.end(text)));
@@ -39,7 +39,8 @@ test.each<[string, () => Server, boolean, RegExp]>([
     await once(server, "listening");
     const { port } = server.address() as AddressInfo;
     expect(
-      (await whyNotHttp({ host: "127.0.0.1", port }, maySend, new AbortController().signal)) ?? "",
+      (await detectNonHttp({ host: "127.0.0.1", port }, maySend, new AbortController().signal)) ??
+        "",
     ).toMatch(expected);
   },
 );

@@ -1,8 +1,8 @@
 import { connect } from "node:net";
 import type { HostPort } from "../../../shared/core/host-port.ts";
 import { dialOptions } from "../../../shared/listener/dial.ts";
-import { errorParts } from "../../../shared/network/error-text.ts";
-import { settleProbe } from "../../../shared/probe/settle-probe.ts";
+import { errorCodeAndMessage } from "../../../shared/network/error-text.ts";
+import { runProbeWithTimeout } from "../../../shared/probe/settle-probe.ts";
 
 const TIMEOUT_MS = 3_000;
 
@@ -21,27 +21,31 @@ const TLS_ALERT = "1503";
  * @param maySend allows sending a request; otherwise only a server that speaks first is recognised
  * @returns the evidence, as a phrase that follows "the port"; `undefined` without evidence
  */
-export async function whyNotHttp(
+export async function detectNonHttp(
   { host, port }: HostPort,
   maySend: boolean,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { ok: isFound, detail } = await settleProbe(TIMEOUT_MS, signal, ({ settle, fail }) => {
-    const socket = connect(dialOptions({ kind: "hostname", value: host }, port));
-    const closed = (): void => settle(maySend, "closes without a response");
-    socket.on("error", (error) =>
-      errorParts(error).code === "ECONNRESET" ? closed() : fail(error),
-    );
-    socket.on("end", closed);
-    socket.on("data", (bytes: Buffer) => {
-      const start = bytes.toString("hex", 0, 9);
-      if (start.startsWith(TLS_ALERT) || TLS_COMPLAINT.test(bytes.toString("latin1")))
-        settle(true, "expects TLS");
-      else settle(!HTTP_START.test(start), "answers in another protocol");
-    });
-    if (maySend) socket.write(REQUEST);
-    else socket.end();
-    return () => socket.destroy();
-  });
+  const { ok: isFound, detail } = await runProbeWithTimeout(
+    TIMEOUT_MS,
+    signal,
+    ({ settle, fail }) => {
+      const socket = connect(dialOptions({ kind: "hostname", value: host }, port));
+      const closed = (): void => settle(maySend, "closes without a response");
+      socket.on("error", (error) =>
+        errorCodeAndMessage(error).code === "ECONNRESET" ? closed() : fail(error),
+      );
+      socket.on("end", closed);
+      socket.on("data", (bytes: Buffer) => {
+        const start = bytes.toString("hex", 0, 9);
+        if (start.startsWith(TLS_ALERT) || TLS_COMPLAINT.test(bytes.toString("latin1")))
+          settle(true, "expects TLS");
+        else settle(!HTTP_START.test(start), "answers in another protocol");
+      });
+      if (maySend) socket.write(REQUEST);
+      else socket.end();
+      return () => socket.destroy();
+    },
+  );
   return isFound ? detail : undefined;
 }

@@ -18,7 +18,7 @@ const NO_LABELS = {
 };
 
 /** Compares instances as configured, so that an address that was chosen automatically does not count as a change. */
-export function instanceChanges(
+export function diffInstances(
   running: readonly InboundInstance[],
   wanted: readonly InboundInstance[],
 ): InstanceChanges {

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { agentConfigFrom } from "../config.ts";
-import { InstanceReview } from "./instance-review.ts";
+import { InstanceSetupChecker } from "./instance-review.ts";
 
 test.each([
   ["127.0.0.1", "", false, 1],
@@ -19,7 +19,7 @@ test.each([
       fileText,
     }).instances;
     const [clock, warn] = [new FakeClock(), vi.fn()];
-    const review = new InstanceReview(
+    const review = new InstanceSetupChecker(
       {
         placed: { ...local, programHost: "10.0.0.7" },
         enforcesRules: () => hasRules,

@@ -1,7 +1,7 @@
 import { type InboundInstance, inboundLabels } from "../../../proxy/inbound-address.ts";
 import {
   NOT_HTTP_LABEL,
-  SOURCE_LABEL,
+  SOURCE_ADDRESS_LABEL,
   SOURCE_LOOPBACK,
 } from "../../../shared/core/agent-labels.ts";
 import type { HostPort } from "../../../shared/core/host-port.ts";
@@ -14,14 +14,14 @@ const FIRST_AFTER_MS = 3_000;
 /** The delay before a non-HTTP port is rechecked, because a starting server may close connections without a response. */
 const AGAIN_AFTER_MS = 30_000;
 
-export interface ReviewDependencies {
+export interface SetupCheckDependencies {
   readonly clock: Clock;
   readonly log: Log;
   /** Returns why the port does not appear to speak HTTP, or `undefined`. See `apps/agent/runtime/http-detector.ts`. */
   whyNotHttp(address: HostPort, maySend: boolean, signal: AbortSignal): Promise<string | undefined>;
 }
 
-export interface ReviewedInstance {
+export interface CheckedInstance {
   /** The instance, with the ports on which the application itself listens. */
   readonly placed: InboundInstance;
   enforcesRules(): boolean;
@@ -31,16 +31,16 @@ export interface ReviewedInstance {
 }
 
 /** Warns if a TCP service sees remote callers as local, or if a non-HTTP port is registered as HTTP. */
-export class InstanceReview {
+export class InstanceSetupChecker {
   /** The address at which the health check reached the application. */
   located: Pick<InboundInstance, "probe" | "programHost"> | undefined;
   #notHttp: string | undefined;
-  readonly #instance: ReviewedInstance;
-  readonly #deps: ReviewDependencies;
+  readonly #instance: CheckedInstance;
+  readonly #deps: SetupCheckDependencies;
   readonly #abort = new AbortController();
   #cancel: (() => void) | undefined;
 
-  constructor(instance: ReviewedInstance, deps: ReviewDependencies) {
+  constructor(instance: CheckedInstance, deps: SetupCheckDependencies) {
     this.#instance = instance;
     this.#deps = deps;
   }
@@ -68,7 +68,7 @@ export class InstanceReview {
 
   #checkSource(): void {
     const { placed, enforcesRules } = this.#instance;
-    if (this.labels[SOURCE_LABEL] !== SOURCE_LOOPBACK || enforcesRules()) return;
+    if (this.labels[SOURCE_ADDRESS_LABEL] !== SOURCE_LOOPBACK || enforcesRules()) return;
     this.#deps.log.warn(
       { instance: placed.key },
       "all callers reach this TCP service from 127.0.0.1, and many databases ask local clients for no password. Set --source-address, or add access rules",

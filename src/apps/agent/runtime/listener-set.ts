@@ -1,4 +1,4 @@
-import { isPortMoved, portOf, withoutPort } from "../../../shared/core/host-port.ts";
+import { hasPortChanged, portOf, withoutPort } from "../../../shared/core/host-port.ts";
 import type { ListenerSpec, OpenListener } from "../../../shared/listener/listener.ts";
 import type { ConfigChange } from "./change.ts";
 
@@ -66,7 +66,7 @@ export class ListenerSet {
   #reusable({ key, address, mayMove }: ListenerSpec): OpenListener | undefined {
     const listener = this.#open.get(key);
     if (listener === undefined || this.#specs.get(key)?.address !== address) return undefined;
-    return mayMove || !isPortMoved(address, listener.address) ? listener : undefined;
+    return mayMove || !hasPortChanged(address, listener.address) ? listener : undefined;
   }
 
   #offer(listeners: readonly (readonly [string, OpenListener])[], change: ConfigChange): void {

@@ -21,11 +21,11 @@ import { pause } from "../../../shared/timing/pause.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { whyNotServing } from "../admin/readiness.ts";
 import type { ConfigChange } from "./change.ts";
-import { instanceChanges } from "./instance-changes.ts";
+import { diffInstances } from "./instance-changes.ts";
 import {
-  InstanceReview,
-  type ReviewDependencies,
-  type ReviewedInstance,
+  type CheckedInstance,
+  InstanceSetupChecker,
+  type SetupCheckDependencies,
 } from "./instance-review.ts";
 import { ListenerSet } from "./listener-set.ts";
 import type { ProxyConfig } from "./settings.ts";
@@ -36,7 +36,7 @@ const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 /** Time for callers to learn that an instance has moved, after its new registration was accepted. */
 const MOVED_AFTER_MS = 1_000;
 
-export interface InstanceDependencies extends DrainDependencies, ReviewDependencies {
+export interface InstanceDependencies extends DrainDependencies, SetupCheckDependencies {
   readonly log: Log;
   /** Resolves an inbound address that the settings leave automatic. */
   placeInstance(local: InboundInstance): Promise<InboundInstance>;
@@ -49,7 +49,7 @@ interface ServedInstance {
   readonly placed: InboundInstance;
   readonly ports: InboundPorts;
   readonly listeners: ListenerSet;
-  readonly review: InstanceReview;
+  readonly review: InstanceSetupChecker;
 }
 
 export class LocalInstances {
@@ -103,7 +103,7 @@ export class LocalInstances {
   /** @returns a function that updates the registrations; call it at the commit, after the data plane has started */
   async prepare(wanted: readonly InboundInstance[], change: ConfigChange): Promise<() => void> {
     const running = Array.from(this.#current.values(), ({ configured }) => configured);
-    const { started, updated, removed } = instanceChanges(running, wanted);
+    const { started, updated, removed } = diffInstances(running, wanted);
     const leaving = new Set([...started, ...removed].map(({ key }) => key));
     for (const one of this.#served) {
       const { key } = one.configured;
@@ -200,7 +200,7 @@ export class LocalInstances {
         this.#deps.openInbound({ ...spec, listen }, bind),
     }));
     listeners.prepare(specs, change);
-    const reviewed: ReviewedInstance = {
+    const reviewed: CheckedInstance = {
       placed,
       enforcesRules: () => this.#plane.security?.gateOf(serviceOf(placed)).enforcesRules === true,
       hasServed: (index) =>
@@ -212,7 +212,7 @@ export class LocalInstances {
       placed,
       ports,
       listeners,
-      review: new InstanceReview(reviewed, this.#deps),
+      review: new InstanceSetupChecker(reviewed, this.#deps),
     };
     return served;
   }

@@ -3,18 +3,18 @@ import { AccessLog, type Tap } from "../../../proxy/telemetry/access-log.ts";
 import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
 import type { SettingSource } from "../../../shared/config/parse-settings.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
-import { isPortMoved, portOf } from "../../../shared/core/host-port.ts";
+import { hasPortChanged, portOf } from "../../../shared/core/host-port.ts";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { PlainRoutes } from "../../../shared/http/admin-http.ts";
+import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { agentMetrics, type ProcessStats } from "../admin/metrics.ts";
 import { adminPages } from "../admin/pages.ts";
 import { whyNotServing } from "../admin/readiness.ts";
-import { type TappedWorkers, TapResponder } from "../admin/tap-answers.ts";
+import { TapResponder, type WorkerTapSource } from "../admin/tap-answers.ts";
 import { trafficPage } from "../admin/traffic-page.ts";
-import { defaultId } from "../config/schema.ts";
+import { defaultAgentId } from "../config/schema.ts";
 import type { ConfigChange } from "./change.ts";
 import { IDLE_GRACE_MS, ListenerSet } from "./listener-set.ts";
 import { type InstanceDependencies, LocalInstances } from "./local-instances.ts";
@@ -34,10 +34,10 @@ export interface ProxyDependencies
   /** In a worker process, the request tap that replaces the proxy's own. */
   readonly tap?: Tap;
   /** Set in the primary process of an agent with workers. */
-  readonly workers?: TappedWorkers | undefined;
+  readonly workers?: WorkerTapSource | undefined;
 }
 
-export interface StatusSource {
+export interface ProxyStatusSource {
   whyNotReady?(): readonly string[];
   closedUpstreams?(): ReadonlyMap<ServiceKey, boolean>;
   certificates?(): readonly { readonly name: string; readonly expiresAtMs: number }[];
@@ -58,7 +58,7 @@ export class MeshProxy {
   readonly adminListeners = new ListenerSet();
   readonly #deps: ProxyDependencies;
   readonly #accessLog: AccessLog;
-  readonly #statusSources: StatusSource[] = [];
+  readonly #statusSources: ProxyStatusSource[] = [];
   #config: ProxyConfig;
   #id = "";
   #closed: Promise<void> | undefined;
@@ -147,7 +147,7 @@ export class MeshProxy {
     });
   }
 
-  addStatus(source: StatusSource): void {
+  addStatus(source: ProxyStatusSource): void {
     this.#statusSources.push(source);
   }
 
@@ -196,7 +196,7 @@ export class MeshProxy {
     return trafficPage(services, this.#deps.clock.nowMs());
   }
 
-  pages(): PlainRoutes {
+  pages(): SyncAdminRoutes {
     const { clock, softwareVersion } = this.#deps;
     return adminPages({
       agentId: () => this.#id,
@@ -239,14 +239,14 @@ export class MeshProxy {
     const bound = this.listeners.addresses.get("listen");
     return this.#config.sources.map((one) => {
       const hasMoved =
-        one.name === "listen" && bound !== undefined && isPortMoved(String(one.value), bound);
+        one.name === "listen" && bound !== undefined && hasPortChanged(String(one.value), bound);
       return hasMoved ? { ...one, value: bound } : one;
     });
   }
 
   #start(): void {
     const [listen = ":0"] = this.listeners.addresses.values();
-    this.#id = this.#config.id || defaultId(portOf(listen) ?? 0, "agent");
+    this.#id = this.#config.id || defaultAgentId(portOf(listen) ?? 0, "agent");
     this.plane.start();
   }
 }

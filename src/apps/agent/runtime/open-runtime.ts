@@ -1,25 +1,25 @@
 /** Connects the runtime to the operating system and the network. Every role starts with `openRuntime` and `openProxy`. */
 
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
-import { openLastKnownGood } from "../../../client/endpoint-file/endpoint-file.ts";
-import type { LastKnownGood } from "../../../client/last-known-good.ts";
+import { openEndpointFile } from "../../../client/endpoint-file/endpoint-file.ts";
+import type { AgentSnapshotStore } from "../../../client/last-known-good.ts";
 import { chooseOwnAddress } from "../../../client/own-address.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
-import { clientDependencies } from "../../../client/system-dependencies.ts";
+import { createClientDependencies } from "../../../client/system-dependencies.ts";
 import { type JoinedIdentity, openJoinedIdentity } from "../../../identity/joined-identity.ts";
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
 import { withInboundAddress } from "../../../proxy/inbound-address.ts";
 import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
-import { ProgramAdmission } from "../../../shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import {
   type OpenListenerSecurity,
   openListenerSecurity,
 } from "../../../shared/listener/open-listener-security.ts";
 import type { Log } from "../../../shared/log/log.ts";
-import { programLog } from "../../../shared/log/program-log.ts";
+import { createProgramLog } from "../../../shared/log/program-log.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import type { Prober } from "../../../shared/probe/prober.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -28,9 +28,9 @@ import type { Workers } from "../workers/workers.ts";
 import type { ConfigChange } from "./change.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { adminListener, metricsListeners } from "./io/admin-listeners.ts";
-import { PROBERS, requestDependencies } from "./io/request-dependencies.ts";
+import { openRequestDependencies, PROBERS_BY_KIND } from "./io/request-dependencies.ts";
 import {
-  type AgentDiscriminator,
+  type AgentDirectoryKey,
   type CacheDirectory,
   claimStateDirectory,
 } from "./io/state-directory.ts";
@@ -40,7 +40,7 @@ import type { ProxyConfig, ProxyPlan, ProxyRoleOptions } from "./settings.ts";
 /** How long joining the mesh waits for the control plane, which may be booting at the same time. */
 const JOIN_PATIENCE_MS = 60_000;
 
-export interface StartOptions {
+export interface RuntimeStartOptions {
   readonly signal?: AbortSignal | undefined;
   /** Whether a default port that is in use may be replaced by a free one. Default: `false`. */
   readonly movesDefaultPorts?: boolean;
@@ -53,7 +53,7 @@ export interface ProcessRuntime {
   readonly softwareVersion: string;
   readonly log: Log;
   readonly security: OpenListenerSecurity;
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   readonly changes: ChangeQueue;
   readonly cache: CacheDirectory;
   /** `undefined` if the process has not joined a secured cluster. */
@@ -64,10 +64,10 @@ export interface ProcessRuntime {
 export async function openRuntime(
   config: ProxyConfig,
   softwareVersion: string,
-  name: AgentDiscriminator,
+  name: AgentDirectoryKey,
   cleanup: CleanupStack,
 ): Promise<ProcessRuntime> {
-  const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
+  const log = createProgramLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = await cleanup.open(
     () => openListenerSecurity(config, clock, log),
     (open) => open.stop(),
@@ -80,7 +80,7 @@ export async function openRuntime(
     () => claimStateDirectory(config.stateDir, config, name, log),
     (claimed) => claimed.release(),
   );
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   return { softwareVersion, log, security, admission, changes: new ChangeQueue(), cache, joined };
 }
 
@@ -106,7 +106,7 @@ export interface ProxyOptions {
   readonly caller?: ServiceKey | undefined;
 }
 
-export interface RoleListeners {
+export interface AgentListeners {
   readonly requests: readonly ListenerSpec[];
   /** Additional admin listeners, besides the admin port and the metrics port. */
   readonly admin?: readonly ListenerSpec[];
@@ -121,7 +121,7 @@ export interface OpenedProxy {
   readonly workers: Workers | undefined;
   openApi(address: string): ControlPlaneApi;
   /** Prepares a configuration for the proxy, its admin ports and its workers. */
-  prepare(plan: ProxyPlan, listeners: RoleListeners, change: ConfigChange): Promise<void>;
+  prepare(plan: ProxyPlan, listeners: AgentListeners, change: ConfigChange): Promise<void>;
 }
 
 /**
@@ -148,9 +148,9 @@ export async function openProxy(
     member,
     program: "agent",
   } as const;
-  const client = clientDependencies(access, softwareVersion, log);
+  const client = createClientDependencies(access, softwareVersion, log);
   const workers = config.workers === 1 ? undefined : await newWorkers(runtime, traits, identity);
-  const { pools, ...sending } = await requestDependencies(
+  const { pools, ...sending } = await openRequestDependencies(
     config,
     { softwareVersion, log, admission, identity, permits: workers?.permits },
     cleanup,
@@ -163,7 +163,7 @@ export async function openProxy(
   const proxy = new MeshProxy(config, traits, {
     ...client,
     ...sending,
-    prober: options.prober ?? proberByKind(PROBERS),
+    prober: options.prober ?? proberByKind(PROBERS_BY_KIND),
     lastKnownGood: endpointCache(runtime, member),
     placeInstance: (local) => withInboundAddress(local, surroundings),
     openUplink: workers?.openUplink,
@@ -215,8 +215,8 @@ function logStart({ id, listeners, adminListeners, instances }: MeshProxy, log: 
 function endpointCache(
   { cache, log }: ProcessRuntime,
   member: MeshIdentity | undefined,
-): LastKnownGood {
-  const file = openLastKnownGood(cache.path, "--state-dir", clock, log, member);
+): AgentSnapshotStore {
+  const file = openEndpointFile(cache.path, "--state-dir", clock, log, member);
   return {
     load: file.load,
     save: async (known) => (cache.mayWrite() ? file.save(known) : undefined),

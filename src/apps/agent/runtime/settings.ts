@@ -1,4 +1,4 @@
-import type { ControlPlaneOrigin } from "../../../identity/identity-fields.ts";
+import type { ControlPlaneDefaultFlag } from "../../../identity/identity-fields.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { DataPlaneConfig, WatchPlan } from "../../../proxy/settings.ts";
 import type { PathRoute } from "../../../routing/core/match.ts";
@@ -10,7 +10,7 @@ import type { ProxySettings } from "../config/schema.ts";
 export interface ProxyConfig
   extends Omit<ProxySettings, "subscribe" | "services" | "traces">,
     WatchPlan,
-    ControlPlaneOrigin {
+    ControlPlaneDefaultFlag {
   /** The complete URL for spans; `undefined` for none. */
   readonly traces: string | undefined;
   readonly drainDeadline: number;

@@ -1,13 +1,13 @@
 import {
   type Tracer,
-  Tracing,
-  type TracingOptions,
+  TraceSampler,
+  type TraceSamplerOptions,
 } from "../../../proxy/telemetry/request-trace.ts";
 import type { SpanWriter } from "../../../telemetry/traces/span-writer.ts";
 import type { ConfigChange } from "./change.ts";
 import type { ProxyConfig } from "./settings.ts";
 
-export interface TraceDependencies extends Pick<TracingOptions, "clock" | "random"> {
+export interface TraceDependencies extends Pick<TraceSamplerOptions, "clock" | "random"> {
   /** @returns `undefined` if the URL is missing or unusable */
   openSpans(url: string | undefined): Promise<SpanWriter | undefined>;
 }
@@ -15,7 +15,7 @@ export interface TraceDependencies extends Pick<TracingOptions, "clock" | "rando
 export class TraceExport implements Tracer {
   readonly #deps: TraceDependencies;
   #url: string | undefined;
-  #tracing: Tracing | undefined;
+  #tracing: TraceSampler | undefined;
 
   constructor(deps: TraceDependencies) {
     this.#deps = deps;
@@ -38,7 +38,7 @@ export class TraceExport implements Tracer {
     }
     change.onCommit(() => {
       this.#url = url;
-      this.#tracing = writer && new Tracing({ writer, clock, random, rate });
+      this.#tracing = writer && new TraceSampler({ writer, clock, random, rate });
     });
   }
 

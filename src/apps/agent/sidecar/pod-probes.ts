@@ -2,7 +2,7 @@ import { HealthMonitor } from "../../../client/health-monitor.ts";
 import { MAX_REDIRECTS, probeRedirectTarget } from "../../../client/probe-redirect.ts";
 import { createProbePlan } from "../../../proxy/local-instances.ts";
 import { withoutBrackets } from "../../../shared/core/host-port.ts";
-import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../shared/core/probe-state.ts";
+import { HEALTHY_PROBE_STATE, STARTING_PROBE_STATE } from "../../../shared/core/probe-state.ts";
 import type { Random } from "../../../shared/core/random.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
@@ -47,7 +47,7 @@ export class PodProbes {
       const hostOf = probe.container === undefined ? programHost : () => host;
       const prober = this.#proberOf(wasReady ? 0 : probe.delay, hostOf);
       // As in the kubelet, a pod needs the full number of successes even to become ready for the first time.
-      const unready = { ...UNPROVEN_PROBE_STATE, isProven: probe.rise > 1 };
+      const unready = { ...STARTING_PROBE_STATE, isProven: probe.rise > 1 };
       const plan = { ...createProbePlan(probe, host, probe.port), prober };
       this.#monitor.add(String(i), plan, wasReady ? HEALTHY_PROBE_STATE : unready);
     }

@@ -1,4 +1,7 @@
-import { CONDITION_KEY, UNSELECTED_CONDITION } from "../../../shared/core/kubernetes-metadata.ts";
+import {
+  POD_CONDITION_KEY,
+  UNSELECTED_CONDITION,
+} from "../../../shared/core/kubernetes-metadata.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
@@ -38,7 +41,7 @@ export function labelWhileUnselected(
 
 function asUnselected(config: AgentConfig): AgentConfig {
   const instances = config.instances.map((local) => {
-    const metadata = new Map(local.instance.metadata).set(CONDITION_KEY, UNSELECTED_CONDITION);
+    const metadata = new Map(local.instance.metadata).set(POD_CONDITION_KEY, UNSELECTED_CONDITION);
     return { ...local, instance: { ...local.instance, metadata } };
   });
   return { ...config, instances };

@@ -1,7 +1,7 @@
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 
 const POLL_MS = 100;
 
@@ -33,7 +33,7 @@ export function startKubeletPages(options: SidecarOptions): { pages: AdminRoutes
     if (isSo && !steps.has(step)) steps.add(step);
     return steps.has(step);
   };
-  const stop = repeat(clock, POLL_MS, () => {
+  const stop = repeatEvery(clock, POLL_MS, () => {
     if (left !== undefined || !isAskedToLeave()) return;
     left = leave().catch(() => undefined);
     leaving.resolve();

@@ -4,15 +4,15 @@ import type { LocalInstance } from "../../../client/local-instance.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import type { ManagedIdentity } from "../../../identity/member/managed-identity.ts";
 import { joinHostPort } from "../../../shared/core/host-port.ts";
-import { startAdmin } from "../../../shared/http/admin-listener.ts";
+import { startAdminPort } from "../../../shared/http/admin-listener.ts";
 import { AGENT_LABEL } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import { openApplication } from "../application/open-application.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
-import { PROBERS } from "../runtime/io/request-dependencies.ts";
+import { PROBERS_BY_KIND } from "../runtime/io/request-dependencies.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import { type ProcessRuntime, withKnownReplicas } from "../runtime/open-runtime.ts";
 import { openWorkloadDir } from "../workload/open-workloads.ts";
@@ -69,7 +69,7 @@ function followPodHealth(
   const health = new PodHealth(sidecar, {
     clock,
     random: Math.random,
-    prober: proberByKind(PROBERS),
+    prober: proberByKind(PROBERS_BY_KIND),
     log,
   });
   cleanup.defer(() => health.stop());
@@ -94,7 +94,7 @@ function followPodHealth(
   const lacksName = ({ instance: { namespace, service } }: LocalInstance): boolean =>
     !identity?.svids().some(({ id }) => id.endsWith(`/ns/${namespace}/svc/${service}`));
   const rejoin = (): void => void (instances.some(lacksName) && identity?.markRefusedByReplica());
-  if (isFollowed) cleanup.defer(repeat(clock, REJOIN_MS, rejoin));
+  if (isFollowed) cleanup.defer(repeatEvery(clock, REJOIN_MS, rejoin));
   return health;
 }
 
@@ -115,7 +115,7 @@ async function openKubeletPort(
   const sidecar = startKubeletPages({ ...agent, clock, steps, isAskedToLeave });
   cleanup.defer(sidecar.stop);
   await cleanup.open(
-    () => startAdmin(joinHostPort(host, port), sidecar.pages),
+    () => startAdminPort(joinHostPort(host, port), sidecar.pages),
     (listener) => listener.stop(),
   );
 }

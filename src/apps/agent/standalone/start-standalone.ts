@@ -5,7 +5,7 @@ import { type ApplicationOptions, openApplication } from "../application/open-ap
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
 import {
   type ProcessRuntime,
-  type StartOptions,
+  type RuntimeStartOptions,
   withKnownReplicas,
 } from "../runtime/open-runtime.ts";
 import { isDefaultSetting } from "../runtime/settings.ts";
@@ -15,7 +15,7 @@ import { hasYieldedDefaultPort, recordDefaultPort } from "./io/default-port-reco
 import { choosePorts } from "./port-choice.ts";
 import { takenPortWarnings } from "./taken-ports.ts";
 
-export interface AgentStartOptions extends StartOptions {
+export interface AgentStartOptions extends RuntimeStartOptions {
   /** The program that the agent is going to start, with its arguments. */
   readonly command?: readonly string[];
 }

@@ -9,11 +9,11 @@ import {
 import { splitHostPort } from "../../../shared/core/host-port.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { makeFolder } from "../../../shared/files/make-folder.ts";
-import { storageFailed } from "../../../shared/files/storage-error.ts";
-import { isHeldByThisProcess } from "../../../shared/listener/bound-port.ts";
+import { storageFailedError } from "../../../shared/files/storage-error.ts";
+import { isBoundByThisProcess } from "../../../shared/listener/bound-port.ts";
 import { listen } from "../../../shared/listener/listen.ts";
 import type { Log } from "../../../shared/log/log.ts";
-import { errorParts } from "../../../shared/network/error-text.ts";
+import { errorCodeAndMessage } from "../../../shared/network/error-text.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import type { ConfigChange } from "../runtime/change.ts";
 import { type CacheDirectory, hasHostsFile, hostsPathIn } from "../runtime/io/state-directory.ts";
@@ -25,10 +25,10 @@ import {
   defaultGateways,
 } from "./io/capture.ts";
 import {
+  createFileRestorer,
   createPrivateHostsFile,
   type PrivateHostsFile,
-  restorerOf,
-  systemHosts,
+  readSystemHosts,
   writeHosts,
 } from "./io/hosts-file.ts";
 
@@ -71,7 +71,7 @@ export class Upstreams {
     const own = new Set(this.placed.map(({ listen }) => listen));
     // Skip the test bind for ports that this process holds. Unless the reload frees them, the real bind fails later.
     const isOwn = (listen = ""): boolean =>
-      own.has(listen) || (!change.isStart && isHeldByThisProcess(listen));
+      own.has(listen) || (!change.isStart && isBoundByThisProcess(listen));
     const untried = placeUpstreams(config.upstream, placing).filter(({ listen }) => !isOwn(listen));
     const refusals = await refusalsOf(untried, change.bind.takeOver === true, placing);
     const placed = placeUpstreams(config.upstream, { ...placing, refusals });
@@ -156,11 +156,11 @@ export class Upstreams {
     if (wanted.size === 0 && !hasHostsFile(cache)) return "";
     try {
       // If this agent fails to take over from a running agent, restore that agent's hosts file.
-      change.onRollback(restorerOf(path));
+      change.onRollback(createFileRestorer(path));
       makeFolder(cache.path);
       writeHosts(path, wanted);
     } catch (error) {
-      const failure = storageFailed("write", path, error);
+      const failure = storageFailedError("write", path, error);
       // If there are no upstream names, a read-only state directory must not prevent the agent from starting.
       if (wanted.size > 0 || !change.isStart) throw failure;
       log.warn({}, `the hosts file may contain names of removed upstreams: ${failure.message}`);
@@ -198,7 +198,12 @@ function captureOptionsOf(
 }
 
 function placingOf(config: ApplicationConfig, salt: string): SystemPlacing {
-  return { salt, ownPorts: ownPortsOf(config), isCaptured: config.capture, hosts: systemHosts() };
+  return {
+    salt,
+    ownPorts: ownPortsOf(config),
+    isCaptured: config.capture,
+    hosts: readSystemHosts(),
+  };
 }
 
 function ownPortsOf({ instances }: ApplicationConfig): number[] {
@@ -242,7 +247,10 @@ async function refusalsOf(
         await listener.stop();
       },
       ({ cause }: Error) =>
-        refusals.set(address, reasons[errorParts(cause).code] ?? errorParts(cause).message),
+        refusals.set(
+          address,
+          reasons[errorCodeAndMessage(cause).code] ?? errorCodeAndMessage(cause).message,
+        ),
     );
   }
   return refusals;

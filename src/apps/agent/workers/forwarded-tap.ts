@@ -5,7 +5,7 @@ import { TAP_IDLE_TIMEOUT_MS } from "../../../telemetry/core/tap/tap.ts";
 const BATCH_MS = 100;
 
 /** Forwards a worker's request records to the primary's tap while their service is being tapped. */
-export class ForwardedTap {
+export class TapForwarder {
   readonly #clock: Clock;
   readonly #send: (records: readonly AccessRecord[]) => void;
   readonly #services = new Map<string, () => void>();

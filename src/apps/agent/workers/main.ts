@@ -2,32 +2,32 @@
 import { systemNameResolver } from "../../../shared/network/host-lookup.ts";
 import "../../../shared/process/no-debugger.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
-import type { AcmeIssuedState } from "../../../proxy/gateway.ts";
+import type { AcmeCertificateState } from "../../../proxy/gateway.ts";
 import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import { newFastRandom } from "../../../shared/core/fast-random.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { STOP_SIGNALS } from "../../../shared/core/signals.ts";
-import { ProgramAdmission } from "../../../shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../../shared/listener/listener-security.ts";
 import { openListenerSecurity } from "../../../shared/listener/open-listener-security.ts";
 import type { Log } from "../../../shared/log/log.ts";
-import { programLog } from "../../../shared/log/program-log.ts";
+import { createProgramLog } from "../../../shared/log/program-log.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { keepNextTickFast } from "../../../shared/process/fast-next-tick.ts";
 import { makePerformanceGlobalFast } from "../../../shared/process/fast-performance-global.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import { outboundListeners } from "../application/io/outbound-listeners.ts";
-import { ServicePorts } from "../application/service-ports.ts";
+import { ServicePortManager } from "../application/service-ports.ts";
 import type { GatewayConfig } from "../gateway/config.ts";
 import type { ConfigChange } from "../runtime/change.ts";
 import { ChangeQueue } from "../runtime/change-queue.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
-import { PROBERS, requestDependencies } from "../runtime/io/request-dependencies.ts";
+import { openRequestDependencies, PROBERS_BY_KIND } from "../runtime/io/request-dependencies.ts";
 import { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { ProxyConfig, ProxyPlan } from "../runtime/settings.ts";
-import { ForwardedTap } from "./forwarded-tap.ts";
+import { TapForwarder } from "./forwarded-tap.ts";
 import { WorkerIdentity } from "./given-identity.ts";
 import type { ToPrimary, ToWorker, WorkerQuery, WorkerResponses } from "./messages.ts";
 import { PrimaryLink } from "./primary-link.ts";
@@ -51,13 +51,13 @@ const ALONE = {
   openApi: noControlPlane,
   placeInstance: noControlPlane,
   lastKnownGood: { load: () => undefined, save: () => Promise.resolve() },
-  prober: proberByKind(PROBERS),
+  prober: proberByKind(PROBERS_BY_KIND),
   nameResolver: systemNameResolver,
 };
 
 interface WorkerRole {
   listeners(plan: ProxyPlan, change: ConfigChange): ListenerSpec[];
-  useIssued?(issued: AcmeIssuedState): void;
+  useIssued?(issued: AcmeCertificateState): void;
 }
 
 async function roleOf(
@@ -65,14 +65,19 @@ async function roleOf(
   proxy: MeshProxy,
   deps: {
     readonly pools: EndpointPools;
-    readonly admission: ProgramAdmission;
+    readonly admission: AdmissionQueues;
     readonly log: Log;
     readonly security: ListenerSecurity;
   },
 ): Promise<WorkerRole> {
   if (!isGateway(config)) {
     const { keepTcpPortsOpen } = config as ApplicationConfig;
-    const servicePorts = new ServicePorts(proxy.plane.table, clock, deps.log, keepTcpPortsOpen);
+    const servicePorts = new ServicePortManager(
+      proxy.plane.table,
+      clock,
+      deps.log,
+      keepTcpPortsOpen,
+    );
     const options = { ...deps, handler: proxy.plane.path, servicePorts };
     return {
       listeners({ config: wanted, upstreams = [] }) {
@@ -81,7 +86,7 @@ async function roleOf(
       },
     };
   }
-  const [{ publicListenersOf }, { gatewaySettings }] = await Promise.all([
+  const [{ createPublicListeners: publicListenersOf }, { gatewaySettings }] = await Promise.all([
     import("../gateway/main.ts"),
     import("../gateway/config.ts"),
   ]);
@@ -107,17 +112,17 @@ async function start({
   const { softwareVersion, traits } = first;
   const { config } = workerPlanOf(first);
   const cleanup = new CleanupStack();
-  const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
+  const log = createProgramLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, clock, log);
   const identity = credentials && new WorkerIdentity(credentials);
-  const admission = new ProgramAdmission();
+  const admission = new AdmissionQueues();
   const permits = new ProcessPermits(send);
-  const { pools, ...sending } = await requestDependencies(
+  const { pools, ...sending } = await openRequestDependencies(
     config,
     { softwareVersion, log, admission, identity, permits },
     cleanup,
   );
-  const tap = new ForwardedTap(clock, (records) => send({ type: "tapped", records }));
+  const tap = new TapForwarder(clock, (records) => send({ type: "tapped", records }));
   let link: PrimaryLink | undefined;
   let source = "";
   const proxy = new MeshProxy(config, traits, {

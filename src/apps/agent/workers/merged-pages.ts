@@ -1,17 +1,17 @@
 import type { AccessRecord } from "../../../proxy/telemetry/access-record.ts";
-import { type MetricFamily, MetricsText } from "../../../shared/core/metrics-text.ts";
+import { type MetricFamily, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
 import { addToKnownCounters } from "../../../telemetry/core/tap/counter-sums.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
-import { knownService } from "../admin/known-service.ts";
-import { mergedMetrics } from "../admin/merged-metrics.ts";
+import { requireKnownService } from "../admin/known-service.ts";
+import { mergeMetrics } from "../admin/merged-metrics.ts";
 import { metricsPage } from "../admin/pages.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { ToPrimary, WorkerProcess } from "./messages.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
 /** The admin pages whose counters are merged across all processes of an agent. */
-export class MergedPages<Settings> {
+export class MergedAdminPages<Settings> {
   readonly #proxy: MeshProxy;
   readonly #pool: () => WorkerPool<Settings> | undefined;
   readonly #lastMetrics = new Map<WorkerProcess<Settings>, readonly MetricFamily[]>();
@@ -31,7 +31,9 @@ export class MergedPages<Settings> {
       "/traffic": async ({ query }) => {
         const name = query.get("service");
         const only =
-          name === undefined ? undefined : [knownService(this.#proxy.plane.table.entries(), name)];
+          name === undefined
+            ? undefined
+            : [requireKnownService(this.#proxy.plane.table.entries(), name)];
         return { status: 200, body: await this.counters(() => this.#proxy.traffic(only)) };
       },
       "/tap": (request) => {
@@ -56,7 +58,7 @@ export class MergedPages<Settings> {
       for (const one of message.records) this.#proxy.tap.record(one as AccessRecord);
     if (message !== undefined) return;
     const last = this.#lastMetrics.get(worker);
-    if (last !== undefined) this.#ended = mergedMetrics([last], this.#ended);
+    if (last !== undefined) this.#ended = mergeMetrics([last], this.#ended);
     this.#lastMetrics.delete(worker);
   }
 
@@ -65,7 +67,7 @@ export class MergedPages<Settings> {
     const theirs =
       (await pool?.ask("metrics")) ?? new Map<WorkerProcess<Settings>, readonly MetricFamily[]>();
     for (const [worker, metrics] of theirs) this.#lastMetrics.set(worker, metrics);
-    const own = new MetricsText();
+    const own = new MetricsBuilder();
     own.gauge(
       "weir_agent_workers",
       "Processes that handle requests, including the primary process.",
@@ -76,6 +78,6 @@ export class MergedPages<Settings> {
       "Worker processes that exited and were replaced.",
       [{ value: pool?.restartCount ?? 0 }],
     );
-    return mergedMetrics([this.#proxy.metrics(), own.families, ...theirs.values()], this.#ended);
+    return mergeMetrics([this.#proxy.metrics(), own.families, ...theirs.values()], this.#ended);
   }
 }

@@ -1,11 +1,11 @@
 import type { ServiceUpdate } from "../../../discovery/core/update.ts";
 import type { Svid } from "../../../identity/mesh-identity.ts";
-import type { AcmeIssuedState } from "../../../proxy/gateway.ts";
+import type { AcmeCertificateState } from "../../../proxy/gateway.ts";
 import type { LimitShare } from "../../../routing/core/limits/limit-spec.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { Trust } from "../../../shared/core/trust.ts";
+import type { ClusterTrust } from "../../../shared/core/trust.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { PermitNotice, PermitRequest } from "./core/permit-ledger.ts";
@@ -28,7 +28,7 @@ export interface ServiceChange {
 
 export interface WorkerCredentials {
   readonly svids: readonly [Svid, ...Svid[]];
-  readonly trust: Trust;
+  readonly trust: ClusterTrust;
 }
 
 export interface WorkerResponses {
@@ -47,9 +47,9 @@ export type ToWorker<Settings> =
       readonly type: "start";
       readonly settings: Settings;
       readonly credentials: WorkerCredentials | undefined;
-      readonly issued?: AcmeIssuedState | undefined;
+      readonly issued?: AcmeCertificateState | undefined;
     }
-  | { readonly type: "issued"; readonly issued: AcmeIssuedState }
+  | { readonly type: "issued"; readonly issued: AcmeCertificateState }
   | { readonly type: "reload"; readonly settings: Settings }
   | { readonly type: "credentials"; readonly credentials: WorkerCredentials }
   | { readonly type: "shares"; readonly shares: readonly LimitShare[] }
@@ -86,6 +86,6 @@ export interface WorkerProcess<Settings> {
   readonly ended: Promise<string>;
 }
 
-export type StartWorker<Settings> = (
+export type WorkerFactory<Settings> = (
   listener: (message: ToPrimary) => void,
 ) => WorkerProcess<Settings>;

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
-import { PermitLedger, type PermitProcess } from "./core/permit-ledger.ts";
+import { PermitLedger, type PermitNoticeSender } from "./core/permit-ledger.ts";
 import { ProcessPermits } from "./process-permits.ts";
 
 /** Simulates a process with a connection pool. Messages to and from the ledger are delayed but stay in order. */
 function aProcess(ledger: PermitLedger, limit: number) {
   const [up, down]: [(() => void)[], (() => void)[]] = [[], []];
-  const notify: PermitProcess = (notice) => down.push(() => permits.received(notice));
+  const notify: PermitNoticeSender = (notice) => down.push(() => permits.received(notice));
   const permits = new ProcessPermits((request) => up.push(() => ledger.received(notify, request)));
   const [busy, idle]: [(() => void)[], (() => void)[]] = [[], []];
   const pool = {

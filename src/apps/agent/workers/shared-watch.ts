@@ -3,18 +3,18 @@ import type {
   InFlightRequestSource,
   WatchedServices,
 } from "../../../client/endpoint-watch.ts";
-import type { OpenUplink, Uplink, UplinkOptions } from "../../../proxy/uplink.ts";
+import type { Uplink, UplinkFactory, UplinkOptions } from "../../../proxy/uplink.ts";
 import { type LimitShare, MAX_DEMANDS } from "../../../routing/core/limits/limit-spec.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import {
+  divideRateLimits,
   type ProcessDemand,
-  processShares,
   rateLimitKey,
   sumDemands,
 } from "./core/process-shares.ts";
 import type { ServiceChange, ToPrimary } from "./messages.ts";
-import { WorkerView } from "./worker-view.ts";
+import { WorkerSubscriptions } from "./worker-view.ts";
 
 export interface WorkerWatchListener {
   received(message: ToPrimary): void;
@@ -30,14 +30,14 @@ type Send = (
  * sums their in-flight requests.
  */
 export class SharedWatch {
-  readonly #views = new Set<WorkerView>();
+  readonly #views = new Set<WorkerSubscriptions>();
   /** The last rate limit demand of each process. The key `undefined` stands for the primary. */
-  readonly #demands = new Map<WorkerView | undefined, readonly ProcessDemand[]>();
+  readonly #demands = new Map<WorkerSubscriptions | undefined, readonly ProcessDemand[]>();
   #sums = sumDemands([]);
   #parts = new Map<string, number>();
   #open: (UplinkOptions & { readonly watch: EndpointWatch }) | undefined;
 
-  readonly open: OpenUplink = (options, openWatch) => {
+  readonly open: UplinkFactory = (options, openWatch) => {
     const watch = openWatch({
       services: this.#services(options),
       requests: this.#requests(options),
@@ -53,7 +53,7 @@ export class SharedWatch {
 
   /** Must be called after `open`. */
   attach(send: Send): WorkerWatchListener {
-    const view = new WorkerView(send);
+    const view = new WorkerSubscriptions(send);
     this.#views.add(view);
     return {
       received: (message) => this.#received(view, message, send),
@@ -69,7 +69,7 @@ export class SharedWatch {
     };
   }
 
-  #received(view: WorkerView, message: ToPrimary, send: Send): void {
+  #received(view: WorkerSubscriptions, message: ToPrimary, send: Send): void {
     if (this.#open === undefined) return;
     const { table, watch } = this.#open;
     if (message.type === "subscribe") {
@@ -96,11 +96,14 @@ export class SharedWatch {
     }
   }
 
-  #sharesOf(process: WorkerView | undefined, demands: readonly ProcessDemand[]): LimitShare[] {
+  #sharesOf(
+    process: WorkerSubscriptions | undefined,
+    demands: readonly ProcessDemand[],
+  ): LimitShare[] {
     this.#demands.set(process, demands);
     this.#sums = sumDemands(this.#demands.values());
     this.#parts = new Map([...this.#parts].filter(([name]) => this.#sums.has(name)));
-    return processShares(demands, this.#sums, this.#parts);
+    return divideRateLimits(demands, this.#sums, this.#parts);
   }
 
   #services({ table }: UplinkOptions): WatchedServices {
@@ -158,6 +161,6 @@ export class SharedWatch {
   }
 }
 
-function endpointsOf(view: WorkerView, key: ServiceKey): Endpoint[] {
+function endpointsOf(view: WorkerSubscriptions, key: ServiceKey): Endpoint[] {
   return Array.from(view.inFlightCountsOf(key)?.values() ?? [], ([endpoint]) => endpoint);
 }

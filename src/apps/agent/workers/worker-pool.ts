@@ -2,11 +2,11 @@ import { Backoff, NO_JITTER } from "../../../shared/core/backoff.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type {
-  StartWorker,
   ToPrimary,
   ToWorker,
+  WorkerFactory,
   WorkerProcess,
   WorkerQuery,
   WorkerResponses,
@@ -21,7 +21,7 @@ const STEADY_MS = 30_000;
 
 export interface WorkerPoolOptions<Settings> {
   readonly count: number;
-  readonly startWorker: StartWorker<Settings>;
+  readonly startWorker: WorkerFactory<Settings>;
   readonly watch: SharedWatch;
   readonly greeting: () => ToWorker<Settings>;
   /** Called with each message of a worker, and with `undefined` when the worker exits. */
@@ -113,7 +113,7 @@ export class WorkerPool<Settings> {
       received(worker, message);
     });
     // Count timer ticks instead of elapsed time, so that no worker is killed after the whole machine was paused.
-    const stopWatchdog = repeat(clock, 1_000, () => {
+    const stopWatchdog = repeatEvery(clock, 1_000, () => {
       if (++silentSeconds > SILENT_SECONDS[this.listening.has(worker) ? "running" : "starting"])
         worker.kill();
     });

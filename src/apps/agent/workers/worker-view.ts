@@ -15,7 +15,7 @@ interface Followed {
 }
 
 /** Tracks the service state sent to one worker, and the worker's in-flight requests that drains must wait for. */
-export class WorkerView {
+export class WorkerSubscriptions {
   readonly #send: (change: ServiceChange) => void;
   readonly #services = new Map<ServiceKey, Followed>();
   #waiting: { readonly sequence: number; readonly resolve: () => void }[] = [];

@@ -1,42 +1,42 @@
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
-import type { AcmeIssuedState } from "../../../proxy/gateway.ts";
-import type { OpenUplink } from "../../../proxy/uplink.ts";
+import type { AcmeCertificateState } from "../../../proxy/gateway.ts";
+import type { UplinkFactory } from "../../../proxy/uplink.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
-import type { TappedWorkers } from "../admin/tap-answers.ts";
+import type { WorkerTapSource } from "../admin/tap-answers.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
-import { PermitLedger, type PermitProcess } from "./core/permit-ledger.ts";
-import { MergedPages } from "./merged-pages.ts";
-import type { StartWorker, WorkerCredentials } from "./messages.ts";
+import { PermitLedger, type PermitNoticeSender } from "./core/permit-ledger.ts";
+import { MergedAdminPages } from "./merged-pages.ts";
+import type { WorkerCredentials, WorkerFactory } from "./messages.ts";
 import { ProcessPermits } from "./process-permits.ts";
-import type { CommittedPlan, WorkerSettings } from "./settings.ts";
+import type { AppliedProxyPlan, WorkerSettings } from "./settings.ts";
 import { SharedWatch } from "./shared-watch.ts";
 import { WorkerPool } from "./worker-pool.ts";
 
-export interface WorkersOptions extends Omit<WorkerSettings, keyof CommittedPlan> {
-  readonly startWorker: StartWorker<WorkerSettings>;
+export interface WorkersOptions extends Omit<WorkerSettings, keyof AppliedProxyPlan> {
+  readonly startWorker: WorkerFactory<WorkerSettings>;
   readonly identity: MeshIdentity | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /** Manages the worker processes of `--workers` from the primary process. See README.md. */
-export class Workers implements TappedWorkers {
+export class Workers implements WorkerTapSource {
   readonly #options: WorkersOptions;
   readonly #watch = new SharedWatch();
-  #pages: MergedPages<WorkerSettings> | undefined;
+  #pages: MergedAdminPages<WorkerSettings> | undefined;
   #pool: WorkerPool<WorkerSettings> | undefined;
-  #committed: CommittedPlan | undefined;
-  #issued: AcmeIssuedState | undefined;
+  #committed: AppliedProxyPlan | undefined;
+  #issued: AcmeCertificateState | undefined;
   #stopFollowing: (() => void) | undefined;
 
   readonly #ledger = new PermitLedger();
-  readonly #notifyPrimary: PermitProcess = (notice) =>
+  readonly #notifyPrimary: PermitNoticeSender = (notice) =>
     queueMicrotask(() => this.permits.received(notice));
 
-  readonly openUplink: OpenUplink = this.#watch.open;
+  readonly openUplink: UplinkFactory = this.#watch.open;
   /** The connection permits of the primary itself. */
   readonly permits: ProcessPermits = new ProcessPermits((request) =>
     this.#ledger.received(this.#notifyPrimary, request),
@@ -47,7 +47,7 @@ export class Workers implements TappedWorkers {
   }
 
   pages(proxy: MeshProxy): AdminRoutes {
-    this.#pages = new MergedPages(proxy, () => this.#pool);
+    this.#pages = new MergedAdminPages(proxy, () => this.#pool);
     return this.#pages.routes();
   }
 
@@ -60,7 +60,7 @@ export class Workers implements TappedWorkers {
   }
 
   /** Resolves when all workers have opened their ports. @throws MeshError */
-  async start(first: CommittedPlan): Promise<void> {
+  async start(first: AppliedProxyPlan): Promise<void> {
     const { identity } = this.#options;
     const pool = new WorkerPool<WorkerSettings>({
       ...this.#options,
@@ -87,13 +87,13 @@ export class Workers implements TappedWorkers {
   }
 
   /** Gives the certificates and challenges of ACME to all current and future workers. */
-  serve(issued: AcmeIssuedState): void {
+  serve(issued: AcmeCertificateState): void {
     this.#issued = issued;
     this.#pool?.broadcast({ type: "issued", issued });
   }
 
   /** Resolves when all workers have applied the plan. */
-  async reload(committed: CommittedPlan): Promise<void> {
+  async reload(committed: AppliedProxyPlan): Promise<void> {
     this.#committed = committed;
     this.#pool?.broadcast({ type: "reload", settings: this.#settingsOf(committed) });
     await this.#pool?.ask("reloaded");
@@ -104,7 +104,7 @@ export class Workers implements TappedWorkers {
     await this.#pool?.stop();
   }
 
-  #settingsOf(committed: CommittedPlan): WorkerSettings {
+  #settingsOf(committed: AppliedProxyPlan): WorkerSettings {
     const { softwareVersion, traits } = this.#options;
     return { ...committed, softwareVersion, traits };
   }

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { ServiceCallers } from "../../../api/callers.ts";
-import type { ResponseOf } from "../../../api/control-plane-api.ts";
+import type { ApiResponse } from "../../../api/control-plane-api.ts";
 import { ACCESS_KIND, callerPattern } from "../../../identity/core/access-rules.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
@@ -13,7 +13,7 @@ import {
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
-import { type Column, table } from "../table.ts";
+import { type Column, formatTable } from "../table.ts";
 
 const SERVICE_ARGUMENT = [
   "[service]",
@@ -48,7 +48,7 @@ export function defineAccess(access: Command, context: CliContext): void {
       );
       if (options.output === "json") printJson(context, found);
       else if (rows.length === 0) terminal.say(NO_CALLERS);
-      else terminal.out(table(COLUMNS, rows, terminal.hasColours));
+      else terminal.out(formatTable(COLUMNS, rows, terminal.hasColours));
     });
   addClientOptions(access.command("suggest"))
     .description(
@@ -69,7 +69,7 @@ async function read(
   context: CliContext,
   options: ConnectionOptions,
   text: string | undefined,
-): Promise<ResponseOf<"admin", "listCallers">> {
+): Promise<ApiResponse<"admin", "listCallers">> {
   const request =
     text === undefined
       ? { namespace: namespaceOf(context, options) ?? "", service: "" }

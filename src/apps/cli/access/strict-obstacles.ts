@@ -5,7 +5,7 @@ import { formatDuration } from "../../../shared/core/duration-text.ts";
 const DEFAULT_WITHIN_MS = 600_000;
 
 /** A caller or a group of instances that works in permissive mode, but would fail in strict mode. */
-export interface StrictObstacle {
+export interface StrictModeBlocker {
   /** `caller`: a caller uses plaintext. `instances`: instances lack mutual TLS, so callers would not use them. */
   readonly kind: "caller" | "instances";
   /** `namespace/service` */
@@ -15,12 +15,12 @@ export interface StrictObstacle {
 }
 
 /** Lists the service traffic that strict mode would break. Skips services whose Access resource sets a mode. */
-export async function strictObstacles(
+export async function findStrictModeBlockers(
   api: ControlPlaneApi,
   withinMs = DEFAULT_WITHIN_MS,
-): Promise<StrictObstacle[]> {
+): Promise<StrictModeBlocker[]> {
   const { services } = await api.admin.listCallers({ namespace: "", service: "" });
-  return services.flatMap((one): StrictObstacle[] => {
+  return services.flatMap((one): StrictModeBlocker[] => {
     if (one.mode !== "") return [];
     const service = `${one.namespace}/${one.service}`;
     const remedy = `or set mode: permissive in Access ${service}`;

@@ -2,7 +2,12 @@ import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import { addClientOptions, type ConnectionOptions, serversOf, withApi } from "../connection.ts";
+import {
+  addClientOptions,
+  type ConnectionOptions,
+  controlPlaneAddresses,
+  withApi,
+} from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
@@ -112,7 +117,7 @@ async function restoreFiles(
 }
 
 async function restoreToNats(context: CliContext, options: RestoreOptions): Promise<void> {
-  if (serversOf(context, options).length > 1) {
+  if (controlPlaneAddresses(context, options).length > 1) {
     throw new UsageError("--to-nats takes the resources of one replica; name it with --server");
   }
   const repaired = await withApi(context, options, (api) =>
@@ -145,7 +150,8 @@ async function backUpAll(
     });
   const { members } = await withApi(context, options, (api) => api.admin.listMembers({}));
   const reasons = new Map<string, string>();
-  for (const address of serversOf(context, options)) reasons.set(address, await tryAt(address));
+  for (const address of controlPlaneAddresses(context, options))
+    reasons.set(address, await tryAt(address));
   for (const { id, address, state } of members) {
     if (outcome.saved.has(id) || state === "left") continue;
     const why =

@@ -5,8 +5,8 @@ import {
   accessSettingsOf,
   addClientOptions,
   type ConnectionOptions,
+  controlPlaneAddresses,
   parseServiceArgument,
-  serversOf,
   withApi,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -102,7 +102,11 @@ async function callOnce(
   const { signal } = stopping;
   const indent = options.output === "json" ? undefined : 2;
   const access = accessSettingsOf(context, options);
-  const caller = await context.openMethods(serversOf(context, options), access, service);
+  const caller = await context.openMethods(
+    controlPlaneAddresses(context, options),
+    access,
+    service,
+  );
   try {
     const end = await caller.call({ ...call, signal }, (answer) =>
       context.terminal.out(`${JSON.stringify(answer, undefined, indent)}\n`),

@@ -1,5 +1,5 @@
 import { describeCertificateExpiry } from "../../../diagnosis/gateway-rules.ts";
-import { findingIf, NEAR_LIMIT, type RuleViolation } from "../../../diagnosis/rule.ts";
+import { NEAR_LIMIT_SHARE, type RuleViolation, violationIf } from "../../../diagnosis/rule.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { portOf } from "../../../shared/core/host-port.ts";
 import { NO_ROUTE_PHRASE } from "../../../shared/core/problem-phrases.ts";
@@ -14,7 +14,7 @@ const REFUSED_SHARE = 0.1;
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 function isShortOfFiles({ openFiles: { count, limit } }: AgentAdminFacts): boolean {
-  return limit > 0 && count > limit * NEAR_LIMIT;
+  return limit > 0 && count > limit * NEAR_LIMIT_SHARE;
 }
 
 function fixOfWaiting(whyNotReady: string): string {
@@ -45,7 +45,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     why: "Applications that use this agent cannot send requests through the mesh.",
     find: ({ agent }) =>
       agent &&
-      findingIf(agent.isAsked && agent.pages === undefined && !agent.asksForToken, () => ({
+      violationIf(agent.isAsked && agent.pages === undefined && !agent.asksForToken, () => ({
         subject: agent.address,
         what: `No agent admin port responds at ${agent.address}: ${agent.port.detail}.`,
         fix: `weir agent --admin ${agent.address}    # on the agent's machine, or check another agent with --agent HOST:PORT`,
@@ -58,7 +58,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     why: "The agent's own state could not be checked.",
     find: ({ agent }) =>
       agent &&
-      findingIf(agent.asksForToken, () => ({
+      violationIf(agent.asksForToken, () => ({
         subject: agent.address,
         what: "The agent's admin port accepts only requests with a token.",
         fix: `curl -H "Authorization: Bearer $(cat TOKEN_FILE)" http${agent.port.kind === "tls" ? "s" : ""}://${agent.address}/endpoints`,
@@ -70,7 +70,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     title: "The agent is not ready",
     why: "Until the agent is ready, load balancers send it no requests, and `weir agent -- COMMAND` does not start the command.",
     find: ofAgent(({ id, isReady, whyNotReady, controlPlane }) =>
-      findingIf(!isReady, () => ({
+      violationIf(!isReady, () => ({
         subject: `agent ${id}`,
         what: `The agent is not ready: ${whyNotReady}.`,
         fix: controlPlane.isConnected
@@ -85,7 +85,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     title: "The agent has no connection to a control plane",
     why: "The agent uses its last known endpoints, so it misses new instances and may still try instances that have stopped.",
     find: ofAgent(({ id, controlPlane }) =>
-      findingIf(!controlPlane.isConnected, () => ({
+      violationIf(!controlPlane.isConnected, () => ({
         subject: `agent ${id}`,
         what: `The agent cannot reach ${controlPlane.address || "its control plane"}${controlPlane.problem === "" ? "" : `: ${controlPlane.problem}`}.`,
         fix: `weir check --server ${controlPlane.address || "HOST:PORT"}    # if the address is wrong: weir agent --control-plane HOST:PORT`,
@@ -100,7 +100,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     find: ofAgent(({ id, services, controlPlane }) => {
       const saved = services.filter(({ origin }) => origin === "saved");
       const ages = saved.map(({ ageMs }) => ageMs ?? 0);
-      return findingIf(saved.length > 0, () => ({
+      return violationIf(saved.length > 0, () => ({
         subject: `agent ${id}`,
         what: `The agent loaded the endpoints of ${saved.map(({ service }) => service).join(", ")} from its last-known-good file${Math.max(...ages) > 0 ? `, up to ${formatDuration(Math.max(...ages))} old` : ""}.`,
         fix: `weir check --server ${controlPlane.address || "HOST:PORT"}    # this finding clears when the control plane is reachable and has a complete registry`,
@@ -113,7 +113,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     title: "The agent has nearly reached its open file limit",
     why: "Each connection needs a file descriptor. Near the open file limit, the agent refuses new connections.",
     find: ofAgent((pages) =>
-      findingIf(isShortOfFiles(pages), () => ({
+      violationIf(isShortOfFiles(pages), () => ({
         subject: `agent ${pages.id}`,
         what: `${pages.openFiles.count} of at most ${pages.openFiles.limit} files and sockets are open.`,
         fix: "ulimit -n 65536 && weir agent    # systemd: LimitNOFILE=65536; ss -tnp shows which programs hold the connections",
@@ -126,7 +126,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     title: "The agent or gateway receives more work than its CPU can handle",
     why: "New connections and requests wait, and are rejected if they wait too long.",
     find: ofAgent(({ id, isOverloaded }) =>
-      findingIf(isOverloaded, () => ({
+      violationIf(isOverloaded, () => ({
         subject: `agent ${id}`,
         what: "Within the last 20 s, connections or requests saturated the process or arrived faster than it could start them.",
         fix: "weir agent --workers 2    # or weir gateway --workers 2. In a container, also raise the CPU limit",
@@ -141,7 +141,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     find: ({ agent }) => {
       if (agent?.pages?.listener === undefined || isShortOfFiles(agent.pages)) return undefined;
       const { address, port } = agent.pages.listener;
-      return findingIf(!["http1", "tls", "http2"].includes(port.kind), () => ({
+      return violationIf(!["http1", "tls", "http2"].includes(port.kind), () => ({
         subject: address,
         what: `The agent's proxy port ${address} does not respond to HTTP: ${port.detail}.`,
         fix: `weir agent --listen ${address}    # restart the agent. To see which process holds the port, run: ss -ltnp 'sport = :${portOf(address)}'`,

@@ -1,6 +1,6 @@
 import { formatUtcMinute } from "../../../diagnosis/certificate-rules.ts";
 import type { CertificateFacts } from "../../../diagnosis/check-probe.ts";
-import { findingIf, type RuleViolation } from "../../../diagnosis/rule.ts";
+import { type RuleViolation, violationIf } from "../../../diagnosis/rule.ts";
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import type { CheckFacts, CheckRule } from "./facts.ts";
 
@@ -11,7 +11,7 @@ function ofCertificate(
   return (facts) => {
     const { certificate, address } = facts.target;
     if (certificate === undefined) return undefined;
-    return findingIf(isWrong(certificate, facts), () => ({
+    return violationIf(isWrong(certificate, facts), () => ({
       subject: `certificate of ${address}`,
       ...found(certificate, facts),
     }));

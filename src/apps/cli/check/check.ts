@@ -17,21 +17,21 @@ import {
   accessSettingsOf,
   addClientOptions,
   type ConnectionOptions,
+  controlPlaneAddresses,
   DEFAULT_SERVER,
   namespaceOf,
   parseHostPort,
-  serversOf,
   withApi,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
-import { useServerOfAgents } from "../local-agents.ts";
+import { announceAgentsServer } from "../local-agents.ts";
 import { printJson } from "../output.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import type { CheckFacts } from "./facts.ts";
 import { type CheckScope, gatherCheckFacts } from "./gather.ts";
 import { gatherKubernetes } from "./gather-kubernetes.ts";
-import { reportFields, reportText } from "./report.ts";
+import { checkReportJson, checkReportText } from "./report.ts";
 import { ALL_RULES, RULES_WITHOUT_KUBERNETES } from "./rules.ts";
 
 /** Twice the time that a control plane needs to settle. */
@@ -109,7 +109,7 @@ export function defineCheck(
         .default("error"),
     )
     .action(async (options: CheckOptions) => {
-      const found = await useServerOfAgents(context, options);
+      const found = await announceAgentsServer(context, options);
       const located = found && { server: [found.server], foundAgent: found.agent };
       verdict.exitCode = await check(context, { ...options, ...located });
     });
@@ -153,7 +153,7 @@ async function kubernetesFacts(context: CliContext, options: CheckOptions) {
 
 /** Returns the first replica address that responds, or the first address if none does. */
 async function replicaToCheck(context: CliContext, options: CheckOptions): Promise<string> {
-  const addresses = serversOf(context, options);
+  const addresses = controlPlaneAddresses(context, options);
   for (const address of addresses.length > 1 ? addresses : []) {
     const failure = await withApi(context, { ...options, server: [address] }, probeReplicaFailure);
     if (failure === undefined) return address;
@@ -231,8 +231,8 @@ function print(
 ): void {
   const { facts, verdicts, failing } = round;
   const { terminal } = context;
-  if (options.output === "json") printJson(context, reportFields(facts, verdicts, exitCode));
-  else terminal.out(reportText(facts, verdicts, terminal.hasColours));
+  if (options.output === "json") printJson(context, checkReportJson(facts, verdicts, exitCode));
+  else terminal.out(checkReportText(facts, verdicts, terminal.hasColours));
   if (exitCode === EXIT.timeout) {
     terminal.say(
       `weir: still ${formatCountOf(failing.length, "failure")} after ${waitMs(options) / 1_000} s`,

@@ -1,17 +1,22 @@
-import type { CertificateFacts, PortAnswer } from "../../../diagnosis/check-probe.ts";
-import { findingIf, type RuleViolation, weirCommand } from "../../../diagnosis/rule.ts";
+import type { CertificateFacts, PortProbeResult } from "../../../diagnosis/check-probe.ts";
+import { type RuleViolation, violationIf, weirCommand } from "../../../diagnosis/rule.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { portOf, withoutPort } from "../../../shared/core/host-port.ts";
 import type { MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_SERVER } from "../connection.ts";
-import type { CheckFacts, CheckRule, TargetFacts } from "./facts.ts";
+import type { CheckFacts, CheckRule, ConnectionFacts } from "./facts.ts";
 
 /** Certificates tolerate a clock offset of 2 s. At an offset of 30 s, timestamps in logs contradict each other. */
 const CLOCK_WARNING_MS = 2_000;
 const CLOCK_ERROR_MS = 30_000;
 
 /** The probe results that mean no connection was established. */
-const UNREACHABLE: readonly PortAnswer["kind"][] = ["closed", "no-host", "unroutable", "timeout"];
+const UNREACHABLE: readonly PortProbeResult["kind"][] = [
+  "closed",
+  "no-host",
+  "unroutable",
+  "timeout",
+];
 
 const EXPLAINED_CODES: readonly MeshErrorCode[] = [
   "UNIMPLEMENTED",
@@ -21,25 +26,25 @@ const EXPLAINED_CODES: readonly MeshErrorCode[] = [
 ];
 
 function whenFailed(
-  find: (target: TargetFacts, facts: CheckFacts) => RuleViolation[],
+  find: (target: ConnectionFacts, facts: CheckFacts) => RuleViolation[],
 ): CheckRule["find"] {
   return (facts) => (facts.target.failure === undefined ? [] : find(facts.target, facts));
 }
 
 function whenCode(
   code: MeshErrorCode,
-  isMeant: (target: TargetFacts) => boolean,
-  found: (target: TargetFacts, facts: CheckFacts) => Omit<RuleViolation, "subject">,
+  isMeant: (target: ConnectionFacts) => boolean,
+  found: (target: ConnectionFacts, facts: CheckFacts) => Omit<RuleViolation, "subject">,
 ): CheckRule["find"] {
   return whenFailed((target, facts) =>
-    findingIf(target.failure?.code === code && isMeant(target), () => ({
+    violationIf(target.failure?.code === code && isMeant(target), () => ({
       subject: target.address,
       ...found(target, facts),
     })),
   );
 }
 
-function portIs(target: TargetFacts, ...kinds: readonly PortAnswer["kind"][]): boolean {
+function portIs(target: ConnectionFacts, ...kinds: readonly PortProbeResult["kind"][]): boolean {
   return target.port !== undefined && kinds.includes(target.port.kind);
 }
 
@@ -50,7 +55,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane is unreachable",
     why: "Agents keep using their last known endpoints, but no instance can register, drain or deregister. A restarted agent may have no endpoints.",
     find: whenFailed((target) =>
-      findingIf(portIs(target, ...UNREACHABLE), () => ({
+      violationIf(portIs(target, ...UNREACHABLE), () => ({
         subject: target.address,
         what: `No control plane can be reached at ${target.address}: ${target.port?.detail}.`,
         fix: reachFix(target),
@@ -63,7 +68,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane address is not a gRPC port",
     why: "Commands, agents and clients need the gRPC port (7400 by default). The admin port (7401) serves only HTTP pages.",
     find: whenFailed((target) =>
-      findingIf(portIs(target, "http1", "other"), () => ({
+      violationIf(portIs(target, "http1", "other"), () => ({
         subject: target.address,
         what: target.httpVersionPage.includes("version")
           ? `${target.address} is an admin port of Weir, which serves HTTP, not gRPC.`
@@ -78,7 +83,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane uses TLS, but the client does not",
     why: "Every call fails during the TLS handshake, which can look like a network failure.",
     find: whenFailed((target) =>
-      findingIf(!target.usesTls && portIs(target, "tls"), () => ({
+      violationIf(!target.usesTls && portIs(target, "tls"), () => ({
         subject: target.address,
         what: `${target.address} uses TLS, but this command used plaintext.`,
         fix: `weir check --server ${target.address} --ca ca.pem    # the CA that signed the server's certificate`,
@@ -91,7 +96,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The client uses TLS, but the control plane does not",
     why: "Every call to the control plane fails. Without TLS on both sides, a token would cross the network in plaintext.",
     find: whenFailed((target) =>
-      findingIf(target.usesTls && portIs(target, "http2"), () => ({
+      violationIf(target.usesTls && portIs(target, "http2"), () => ({
         subject: target.address,
         what: `${target.address} uses plaintext, but this command used TLS.`,
         fix: "weir server --tls-cert server.pem --tls-key server.key    # or omit --ca, if the network is trusted",
@@ -104,7 +109,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane accepts connections, but does not respond",
     why: "Agents and clients wait until their connections time out, and then all reconnect at once.",
     find: whenFailed((target) =>
-      findingIf(
+      violationIf(
         portIs(target, "silent") || (target.failure?.code === "TIMEOUT" && portIs(target, "http2")),
         () => ({
           subject: target.address,
@@ -134,7 +139,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The control plane returns an unexpected error",
     why: "The check report is incomplete, and other clients of the control plane get the same error.",
     find: whenFailed((target, facts) =>
-      findingIf(!isExplained(target, facts.wallMs), () => ({
+      violationIf(!isExplained(target, facts.wallMs), () => ({
         subject: target.address,
         what: `The control plane returned ${target.failure?.code}: ${target.failure?.message}.`,
         fix: `${weirCommand(facts, "health")}    # and read the server's log`,
@@ -204,7 +209,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title: "The CA, certificate, key or token of this command cannot be used",
     why: "No call was sent, because the credentials could not be loaded.",
     find: whenFailed(({ address, failure, isIdentityUnusable }) =>
-      findingIf(failure?.code === "INVALID_ARGUMENT" || isIdentityUnusable === true, () => ({
+      violationIf(failure?.code === "INVALID_ARGUMENT" || isIdentityUnusable === true, () => ({
         subject: address,
         what: `${failure?.message}.`,
         fix: "ls -l FILE && openssl x509 -noout -text -in FILE    # fix the file, or choose another file with --identity, --ca, --cert, --key or --token-file",
@@ -219,7 +224,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     find: ({ adminPort }) => {
       if (adminPort === undefined) return undefined;
       const { address, port, isWeir } = adminPort;
-      return findingIf(!isWeir, () => ({
+      return violationIf(!isWeir, () => ({
         subject: address,
         what: `The admin port ${address} does not respond as expected: ${port.detail}.`,
         fix: `weir server --admin ${address}    # and allow TCP port ${portOf(address)} in firewalls`,
@@ -247,7 +252,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
       if (clock === undefined) return undefined;
       const { offsetMs, uncertaintyMs } = clock;
       const sureMs = Math.abs(offsetMs) - uncertaintyMs;
-      return findingIf(sureMs > CLOCK_WARNING_MS, () => ({
+      return violationIf(sureMs > CLOCK_WARNING_MS, () => ({
         subject: "clock",
         severity: sureMs > CLOCK_ERROR_MS ? "error" : "warning",
         what: `The server's clock is ${formatDuration(Math.abs(offsetMs))} ${offsetMs > 0 ? "ahead of" : "behind"} this machine's clock.`,
@@ -258,7 +263,7 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
 ];
 
 /** True when a more specific rule reports this failure. */
-function isExplained(target: TargetFacts, wallMs: number): boolean {
+function isExplained(target: ConnectionFacts, wallMs: number): boolean {
   const { failure, port } = target;
   if (failure === undefined || target.isIdentityUnusable === true) return true;
   const byCode = EXPLAINED_CODES.includes(failure.code);
@@ -280,13 +285,13 @@ function isDistrusted(
   return isOutOfTime || hostProblem !== "" || trustProblem !== "";
 }
 
-function grpcFix({ address }: TargetFacts): string {
+function grpcFix({ address }: ConnectionFacts): string {
   return portOf(address) === portOf(DEFAULT_SERVER)
     ? `ss -ltnp 'sport = :${portOf(address)}'    # shows the process; stop it, or use another port: weir server --listen 127.0.0.1:7500`
     : `weir check --server ${withoutPort(address)}:${portOf(DEFAULT_SERVER)}`;
 }
 
-function reachFix({ address, port }: TargetFacts): string {
+function reachFix({ address, port }: ConnectionFacts): string {
   switch (port?.kind) {
     case "no-host":
       return `getent hosts ${withoutPort(address)}    # correct the host name, or: weir check --server HOST:PORT`;

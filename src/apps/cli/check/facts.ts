@@ -1,20 +1,20 @@
-import type { CertificateFacts, PortAnswer } from "../../../diagnosis/check-probe.ts";
+import type { CertificateFacts, PortProbeResult } from "../../../diagnosis/check-probe.ts";
 import type { CheckedReplica, MeshFacts } from "../../../diagnosis/facts.ts";
-import type { Rule } from "../../../diagnosis/rule.ts";
+import type { DiagnosisRule } from "../../../diagnosis/rule.ts";
 import type { MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import type { KubernetesRight } from "../../kubernetes/core/needed-rights.ts";
 
-export type CheckRule = Rule<CheckFacts>;
+export type CheckRule = DiagnosisRule<CheckFacts>;
 
 export interface CheckFacts extends MeshFacts {
-  readonly target: TargetFacts;
+  readonly target: ConnectionFacts;
   readonly clock: ClockFacts | undefined;
   readonly adminPort: AdminPortFacts | undefined;
   readonly agent: LocalAgentFacts | undefined;
   /** The admin addresses of other agents on this machine, which are not checked. Empty with `--agent`. */
   readonly otherAgents?: readonly string[];
   /** Default ports on this machine that another program uses. Only ports where Weir does not respond are probed. */
-  readonly takenPorts: readonly TakenPort[] | undefined;
+  readonly takenPorts: readonly PortConflict[] | undefined;
   /** Present only with `--kubernetes`. */
   readonly kubernetes?: KubernetesFacts | undefined;
 }
@@ -39,7 +39,7 @@ export interface KubernetesAccountFacts {
   readonly missing: readonly KubernetesRight[];
 }
 
-export interface TargetFacts extends CheckedReplica {
+export interface ConnectionFacts extends CheckedReplica {
   readonly usesTls: boolean;
   readonly hasToken: boolean;
   /** Whether the command failed to load its own identity; `failure` then holds that error. */
@@ -53,7 +53,7 @@ export interface TargetFacts extends CheckedReplica {
       }
     | undefined;
   /** The result of probing the port; set only after a failure. */
-  readonly port: PortAnswer | undefined;
+  readonly port: PortProbeResult | undefined;
   /** The body of `/version` at this address when it is an HTTP port, else empty. */
   readonly httpVersionPage: string;
   readonly certificate: CertificateFacts | undefined;
@@ -68,11 +68,11 @@ export interface ClockFacts {
 
 export interface AdminPortFacts {
   readonly address: string;
-  readonly port: PortAnswer;
+  readonly port: PortProbeResult;
   readonly isWeir: boolean;
 }
 
-export interface TakenPort {
+export interface PortConflict {
   readonly port: number;
   /** The port's purpose in Weir, for example `the agent's admin port`. */
   readonly use: string;
@@ -85,7 +85,7 @@ export interface LocalAgentFacts {
   readonly address: string;
   /** Whether the user named this agent. Only then is a missing agent an error. */
   readonly isAsked: boolean;
-  readonly port: PortAnswer;
+  readonly port: PortProbeResult;
   /** The data from the agent's admin pages; `undefined` if no agent responds. */
   readonly pages: AgentAdminFacts | undefined;
   /** Whether the admin port responded with 401, so that no pages could be read. */
@@ -117,7 +117,7 @@ export interface AgentAdminFacts {
     readonly detail: string;
   }[];
   /** The agent's request port and the result of probing it; `undefined` if the port is unknown. */
-  readonly listener: { readonly address: string; readonly port: PortAnswer } | undefined;
+  readonly listener: { readonly address: string; readonly port: PortProbeResult } | undefined;
   readonly certificates: readonly { readonly file: string; readonly expiresAtMs: number }[];
   readonly isOverloaded: boolean;
   /** The current and maximum number of open files; both are 0 when unknown. */

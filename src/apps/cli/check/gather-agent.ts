@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { CheckProbe } from "../../../diagnosis/check-probe.ts";
+import type { PortInspector } from "../../../diagnosis/check-probe.ts";
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { AgentAdminFacts, LocalAgentFacts } from "./facts.ts";
@@ -41,7 +41,7 @@ const CONFIG = z.array(z.object({ name: z.string(), value: z.unknown().optional(
 
 /** @param isAsked whether the user named this address */
 export async function gatherAgent(
-  probe: CheckProbe,
+  probe: PortInspector,
   address: string,
   isAsked: boolean,
 ): Promise<LocalAgentFacts> {
@@ -56,7 +56,7 @@ export async function gatherAgent(
 }
 
 /** Reads the admin pages of the first program that a machine-wide agent serves. Works only on the agent's machine. */
-async function firstProgram(probe: CheckProbe, machine: string) {
+async function firstProgram(probe: PortInspector, machine: string) {
   const listed = isLoopback(machine)
     ? await read(probe, machine, "/programs", PROGRAMS)
     : undefined;
@@ -67,7 +67,7 @@ async function firstProgram(probe: CheckProbe, machine: string) {
 }
 
 async function gatherPages(
-  probe: CheckProbe,
+  probe: PortInspector,
   address: string,
   { id, version }: z.infer<typeof VERSION>,
 ): Promise<AgentAdminFacts> {
@@ -97,7 +97,7 @@ async function gatherPages(
 
 /** Probes the agent's request port. Skips port 0, because the settings do not show which port the OS chose. */
 async function listenerOf(
-  probe: CheckProbe,
+  probe: PortInspector,
   adminAddress: string,
   listen: unknown,
 ): Promise<AgentAdminFacts["listener"]> {
@@ -109,7 +109,7 @@ async function listenerOf(
 }
 
 async function read<T>(
-  probe: CheckProbe,
+  probe: PortInspector,
   address: string,
   path: string,
   schema: z.ZodType<T>,

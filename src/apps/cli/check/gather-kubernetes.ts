@@ -6,7 +6,7 @@ import {
   POD_KIND,
 } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
-import { type KubernetesRight, neededRights } from "../../kubernetes/core/needed-rights.ts";
+import { type KubernetesRight, neededPermissions } from "../../kubernetes/core/needed-rights.ts";
 import type { KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
 
 const REVIEW = {
@@ -54,7 +54,7 @@ async function gatherAccounts(api: KubernetesApi): Promise<KubernetesAccountFact
     const { namespace = "" } = metadata;
     const { serviceAccountName: name = "default", containers } = spec;
     const args = containers[0]?.args ?? [];
-    const [id, needed] = [`${namespace}/${name} ${args.join(" ")}`, neededRights(args)];
+    const [id, needed] = [`${namespace}/${name} ${args.join(" ")}`, neededPermissions(args)];
     if (needed.length === 0 || accounts.has(id)) continue;
     const verdicts = await Promise.all(needed.map((one) => isAllowed(api, namespace, name, one)));
     const missing = needed.filter((_, i) => !verdicts[i]);

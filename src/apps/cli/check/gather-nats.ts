@@ -1,4 +1,4 @@
-import type { CheckProbe } from "../../../diagnosis/check-probe.ts";
+import type { PortInspector } from "../../../diagnosis/check-probe.ts";
 import type { NatsServerFacts } from "../../../diagnosis/facts.ts";
 import { runsOwnNats } from "../../../diagnosis/own-nats-rules.ts";
 import type { ClusterSummary } from "../../../replication/cluster-status.ts";
@@ -14,7 +14,7 @@ const MONITORING_PORT = 8222;
  * @returns `undefined` when no server responded.
  */
 export async function gatherNats(
-  probe: CheckProbe,
+  probe: PortInspector,
   asked: readonly string[],
   cluster: ClusterSummary | undefined,
   controlPlane: string,
@@ -34,7 +34,10 @@ function besideTheBus(cluster: ClusterSummary | undefined, controlPlane: string)
     : [`${host}:${MONITORING_PORT}`];
 }
 
-async function askServer(probe: CheckProbe, address: string): Promise<NatsServerFacts | undefined> {
+async function askServer(
+  probe: PortInspector,
+  address: string,
+): Promise<NatsServerFacts | undefined> {
   const page = await probe.page(address, "/varz");
   if (page?.status !== 200) return undefined;
   const varz = parsed(page.body);

@@ -1,12 +1,12 @@
 import type { ReportedAlarm } from "../../../api/alarms.ts";
 import type {
   ControlPlaneApi,
-  ServerState,
+  ServerStatusResponse,
   ServiceSummary,
 } from "../../../api/control-plane-api.ts";
-import type { CheckProbe, ProbeTrust } from "../../../diagnosis/check-probe.ts";
+import type { PortInspector, TlsTrustOptions } from "../../../diagnosis/check-probe.ts";
 import type { ServiceFacts } from "../../../diagnosis/facts.ts";
-import { hasCondition } from "../../../shared/core/error-condition.ts";
+import { hasErrorCondition } from "../../../shared/core/error-condition.ts";
 import { isWildcard, portOf, withoutPort } from "../../../shared/core/host-port.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { isThisMachine } from "../../../shared/core/loopback.ts";
@@ -19,9 +19,9 @@ import type {
   AdminPortFacts,
   CheckFacts,
   ClockFacts,
+  ConnectionFacts,
   LocalAgentFacts,
-  TakenPort,
-  TargetFacts,
+  PortConflict,
 } from "./facts.ts";
 import { gatherAgent } from "./gather-agent.ts";
 import { gatherNats } from "./gather-nats.ts";
@@ -41,10 +41,10 @@ const DEFAULT_PORTS = {
 
 export interface CheckScope {
   readonly target: Pick<
-    TargetFacts,
+    ConnectionFacts,
     "address" | "flags" | "usesTls" | "hasToken" | "isIdentityUnusable"
   > & {
-    readonly trust: ProbeTrust;
+    readonly trust: TlsTrustOptions;
   };
   readonly connect: () => Promise<ControlPlaneApi>;
   /** The namespace whose services are checked; empty for all namespaces. */
@@ -61,7 +61,7 @@ type Context = Pick<CliContext, "clock" | "version">;
 /** Collects facts from everything that can be reached. Rejects only for errors that no rule could report. */
 export async function gatherCheckFacts(
   context: Context,
-  probe: CheckProbe,
+  probe: PortInspector,
   question: CheckScope,
 ): Promise<CheckFacts> {
   const [plane, agent] = await Promise.all([
@@ -233,10 +233,10 @@ function suspicion({
 }
 
 async function gatherTarget(
-  probe: CheckProbe,
+  probe: PortInspector,
   { target }: CheckScope,
   failure: MeshError | undefined,
-): Promise<TargetFacts> {
+): Promise<ConnectionFacts> {
   const { trust, ...known } = target;
   const { address, usesTls } = known;
   const port = failure === undefined ? undefined : await probe.port(address);
@@ -250,7 +250,7 @@ async function gatherTarget(
     failure: failure && {
       code: failure.code,
       message: failure.message,
-      isClientRejected: hasCondition(failure, "CLIENT_CERTIFICATE_REJECTED"),
+      isClientRejected: hasErrorCondition(failure, "CLIENT_CERTIFICATE_REJECTED"),
     },
     port: port && shown ? { ...port, kind: "tls" } : port,
     httpVersionPage: page?.status === 200 ? page.body : "",
@@ -260,9 +260,9 @@ async function gatherTarget(
 }
 
 async function gatherAdminPort(
-  probe: CheckProbe,
+  probe: PortInspector,
   { adminAddress, target }: CheckScope,
-  server: ServerState | undefined,
+  server: ServerStatusResponse | undefined,
 ): Promise<AdminPortFacts | undefined> {
   const address = adminAddress ?? reachableAdmin(target.address, server);
   if (address === undefined) return undefined;
@@ -274,7 +274,10 @@ async function gatherAdminPort(
 }
 
 /** Returns the server's admin address as reachable from here; `undefined` if it is another machine's loopback. */
-function reachableAdmin(target: string, server: ServerState | undefined): string | undefined {
+function reachableAdmin(
+  target: string,
+  server: ServerStatusResponse | undefined,
+): string | undefined {
   const listener = server?.listeners.find(({ name }) => name === "admin");
   if (listener === undefined) return undefined;
   const host = withoutPort(listener.address);
@@ -285,11 +288,11 @@ function reachableAdmin(target: string, server: ServerState | undefined): string
 
 /** Finds default ports that another program occupies. Only ports where Weir does not respond are probed. */
 async function gatherTakenPorts(
-  probe: CheckProbe,
+  probe: PortInspector,
   { target }: CheckScope,
   hasServer: boolean,
   agent: LocalAgentFacts,
-): Promise<readonly TakenPort[] | undefined> {
+): Promise<readonly PortConflict[] | undefined> {
   if (!isThisMachine(withoutPort(target.address))) return undefined;
   const { admin, agentAdmin, agentListen } = DEFAULT_PORTS;
   const wanted = [
@@ -297,7 +300,7 @@ async function gatherTakenPorts(
     ...(agent.pages === undefined ? [agentAdmin, agentListen] : []),
   ].filter(({ port }) => port !== portOf(target.address));
   const found = await Promise.all(
-    wanted.map(async (which): Promise<TakenPort[]> => {
+    wanted.map(async (which): Promise<PortConflict[]> => {
       const address = `127.0.0.1:${which.port}`;
       const { kind, detail } = await probe.port(address);
       if (["closed", "timeout", "unroutable", "no-host"].includes(kind)) return [];
@@ -309,7 +312,7 @@ async function gatherTakenPorts(
 }
 
 /** Whether Weir serves the address: admin pages report a version, and proxy errors mention Weir. */
-async function isOfWeir(probe: CheckProbe, address: string): Promise<boolean> {
+async function isOfWeir(probe: PortInspector, address: string): Promise<boolean> {
   const page = await probe.page(address, "/version");
   return page !== undefined && /"version":|\bweir\b|--token-file/i.test(page.body);
 }

@@ -1,8 +1,8 @@
 import {
   abbreviateList,
-  findingIf,
   type RuleViolation,
   toSentence,
+  violationIf,
 } from "../../../diagnosis/rule.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import type { CheckRule, KubernetesAccountFacts, KubernetesFacts } from "./facts.ts";
@@ -15,7 +15,7 @@ export const KUBERNETES_RULES: readonly CheckRule[] = [
     why: "Weir cannot check the permissions of its service accounts, or whether pods have agents.",
     find: ({ kubernetes }) =>
       kubernetes &&
-      findingIf(kubernetes.failure !== undefined, () => ({
+      violationIf(kubernetes.failure !== undefined, () => ({
         subject: `Kubernetes ${kubernetes.server}`,
         what: toSentence(kubernetes.failure ?? ""),
         fix: "weir check --kubeconfig FILE    # use the kubeconfig of a user with permission to list pods and create subjectaccessreviews",

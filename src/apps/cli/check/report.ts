@@ -2,7 +2,7 @@ import type { Finding } from "../../../api/finding.ts";
 import type { DiagnosisResults, Severity } from "../../../diagnosis/rule.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
-import { printable, styled } from "../table.ts";
+import { printable, styleForTerminal } from "../table.ts";
 import type { CheckFacts } from "./facts.ts";
 
 const COLOURS = { error: "red", warning: "yellow", info: "green" } as const;
@@ -13,7 +13,7 @@ export function countBySeverity(findings: readonly Finding[]): Record<Severity, 
   return counts;
 }
 
-export function reportText(
+export function checkReportText(
   facts: CheckFacts,
   verdicts: DiagnosisResults,
   hasColours: boolean,
@@ -49,7 +49,7 @@ function inWords(
   const mark = severity === "info" ? "NOTE" : severity.toUpperCase();
   const head = printable(`${mark.padEnd(8)}${subject}: ${what}`);
   return [
-    `${hasColours ? styled(COLOURS[severity], head) : head} [${id}]`,
+    `${hasColours ? styleForTerminal(COLOURS[severity], head) : head} [${id}]`,
     printable(`  why   ${why}`),
     printable(`  fix   ${fix}`),
   ];
@@ -110,7 +110,7 @@ function agentLine({ address, port, pages }: NonNullable<CheckFacts["agent"]>): 
 }
 
 /** Within an API version, fields may be added but never changed or removed. */
-export function reportFields(
+export function checkReportJson(
   facts: CheckFacts,
   { findings, checked, notChecked }: DiagnosisResults,
   exitCode: number,

@@ -1,7 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { ACCESS_FAULTS } from "../../../../test/support/check/access-faults.ts";
+import { ACCESS_FAULT_CASES } from "../../../../test/support/check/access-faults.ts";
 import { AGENT_FAULT_CASES } from "../../../../test/support/check/agents-faults.ts";
-import { ALARM_FAULTS, anAlarm, withAlarms } from "../../../../test/support/check/alarm-faults.ts";
+import {
+  ALARM_FAULT_CASES,
+  anAlarm,
+  withAlarms,
+} from "../../../../test/support/check/alarm-faults.ts";
 import {
   type FactsChange,
   withAgents,
@@ -14,12 +18,12 @@ import {
   aClusterMember,
   aClusterSummary,
 } from "../../../../test/support/check/cluster.ts";
-import { CLUSTER_FAULTS } from "../../../../test/support/check/cluster-faults.ts";
-import { CONNECTION_FAULTS } from "../../../../test/support/check/connection-faults.ts";
+import { CLUSTER_FAULT_CASES } from "../../../../test/support/check/cluster-faults.ts";
+import { CONNECTION_FAULT_CASES } from "../../../../test/support/check/connection-faults.ts";
 import { healthyFacts } from "../../../../test/support/check/facts.ts";
-import { KUBERNETES_FAULTS } from "../../../../test/support/check/kubernetes-faults.ts";
-import { NATS_FAULTS } from "../../../../test/support/check/nats-faults.ts";
-import { SERVER_FAULTS } from "../../../../test/support/check/server-faults.ts";
+import { KUBERNETES_FAULT_CASES } from "../../../../test/support/check/kubernetes-faults.ts";
+import { NATS_FAULT_CASES } from "../../../../test/support/check/nats-faults.ts";
+import { SERVER_FAULT_CASES } from "../../../../test/support/check/server-faults.ts";
 import { SERVICE_FAULT_CASES } from "../../../../test/support/check/services-faults.ts";
 import type { Finding } from "../../../api/finding.ts";
 import { evaluateDiagnosisRules } from "../../../diagnosis/rule.ts";
@@ -28,15 +32,15 @@ import { ALL_RULES } from "./rules.ts";
 
 /** Fault fixtures: at least one for every rule and for each of its severities. */
 const FAULTS = [
-  ...CONNECTION_FAULTS,
-  ...SERVER_FAULTS,
-  ...NATS_FAULTS,
-  ...CLUSTER_FAULTS,
+  ...CONNECTION_FAULT_CASES,
+  ...SERVER_FAULT_CASES,
+  ...NATS_FAULT_CASES,
+  ...CLUSTER_FAULT_CASES,
   ...SERVICE_FAULT_CASES,
   ...AGENT_FAULT_CASES,
-  ...ALARM_FAULTS,
-  ...ACCESS_FAULTS,
-  ...KUBERNETES_FAULTS,
+  ...ALARM_FAULT_CASES,
+  ...ACCESS_FAULT_CASES,
+  ...KUBERNETES_FAULT_CASES,
 ];
 
 function findings(change: FactsChange): readonly Finding[] {

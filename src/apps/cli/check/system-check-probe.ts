@@ -2,16 +2,16 @@ import { isIP } from "node:net";
 import { checkServerIdentity, type PeerCertificate, connect as tlsConnect } from "node:tls";
 import type {
   CertificateFacts,
-  CheckProbe,
-  PortAnswer,
-  ProbeTrust,
+  PortInspector,
+  PortProbeResult,
+  TlsTrustOptions,
 } from "../../../diagnosis/check-probe.ts";
 import { hostOf, splitHostPort } from "../../../shared/core/host-port.ts";
 import { readTextFile } from "../../../shared/files/text-file.ts";
-import { type HttpResponse, sendRequest } from "../../../shared/http/http-request.ts";
+import { type HttpResponse, sendHttpRequest } from "../../../shared/http/http-request.ts";
 import { dial } from "../../../shared/listener/dial.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
-import { announcedAgents } from "../../../shared/process/announced-agents.ts";
+import { listAnnouncedAgents } from "../../../shared/process/announced-agents.ts";
 
 /** The timeout is short because a user is waiting. A healthy server responds within milliseconds. */
 const CONNECT_TIMEOUT_MS = 2_000;
@@ -25,7 +25,7 @@ const MAX_PAGE_BYTES = 16 * 1_024 ** 2;
 /** A request to which every kind of server reacts, with an answer, an error or by closing the connection. */
 const KNOCK = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
 
-const CONNECT_FAILURES: Readonly<Record<string, PortAnswer>> = {
+const CONNECT_FAILURES: Readonly<Record<string, PortProbeResult>> = {
   ECONNREFUSED: { kind: "closed", detail: "connection refused, nothing listens there" },
   ENOTFOUND: { kind: "no-host", detail: "there is no such host name" },
   EAI_AGAIN: { kind: "no-host", detail: "the name could not be looked up" },
@@ -42,14 +42,14 @@ const NOT_ABOUT_TRUST = [
   "HOSTNAME_MISMATCH",
 ];
 
-export const socketCheckProbe: CheckProbe = {
+export const socketCheckProbe: PortInspector = {
   port: probePort,
   certificate,
   page,
-  announcedAgents: () => announcedAgents(systemNetwork.has),
+  announcedAgents: () => listAnnouncedAgents(systemNetwork.has),
 };
 
-async function probePort(address: string): Promise<PortAnswer> {
+async function probePort(address: string): Promise<PortProbeResult> {
   const answer = await knock(address);
   if (answer.kind !== "silent") return answer;
   // Some TLS servers close the connection on plaintext without an alert.
@@ -58,11 +58,11 @@ async function probePort(address: string): Promise<PortAnswer> {
     : { kind: "tls", detail: "it speaks TLS" };
 }
 
-function knock(address: string): Promise<PortAnswer> {
+function knock(address: string): Promise<PortProbeResult> {
   return new Promise((resolve) => {
     const socket = dial(address);
     let isConnected = false;
-    const settle = (answer: PortAnswer): void => {
+    const settle = (answer: PortProbeResult): void => {
       socket.destroy();
       resolve(answer);
     };
@@ -86,12 +86,12 @@ function knock(address: string): Promise<PortAnswer> {
   });
 }
 
-function afterError(error: NodeJS.ErrnoException, isConnected: boolean): PortAnswer {
+function afterError(error: NodeJS.ErrnoException, isConnected: boolean): PortProbeResult {
   if (isConnected) return { kind: "silent", detail: "it resets connections" };
   return CONNECT_FAILURES[error.code ?? ""] ?? { kind: "unroutable", detail: error.message };
 }
 
-function protocolOf(bytes: Buffer): PortAnswer {
+function protocolOf(bytes: Buffer): PortProbeResult {
   if (bytes.toString("latin1", 0, 5) === "HTTP/") {
     return { kind: "http1", detail: "it speaks HTTP/1.1" };
   }
@@ -141,7 +141,7 @@ function handshake(
 
 async function certificate(
   address: string,
-  { caFile, serverName = hostOf(address) }: ProbeTrust,
+  { caFile, serverName = hostOf(address) }: TlsTrustOptions,
 ): Promise<CertificateFacts | undefined> {
   const ca = caFile === undefined ? undefined : readCa(caFile);
   const shaken = await handshake(address, serverName, ca);
@@ -178,7 +178,7 @@ async function page(
   path: string,
 ): Promise<{ status: number; body: string } | undefined> {
   const get = (scheme: string): Promise<HttpResponse> =>
-    sendRequest(`${scheme}://${address.replace(/%.*]/, "]")}${path}`, {
+    sendHttpRequest(`${scheme}://${address.replace(/%.*]/, "]")}${path}`, {
       hostname: splitHostPort(address).host,
       timeoutMs: PAGE_TIMEOUT_MS,
       maxBodyBytes: MAX_PAGE_BYTES,

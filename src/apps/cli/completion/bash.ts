@@ -1,18 +1,19 @@
 import {
   distinctOptions,
-  namesOf,
   needsServerCompletion,
+  optionNames,
+  type SubcommandModel,
   takesValue,
-  type VerbModel,
 } from "./model.ts";
 
 /**
  * Completion for bash 4 and newer; does not need the bash-completion package. It splits the line itself,
  * because bash ends a word at the colon of an address.
  */
-export function bashCompletion(verbs: readonly VerbModel[]): string {
+export function bashCompletion(verbs: readonly SubcommandModel[]): string {
   const options = distinctOptions(verbs);
-  const ofKind = (kind: string): string[] => namesOf(options.filter(({ value }) => value === kind));
+  const ofKind = (kind: string): string[] =>
+    optionNames(options.filter(({ value }) => value === kind));
   const choices = options
     .filter(({ value }) => value === "choices")
     .map((option) => branch(option.names, `reply="${option.choices.join(" ")}"`));
@@ -26,7 +27,7 @@ _weir() {
   for ((i = 1; i < last; i++)); do
     case \${words[i]} in
       --) return ;;
-      ${namesOf(options.filter(takesValue)).join("|")}) ((i++)) ;;
+      ${optionNames(options.filter(takesValue)).join("|")}) ((i++)) ;;
       -*) ;;
       *)
         case "$verb \${words[i]}" in
@@ -43,7 +44,7 @@ ${branch(ofKind("other"), "return")}
     *)
       if [[ $cur == -* ]]; then
         case $verb in
-${verbs.map((verb) => `    ${branch([`"${verb.path}"`], `reply="${namesOf(verb.options).join(" ")}"`)}`).join("\n")}
+${verbs.map((verb) => `    ${branch([`"${verb.path}"`], `reply="${optionNames(verb.options).join(" ")}"`)}`).join("\n")}
         esac
       else
         case $verb in
@@ -67,13 +68,13 @@ function branch(patterns: readonly string[], body: string): string {
 }
 
 /** The bash `case` patterns for subcommands: the parent's path, a space, and the name. */
-function knownPaths(verbs: readonly VerbModel[]): string[] {
+function knownPaths(verbs: readonly SubcommandModel[]): string[] {
   return verbs.flatMap(({ path, subcommands }) =>
     subcommands.map(({ name }) => `"${path} ${name}"`),
   );
 }
 
-function wordsOf(verb: VerbModel): string[] {
+function wordsOf(verb: SubcommandModel): string[] {
   const words = [...verb.subcommands.map(({ name }) => name), ...verb.choices];
   if (words.length > 0) return [`    ${branch([`"${verb.path}"`], `reply="${words.join(" ")}"`)}`];
   if (!needsServerCompletion(verb)) return [];

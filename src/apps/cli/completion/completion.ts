@@ -5,7 +5,7 @@ import { printable } from "../table.ts";
 import { bashCompletion } from "./bash.ts";
 import { completionCandidates } from "./candidates.ts";
 import { fishCompletion } from "./fish.ts";
-import { completionModel, type VerbModel } from "./model.ts";
+import { completionModel, type SubcommandModel } from "./model.ts";
 import { zshCompletion } from "./zsh.ts";
 
 const SHELLS = { bash: bashCompletion, zsh: zshCompletion, fish: fishCompletion } as const;
@@ -23,13 +23,13 @@ export function defineCompletion(command: Command, { terminal }: CliContext): vo
       ),
     )
     .action((shell: Shell) => {
-      const generate: (verbs: readonly VerbModel[]) => string = SHELLS[shell];
+      const generate: (verbs: readonly SubcommandModel[]) => string = SHELLS[shell];
       terminal.out(generate(completionModel(programOf(command))));
     });
 }
 
 /** Defines the hidden subcommand that completion scripts call to list service and instance names. */
-export function defineCandidates(command: Command, context: CliContext): void {
+export function defineCompleteCommand(command: Command, context: CliContext): void {
   command.argument("[words...]").action(async (words: readonly string[]) => {
     const names = await completionCandidates(programOf(command), context, words);
     for (const name of names) {

@@ -1,7 +1,7 @@
-import { needsServerCompletion, type OptionModel, type VerbModel } from "./model.ts";
+import { needsServerCompletion, type OptionModel, type SubcommandModel } from "./model.ts";
 
 /** Generates the completion script for fish 3. */
-export function fishCompletion(verbs: readonly VerbModel[]): string {
+export function fishCompletion(verbs: readonly SubcommandModel[]): string {
   return `# Completion of weir for fish. Load it with: weir completion fish | source
 function __weir_ask
     set -l typed (commandline -opc)
@@ -12,7 +12,7 @@ ${verbs.flatMap((verb) => linesOf(verb, verbs)).join("\n")}
 `;
 }
 
-function linesOf(verb: VerbModel, verbs: readonly VerbModel[]): string[] {
+function linesOf(verb: SubcommandModel, verbs: readonly SubcommandModel[]): string[] {
   const when = `complete -c weir -n ${quoted(conditionOf(verb, verbs))}`;
   const subcommands = verb.subcommands.map(
     ({ name, description }) => `${when} -a ${name} -d ${quoted(description)}`,
@@ -23,7 +23,10 @@ function linesOf(verb: VerbModel, verbs: readonly VerbModel[]): string[] {
   return [...subcommands, ...options, ...choices, ...asked];
 }
 
-function conditionOf({ path, subcommands }: VerbModel, verbs: readonly VerbModel[]): string {
+function conditionOf(
+  { path, subcommands }: SubcommandModel,
+  verbs: readonly SubcommandModel[],
+): string {
   const seen = (words: string): string => `__fish_seen_subcommand_from ${words}`;
   if (path === "") return "__fish_use_subcommand";
   const words = path.split(" ");
@@ -34,7 +37,7 @@ function conditionOf({ path, subcommands }: VerbModel, verbs: readonly VerbModel
 }
 
 /** Returns the commands that have a subcommand called `name`, to distinguish `config server` from `server`. */
-function parentsOf(name: string, verbs: readonly VerbModel[]): string[] {
+function parentsOf(name: string, verbs: readonly SubcommandModel[]): string[] {
   return verbs
     .filter(({ path, subcommands }) => path !== "" && subcommands.some((sub) => sub.name === name))
     .map(({ path }) => path);

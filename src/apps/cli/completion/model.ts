@@ -1,17 +1,17 @@
 import type { Argument, Command, Option } from "commander";
 
 /** The kind of value that follows an option. Shells cannot complete `other`. */
-export type ValueKind = "none" | "choices" | "file" | "folder" | "other";
+export type OptionValueKind = "none" | "choices" | "file" | "folder" | "other";
 
 export interface OptionModel {
   /** The long and short flag, such as `--output` and `-o`. */
   readonly names: readonly string[];
   readonly description: string;
-  readonly value: ValueKind;
+  readonly value: OptionValueKind;
   readonly choices: readonly string[];
 }
 
-export interface VerbModel {
+export interface SubcommandModel {
   /** The subcommand's words, such as `drain` or `config agent`; `""` for the root command. */
   readonly path: string;
   readonly subcommands: readonly { readonly name: string; readonly description: string }[];
@@ -23,15 +23,15 @@ export interface VerbModel {
 }
 
 /** Describes the command line for completion scripts, from the definitions that also parse it. */
-export function completionModel(program: Command): VerbModel[] {
+export function completionModel(program: Command): SubcommandModel[] {
   return verbsBelow(program, "");
 }
 
-function verbsBelow(command: Command, path: string): VerbModel[] {
+function verbsBelow(command: Command, path: string): SubcommandModel[] {
   const help = command.createHelp();
   const subcommands = help.visibleCommands(command);
   const below = command.commands.filter((sub) => subcommands.includes(sub));
-  const verb: VerbModel = {
+  const verb: SubcommandModel = {
     path,
     subcommands: subcommands.map((sub) => ({ name: sub.name(), description: sub.description() })),
     options: help.visibleOptions(command).map(optionModel),
@@ -49,19 +49,19 @@ function optionModel(option: Option): OptionModel {
 }
 
 /** Classifies an option's value. An optional value, as in `--wait`, counts as none and is not completed. */
-function valueKind({ required, flags, argChoices }: Option): ValueKind {
+function valueKind({ required, flags, argChoices }: Option): OptionValueKind {
   if (!required) return "none";
   if (argChoices !== undefined) return "choices";
   if (flags.includes("<file>")) return "file";
   return flags.includes("<dir>") ? "folder" : "other";
 }
 
-function operandOf(argument: Argument): VerbModel["operands"][number] {
+function operandOf(argument: Argument): SubcommandModel["operands"][number] {
   const name = argument.name();
   return name === "service" || name === "instance" ? name : "other";
 }
 
-export function distinctOptions(verbs: readonly VerbModel[]): OptionModel[] {
+export function distinctOptions(verbs: readonly SubcommandModel[]): OptionModel[] {
   const byName = new Map<string, OptionModel>();
   for (const { options } of verbs) {
     for (const option of options) byName.set(option.names[0] ?? "", option);
@@ -73,10 +73,10 @@ export function takesValue({ value }: OptionModel): boolean {
   return value !== "none";
 }
 
-export function namesOf(options: readonly OptionModel[]): string[] {
+export function optionNames(options: readonly OptionModel[]): string[] {
   return options.flatMap(({ names }) => [...names]);
 }
 
-export function needsServerCompletion({ operands }: VerbModel): boolean {
+export function needsServerCompletion({ operands }: SubcommandModel): boolean {
   return operands.some((operand) => operand !== "other");
 }

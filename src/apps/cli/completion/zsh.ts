@@ -1,16 +1,16 @@
 import {
   distinctOptions,
-  namesOf,
   needsServerCompletion,
+  optionNames,
+  type SubcommandModel,
   takesValue,
-  type VerbModel,
 } from "./model.ts";
 
 /** Generates the completion script for zsh 5, with descriptions of subcommands and options. */
-export function zshCompletion(verbs: readonly VerbModel[]): string {
+export function zshCompletion(verbs: readonly SubcommandModel[]): string {
   const options = distinctOptions(verbs);
   const ofKind = (kind: string): string =>
-    namesOf(options.filter(({ value }) => value === kind)).join("|");
+    optionNames(options.filter(({ value }) => value === kind)).join("|");
   const choices = options
     .filter(({ value }) => value === "choices")
     .map(
@@ -24,7 +24,7 @@ _weir() {
   for ((i = 2; i < CURRENT; i++)); do
     case \${words[i]} in
       --) _normal; return ;;
-      ${namesOf(options.filter(takesValue)).join("|")}) ((i++)) ;;
+      ${optionNames(options.filter(takesValue)).join("|")}) ((i++)) ;;
       -*) ;;
       *)
         case "$verb \${words[i]}" in
@@ -54,7 +54,7 @@ compdef _weir weir
 `;
 }
 
-function wordsOf(verb: VerbModel): string[] {
+function wordsOf(verb: SubcommandModel): string[] {
   const { path, subcommands, choices } = verb;
   if (subcommands.length > 0) {
     const list = subcommands.map(({ name, description }) => item(name, description));

@@ -1,9 +1,9 @@
 import { type Command, Help, type HelpConfiguration, type Option } from "commander";
-import { CONNECTION_OPTIONS, GENERAL_OPTIONS } from "../connection.ts";
+import { CONNECTION_HELP_GROUP, GENERAL_HELP_GROUP } from "../connection.ts";
 import { EXAMPLES } from "./examples.ts";
 
 /** The option groups that the help lists after a command's own flags. */
-const LAST_GROUPS = [GENERAL_OPTIONS, CONNECTION_OPTIONS];
+const LAST_GROUPS = [GENERAL_HELP_GROUP, CONNECTION_HELP_GROUP];
 
 /** A longer flag gets a line of its own, which leaves room for descriptions in 80 columns. */
 const MAX_TERM_WIDTH = 30;

@@ -33,7 +33,7 @@ export function parseLifetimeMs(text: string): number {
 }
 
 /** Reads the CA certificate and key that the flags name. @throws UsageError, or MeshError for an unreadable file */
-export async function caFilesOf(context: CliContext, options: CaOptions): Promise<CaSettings> {
+export async function readCaSettings(context: CliContext, options: CaOptions): Promise<CaSettings> {
   const { caCert, caKey, certificateTtl: leafLifeMs } = options;
   if (caCert === undefined && caKey === undefined) return { own: undefined, leafLifeMs };
   if (caCert === undefined || caKey === undefined)

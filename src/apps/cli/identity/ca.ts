@@ -5,7 +5,7 @@ import { addClientOptions, type ConnectionOptions, withApi } from "../connection
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
-import { addCaOptions, type CaOptions, caFilesOf } from "./ca-options.ts";
+import { addCaOptions, type CaOptions, readCaSettings } from "./ca-options.ts";
 
 const STEPS = ["issuers", "finish", "compromised"] as const;
 
@@ -70,7 +70,7 @@ export function defineCa(command: Command, context: CliContext): void {
 
 async function rotate(context: CliContext, options: RotateOptions): Promise<void> {
   const step = STEPS.find((one) => options[one] === true) ?? "root";
-  const { own, leafLifeMs } = await caFilesOf(context, options);
+  const { own, leafLifeMs } = await readCaSettings(context, options);
   let notes: readonly string[];
   if (options.stateDir === undefined) {
     const certificateTtlSeconds = (leafLifeMs ?? 0) / 1_000;

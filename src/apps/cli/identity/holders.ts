@@ -5,19 +5,19 @@ import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
-import { type Column, table } from "../table.ts";
+import { type Column, formatTable } from "../table.ts";
 
 export function defineHolders(command: Command, context: CliContext): void {
   addClientOptions(command).action(async (options: ConnectionOptions) => {
     const { terminal } = context;
     const listed = await withApi(context, options, (api) => api.identity.listHolders({}));
     if (options.output === "json") return printJson(context, listed);
-    terminal.out(table(COLUMNS, listed.holders, terminal.hasColours));
-    if (listed.unlistedCount > 0) terminal.say(unlistedHoldersWarning(listed.unlistedCount));
+    terminal.out(formatTable(COLUMNS, listed.holders, terminal.hasColours));
+    if (listed.unlistedCount > 0) terminal.say(holderOverflowWarning(listed.unlistedCount));
   });
 }
 
-export function unlistedHoldersWarning(count: number): string {
+export function holderOverflowWarning(count: number): string {
   return `warning: the list of holders lacks room for the oldest ${formatCountOf(count, "join")}; the audit log has them`;
 }
 

@@ -2,21 +2,26 @@ import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { readJoinToken } from "../../../identity/core/token-text.ts";
 import { isName } from "../../../shared/core/names.ts";
-import { isIdSegment, isTrustDomain } from "../../../shared/core/spiffe-id.ts";
+import { isSpiffeIdSegment, isTrustDomain } from "../../../shared/core/spiffe-id.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
-import { DEFAULT_IDENTITY, DEFAULT_STATE_DIR } from "../../../shared/core/trust.ts";
-import { adaptCommandsToInstall } from "../as-installed.ts";
-import { type AccessOptions, addOutputOption, parseServers, serversOf } from "../connection.ts";
+import { DEFAULT_IDENTITY_DIR, DEFAULT_STATE_DIR } from "../../../shared/core/trust.ts";
+import { dropNpxUnlessInNpm } from "../as-installed.ts";
+import {
+  type AccessOptions,
+  addOutputOption,
+  controlPlaneAddresses,
+  parseServers,
+} from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { SERVER_UNIT_STATE_DIR } from "../systemd/core/unit-text.ts";
 import { printable } from "../table.ts";
-import { addCaOptions, type CaOptions, caFilesOf } from "./ca-options.ts";
+import { addCaOptions, type CaOptions, readCaSettings } from "./ca-options.ts";
 import type {
   InitResult,
   JoinOptions,
-  LocalIdentity,
+  LocalIdentityStore,
   NewClusterOptions,
 } from "./local-identity.ts";
 
@@ -41,17 +46,21 @@ function withFolder(command: Command): Command {
   return command
     .option(
       "--identity <dir>",
-      `directory in which to store your new credentials (env: WEIR_IDENTITY, default: ${DEFAULT_IDENTITY})`,
+      `directory in which to store your new credentials (env: WEIR_IDENTITY, default: ${DEFAULT_IDENTITY_DIR})`,
     )
     .option("--replace", "overwrite existing credentials in the --identity directory");
 }
 
 function folderOf({ env }: CliContext, options: FolderOptions): string {
-  return options.identity ?? (env["WEIR_IDENTITY"] || DEFAULT_IDENTITY);
+  return options.identity ?? (env["WEIR_IDENTITY"] || DEFAULT_IDENTITY_DIR);
 }
 
 /** Returns the folder for a new identity. @throws UsageError if an existing identity would be overwritten */
-function freeFolder(context: CliContext, local: LocalIdentity, options: FolderOptions): string {
+function freeFolder(
+  context: CliContext,
+  local: LocalIdentityStore,
+  options: FolderOptions,
+): string {
   const folder = folderOf(context, options);
   if (options.replace === true || !local.hasIdentity(folder)) return folder;
   throw new UsageError(
@@ -103,13 +112,13 @@ export function defineInit(command: Command, context: CliContext): void {
       ? undefined
       : { name, folder: freeFolder(context, local, options) };
     const mode = options.permissive === true ? "permissive" : "strict";
-    const params = { ...(await caFilesOf(context, options)), trustDomain, mode } as const;
+    const params = { ...(await readCaSettings(context, options)), trustDomain, mode } as const;
     const made = await local.init(stateDir, params, operator, cluster);
     if (options.output === "json") printJson(context, { ...made, identity: folder });
     else
       context.terminal.out(
         initLines(made, stateDir, folder)
-          .map((line) => `${printable(adaptCommandsToInstall(line, context))}\n`)
+          .map((line) => `${printable(dropNpxUnlessInNpm(line, context))}\n`)
           .join(""),
       );
     if (
@@ -138,7 +147,7 @@ export function defineInit(command: Command, context: CliContext): void {
 /** An unusable nats-server on PATH causes only a warning, because `weir server` may run with another PATH or with --nats-program. */
 async function checkNats(
   { env, terminal }: CliContext,
-  local: LocalIdentity,
+  local: LocalIdentityStore,
   { cluster, natsProgram, stateDir }: InitOptions,
 ): Promise<void> {
   if (cluster === undefined && natsProgram !== undefined)
@@ -176,7 +185,7 @@ function checkInit(options: InitOptions, isInitialised: boolean): void {
     );
   if (options.alone && !isInitialised)
     throw new UsageError(`${stateDir} holds no CA; --alone needs the --state-dir of a replica`);
-  if (!isIdSegment(name))
+  if (!isSpiffeIdSegment(name))
     throw new UsageError(`${quoteUntrusted(name)} is no name: use letters, digits and . _ -`);
   if (
     isInitialised &&
@@ -214,7 +223,7 @@ function initLines(made: InitResult, stateDir: string, folder: string): string[]
       `  weir server --join ${cluster.token}`,
     ];
   }
-  const flag = folder === DEFAULT_IDENTITY ? "" : ` --identity ${folder}`;
+  const flag = folder === DEFAULT_IDENTITY_DIR ? "" : ` --identity ${folder}`;
   return [
     ...head,
     "Next, start or restart the replica, and let a service join:",
@@ -261,7 +270,7 @@ export function defineJoin(command: Command, context: CliContext): void {
         const local = await context.localIdentity();
         const folder = freeFolder(context, local, options);
         const isNamed = options.server !== undefined || addresses.length === 0;
-        const servers = isNamed ? serversOf(context, options) : addresses;
+        const servers = isNamed ? controlPlaneAddresses(context, options) : addresses;
         const ids = await local.join({ join, joinTokenFile, joinPin }, folder, servers);
         context.terminal.out(
           `joined as ${ids.join(", ")}; the identity is in ${printable(folder)}\n`,

@@ -41,7 +41,7 @@ export interface CreatedCluster {
 }
 
 /** The CA and the identities in this machine's folders. Methods throw MeshError. */
-export interface LocalIdentity {
+export interface LocalIdentityStore {
   isInitialised(stateDir: string): boolean;
   /** Reads the cluster membership of a replica that runs its own NATS server. */
   ownNatsMemberIn(

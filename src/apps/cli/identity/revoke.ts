@@ -4,7 +4,7 @@ import { addClientOptions, type ConnectionOptions, withApi } from "../connection
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
-import { unlistedHoldersWarning } from "./holders.ts";
+import { holderOverflowWarning } from "./holders.ts";
 
 interface RevokeOptions extends ConnectionOptions {
   readonly all?: boolean;
@@ -66,7 +66,7 @@ function warnings(name: string, { ids, replicaIds, unlistedCount }: RevokeRespon
   const replica = `the replica ${replicaIds.join(", ")} knows the root's key; replace that with \`weir ca rotate\`, and add --compromised if it may have been stolen`;
   return [
     ...(ids.length === 0 ? [unknown] : []),
-    ...(unlistedCount > 0 ? [unlistedHoldersWarning(unlistedCount)] : []),
+    ...(unlistedCount > 0 ? [holderOverflowWarning(unlistedCount)] : []),
     ...(replicaIds.length > 0 ? [replica] : []),
   ];
 }

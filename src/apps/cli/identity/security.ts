@@ -1,7 +1,7 @@
 import { Argument, type Command } from "commander";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { SECURITY_MODES, type SecurityMode } from "../../../shared/core/trust.ts";
-import { strictObstacles } from "../access/strict-obstacles.ts";
+import { findStrictModeBlockers } from "../access/strict-obstacles.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
@@ -67,7 +67,7 @@ async function obstaclesOf(context: CliContext, options: SecurityOptions): Promi
   const { since: withinMs = 600_000 } = options;
   const [{ calls, failures }, between] = await Promise.all([
     unidentifiedCalls(context, options, Math.ceil(withinMs / 1_000)),
-    withApi(context, options, (api) => strictObstacles(api, withinMs)),
+    withApi(context, options, (api) => findStrictModeBlockers(api, withinMs)),
   ]);
   const direct = calls.map(
     ({ caller, host, verb, target, count, secondsAgo, replicaId }) =>

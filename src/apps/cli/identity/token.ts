@@ -3,18 +3,18 @@ import type { TokenView } from "../../../gen/weir/v1/identity.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
-import { ROLES } from "../../../shared/core/spiffe-id.ts";
+import { IDENTITY_ROLES } from "../../../shared/core/spiffe-id.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
+  controlPlaneAddresses,
   parseServiceArgument,
-  serversOf,
   withApi,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
-import { type Column, table } from "../table.ts";
+import { type Column, formatTable } from "../table.ts";
 import { parseLifetimeMs } from "./ca-options.ts";
 import { defineRevoke } from "./revoke.ts";
 
@@ -39,7 +39,9 @@ export function defineToken(command: Command, context: CliContext): void {
       (text: string, former: readonly string[] = []) => [...former, text],
     )
     .addOption(
-      new Option("--role <role>", "role that the token grants").choices(ROLES).default("service"),
+      new Option("--role <role>", "role that the token grants")
+        .choices(IDENTITY_ROLES)
+        .default("service"),
     )
     .option("--name <name>", "name of the identity, for tokens with the role reader or operator")
     .option(
@@ -64,7 +66,7 @@ export function defineToken(command: Command, context: CliContext): void {
     if (options.output === "json") printJson(context, { tokens });
     else if (tokens.length === 0)
       context.terminal.say("no tokens; make one with: weir token create --service orders");
-    else context.terminal.out(table(columns(context), tokens, context.terminal.hasColours));
+    else context.terminal.out(formatTable(columns(context), tokens, context.terminal.hasColours));
   });
   addClientOptions(
     command
@@ -108,7 +110,7 @@ async function create(context: CliContext, options: CreateOptions): Promise<void
     bearer,
     names: namesOf(context, options),
     ttlSeconds: (ttl ?? 0) / 1_000,
-    addresses: [...serversOf(context, options)],
+    addresses: [...controlPlaneAddresses(context, options)],
   };
   const { token, view } = await withApi(context, options, (api) =>
     api.identity.createToken(request),

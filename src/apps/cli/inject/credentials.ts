@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { generateKey, publicKeyOf } from "../../../identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../identity/tls/keys.ts";
 import { signCertificate } from "../../control-plane/identity/io/certificates/x509-signer.ts";
 
 const DAY_MS = 86_400_000;
 
 /** Generates a Secret's data: a password, and a ten-year certificate from a CA whose key is discarded. */
 export async function newCredentials(host: string, nowMs: number): Promise<Record<string, string>> {
-  const [caKey, key] = [generateKey(), generateKey()];
+  const [caKey, key] = [generatePrivateKey(), generatePrivateKey()];
   const life = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + 3_650 * DAY_MS };
   const ca = await signCertificate({
     type: "root",

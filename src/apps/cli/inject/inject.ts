@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { pinField } from "../../../identity/identity-fields.ts";
+import { pinSchema } from "../../../identity/identity-fields.ts";
 import { parseSettings } from "../../../shared/config/parse-settings.ts";
 import { agentFlagsSchema } from "../../kubernetes/config.ts";
 import { parseServers } from "../connection.ts";
@@ -49,7 +49,7 @@ export function defineInject(command: Command, context: CliContext): void {
     )
     .action(async (options: InjectOptions) => {
       const { file = ["-"], image, pin, controlPlane = [CONTROL_PLANE], ...flags } = options;
-      if (pin !== "none" && !pinField.safeParse(pin).success)
+      if (pin !== "none" && !pinSchema.safeParse(pin).success)
         throw new UsageError(
           "--pin must be the 43 characters in the chart's ConfigMap weir-ca, or none",
         );

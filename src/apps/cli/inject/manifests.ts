@@ -2,14 +2,14 @@ import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "ya
 import { z } from "zod";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { AGENT_LABEL } from "../../../shared/kubernetes/core/pod-readiness.ts";
-import { lacksAgent } from "../../kubernetes/injection/core/admission.ts";
-import { type InjectionOptions, inject } from "../../kubernetes/injection/core/inject.ts";
+import { needsInjection } from "../../kubernetes/injection/core/admission.ts";
+import { type InjectionOptions, injectAgent } from "../../kubernetes/injection/core/inject.ts";
 import type { LimitRange } from "../../kubernetes/injection/core/limit-range.ts";
-import type { Edit, Pod } from "../../kubernetes/injection/core/pod.ts";
+import type { JsonPatchEdit, Pod } from "../../kubernetes/injection/core/pod.ts";
 import type { ServiceObject } from "../../kubernetes/services/core/objects.ts";
 import { agentSettingsProblem } from "./agent-settings.ts";
 
-type Path = Edit["path"];
+type Path = JsonPatchEdit["path"];
 type Target = Omit<InjectionOptions, "readYaml" | "whyUnusable">;
 
 interface Manifest {
@@ -88,8 +88,8 @@ function injectObject(
   try {
     checkShape(pod);
     // Like the admission webhook, consider Kubernetes Services only for a pod that requests an agent and lacks one.
-    const services = lacksAgent(pod) ? target.services : [];
-    const { edits, warnings, service } = inject(pod, {
+    const services = needsInjection(pod) ? target.services : [];
+    const { edits, warnings, service } = injectAgent(pod, {
       ...target,
       services: (services ?? []).filter((one) => one.metadata.namespace === metadata?.namespace),
       limitRanges: (target.limitRanges ?? []).filter(
@@ -136,7 +136,7 @@ function valueAt(root: unknown, path: Path): unknown {
   return path.reduce((value, step) => (value as Record<string, unknown> | null)?.[step], root);
 }
 
-function apply(document: Document, { op, path, value }: Edit): void {
+function apply(document: Document, { op, path, value }: JsonPatchEdit): void {
   const key = path.at(-1);
   const parent = ownCollection(document, path.slice(0, -1));
   const node = document.createNode(value, { aliasDuplicateObjects: false });

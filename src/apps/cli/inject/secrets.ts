@@ -10,7 +10,7 @@ interface SecretOptions {
 }
 
 /** `weir kubernetes-secret`. The chart runs this command as a Job, so that its manifests contain no random values. */
-export function defineSecret(command: Command, context: CliContext): void {
+export function defineKubernetesSecret(command: Command, context: CliContext): void {
   command
     .argument("<name>", "name of the Secret to create")
     .requiredOption("--namespace <name>", "Kubernetes namespace of the Secret")

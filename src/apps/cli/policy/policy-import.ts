@@ -2,8 +2,11 @@ import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { ServicePolicy } from "../../../routing/core/service-policy.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import { ETAG_OF_NONE, splitResourceKey } from "../../../shared/core/resource.ts";
-import { isPlainPolicy, type Revision } from "../../control-plane/resources/core/revision.ts";
+import { MISSING_RESOURCE_ETAG, splitResourceKey } from "../../../shared/core/resource.ts";
+import {
+  isBalancingOnlyPolicy,
+  type Revision,
+} from "../../control-plane/resources/core/revision.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
@@ -50,11 +53,11 @@ async function importOne(
   const name = splitResourceKey(key);
   const { balancing = "" } = JSON.parse(spec) as { balancing?: string };
   const policy = { namespace: name.namespace, service: name.name, balancing };
-  const unstored = { etag: ETAG_OF_NONE, ...SET_BY_SERVER };
+  const unstored = { etag: MISSING_RESOURCE_ETAG, ...SET_BY_SERVER };
   const change = { validateOnly: dryRun, requestId: context.newId() };
   try {
     // Servers of release 0.1 have only the policy API, not the resource API.
-    const { warning } = await (isPlainPolicy({ key, spec })
+    const { warning } = await (isBalancingOnlyPolicy({ key, spec })
       ? api.policies.applyPolicy({ policy: { ...policy, ...unstored }, ...change })
       : api.resources.applyResources({
           resources: [{ name, spec, ...unstored }],

@@ -3,7 +3,7 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
-import { type Column, printable, table } from "../table.ts";
+import { type Column, formatTable, printable } from "../table.ts";
 import { xdsLimitationNotes } from "./policy-departures.ts";
 
 type Row = ReturnType<typeof asJson>;
@@ -32,7 +32,7 @@ export function printPolicies(
   const { terminal } = context;
   const policies = listed.map((policy) => asJson(policy));
   if (output === "json") printJson(context, { policies });
-  else if (policies.length > 0) terminal.out(table(COLUMNS, policies, terminal.hasColours));
+  else if (policies.length > 0) terminal.out(formatTable(COLUMNS, policies, terminal.hasColours));
   else terminal.say("no policies are set: each service is balanced as its instances ask for");
 }
 
@@ -52,7 +52,7 @@ export function printPolicy(
   }
 }
 
-export function printHistory(
+export function printPolicyHistory(
   context: CliContext,
   { output }: ConnectionOptions,
   history: readonly PolicyRevision[],
@@ -60,7 +60,7 @@ export function printHistory(
   const { terminal } = context;
   const revisions = history.map(({ policy, deleted }) => asJson(policy, deleted));
   if (output === "json") printJson(context, { revisions });
-  else terminal.out(table(HISTORY_COLUMNS, revisions, terminal.hasColours));
+  else terminal.out(formatTable(HISTORY_COLUMNS, revisions, terminal.hasColours));
 }
 
 export function printPolicyChange(

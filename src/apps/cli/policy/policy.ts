@@ -11,7 +11,12 @@ import {
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { addPolicyImport, SET_BY_SERVER } from "./policy-import.ts";
-import { printHistory, printPolicies, printPolicy, printPolicyChange } from "./policy-output.ts";
+import {
+  printPolicies,
+  printPolicy,
+  printPolicyChange,
+  printPolicyHistory,
+} from "./policy-output.ts";
 
 interface ChangeOptions extends ConnectionOptions {
   readonly etag?: string;
@@ -82,7 +87,7 @@ function addReading(policy: Command, context: CliContext): void {
       const history = await withApi(context, options, ({ policies }) =>
         policies.listPolicyRevisions(name),
       );
-      printHistory(context, options, history.revisions);
+      printPolicyHistory(context, options, history.revisions);
     });
 }
 

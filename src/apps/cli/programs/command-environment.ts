@@ -11,7 +11,7 @@ import { type AgentAddresses, urlScheme } from "./program-lines.ts";
 
 type Environment = CliContext["env"];
 
-export interface CommandAgent extends AgentAddresses {
+export interface WrappingAgentInfo extends AgentAddresses {
   /** Whether the agent requires a token. Proxy variables are then not set, because they would expose the token. */
   readonly needsToken?: boolean;
   readonly upstreams?:
@@ -25,7 +25,7 @@ export interface CommandAgent extends AgentAddresses {
  */
 export function commandEnvironment(
   env: Environment,
-  agent: CommandAgent,
+  agent: WrappingAgentInfo,
   command: readonly string[] = [],
   warn: (text: string) => void = () => undefined,
 ): Environment {

@@ -11,22 +11,25 @@ import type { StartedCommand } from "./started-command.ts";
  * - `agent`: only the agent receives terminal signals, so Ctrl-C drains first. The program can still read and write.
  * - `shared`: the program shares the controlling terminal and handles terminal signals itself.
  */
-export type TerminalUse = "none" | "agent" | "shared";
+export type TerminalSharing = "none" | "agent" | "shared";
 
 /** The signals that a terminal sends to all processes of its foreground job. */
 const FROM_TERMINAL: readonly string[] = ["SIGINT", "SIGQUIT", "SIGWINCH"];
 
-export function stopSignalsOf(more: readonly StopSignal[], terminal: TerminalUse): StopSignal[] {
+export function stopSignalsOf(
+  more: readonly StopSignal[],
+  terminal: TerminalSharing,
+): StopSignal[] {
   const all = [...new Set([...STOP_SIGNALS, ...more])];
   return terminal === "shared" ? all.filter((name) => !FROM_TERMINAL.includes(name)) : all;
 }
 
 /** Forwards all signals except stop signals to the wrapped command. Drops those that arrive before it starts. */
 export class CommandSignals {
-  readonly #terminal: TerminalUse;
+  readonly #terminal: TerminalSharing;
   #command: StartedCommand | undefined;
 
-  constructor(stopSignals: readonly string[], terminal: TerminalUse) {
+  constructor(stopSignals: readonly string[], terminal: TerminalSharing) {
     this.#terminal = terminal;
     const names = [...FORWARDED_SIGNALS, ...(terminal === "none" ? JOB_CONTROL_SIGNALS : [])];
     for (const name of names) {

@@ -18,27 +18,35 @@ import {
   mirrorBanner,
   serverBanner,
 } from "./program-lines.ts";
-import type { ConfiguredProgram, Flags, Programs, Setting } from "./programs.ts";
-import { agentWithCommand, type OwnProcess } from "./run-command.ts";
+import type {
+  ConfiguredProgram,
+  EffectiveSetting,
+  ParsedFlags,
+  ProgramLoader,
+} from "./programs.ts";
+import { type CurrentProcess, configureAgentCommand } from "./run-command.ts";
 
-export interface ProgramOptions {
+export interface ProgramLoaderOptions {
   readonly context: CliContext;
   /** @throws Error from `node:fs` */
   readonly readText: (path: string) => string;
-  readonly own: OwnProcess;
+  readonly own: CurrentProcess;
 }
 
 type Input = {
-  readonly flags: Flags;
+  readonly flags: ParsedFlags;
   readonly env: CliContext["env"];
   readonly file?: { readonly path: string; readonly text: string };
 };
 
 /** Each program is imported when it starts, because loading its dependencies would slow down all other commands. */
-export function loadablePrograms(options: ProgramOptions): Programs {
+export function createProgramLoader(options: ProgramLoaderOptions): ProgramLoader {
   const { context, readText } = options;
   let hadSettings = false;
-  const inputOf = ({ config, configText, ...flags }: Flags, variable = "WEIR_CONFIG"): Input => {
+  const inputOf = (
+    { config, configText, ...flags }: ParsedFlags,
+    variable = "WEIR_CONFIG",
+  ): Input => {
     const { env } = context;
     if (typeof configText === "string") return textInput({ flags, env }, configText, config);
     const path = config ?? env[variable];
@@ -54,7 +62,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     return { flags, env, file: { path, text } };
   };
   return {
-    withEnvironment: (env) => loadablePrograms({ ...options, context: { ...context, env } }),
+    withEnvironment: (env) => createProgramLoader({ ...options, context: { ...context, env } }),
     async server(flags) {
       const { serverConfigFrom } = await import("../../control-plane/config.ts");
       // The server ignores WEIR_CONFIG, which is often set machine-wide to the agent's file.
@@ -99,7 +107,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     mirror: (config) => loadableMirror(config, context),
     migrate: (config) => loadableMigration(config, context),
     planMigration: async (config) =>
-      (await import("../../mirror/main.ts")).runMigrationPlan(
+      (await import("../../mirror/main.ts")).runMigrationDryRun(
         await withLoadedIdentity(config, context.withIdentity),
       ),
   };
@@ -129,7 +137,7 @@ function loadableCapture(config: AgentConfig): ConfiguredProgram {
 function loadableAgent(
   read: () => AgentConfig,
   command: readonly string[],
-  { context, own }: ProgramOptions,
+  { context, own }: ProgramLoaderOptions,
 ): ConfiguredProgram {
   const config = read();
   const hasCommand = command.length > 0;
@@ -155,7 +163,7 @@ function loadableAgent(
     async (signal) => (await startAgent(signal)).running,
   );
   if (!hasCommand) return alone;
-  return { ...alone, ...agentWithCommand({ context, own, config, command, startAgent }) };
+  return { ...alone, ...configureAgentCommand({ context, own, config, command, startAgent }) };
 }
 
 function loadableMachine(
@@ -281,18 +289,18 @@ function toConfiguredProgram(
 }
 
 /** The token is a secret: `weir config` shows that it is set, but never its value. */
-function tokenOf(env: CliContext["env"]): Setting[] {
+function tokenOf(env: CliContext["env"]): EffectiveSetting[] {
   const isSet = env["WEIR_TOKEN"] !== undefined && env["WEIR_TOKEN"] !== "";
   return isSet ? [{ name: "token", value: "(set, not shown)", source: "WEIR_TOKEN" }] : [];
 }
 
-function settingOf({ name, value, source, ...rest }: SettingSource): Setting {
+function settingOf({ name, value, source, ...rest }: SettingSource): EffectiveSetting {
   const text = typeof value === "string" ? value : (JSON.stringify(value) ?? "");
   return { name, value: text, source, ...rest };
 }
 
 /** @throws MeshError INVALID_ARGUMENT with the file's name, if the file cannot be read */
-function readSettings(readText: ProgramOptions["readText"], path: string): string {
+function readSettings(readText: ProgramLoaderOptions["readText"], path: string): string {
   try {
     return readText(path);
   } catch (error) {

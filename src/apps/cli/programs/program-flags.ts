@@ -2,14 +2,14 @@ import { type Command, Option } from "commander";
 import { z } from "zod";
 import { logShape } from "../../../shared/config/log-fields.ts";
 import { type DeclaredSetting, settingsOf } from "../../../shared/config/setting.ts";
-import { GENERAL_OPTIONS } from "../connection.ts";
+import { GENERAL_HELP_GROUP } from "../connection.ts";
 import { COMMON_GROUP, groupSettings, INTERNAL_GROUP } from "../help/setting-groups.ts";
 
 /** The settings schemas of each program, imported on demand. */
 export const PROGRAM_SCHEMAS = {
   server: async () => [(await import("../../control-plane/config.ts")).schema],
-  agent: async () => (await import("../../agent/config.ts")).SCHEMAS.agent,
-  gateway: async () => (await import("../../agent/config.ts")).SCHEMAS.gateway,
+  agent: async () => (await import("../../agent/config.ts")).SETTINGS_SCHEMAS.agent,
+  gateway: async () => (await import("../../agent/config.ts")).SETTINGS_SCHEMAS.gateway,
   kubernetes: async () => [(await import("../../kubernetes/config.ts")).controllerSchema],
   dev: async () => [(await import("../../dev/config.ts")).devSchema],
 } satisfies Record<string, () => Promise<readonly z.ZodType[]>>;
@@ -32,7 +32,7 @@ export async function loadProgramFlags(name: ProgramName): Promise<(command: Com
 
 export function addLogFlags(command: Command): Command {
   for (const option of settingsOf(z.object(logShape)).flatMap(optionsOf))
-    command.addOption(option.helpGroup(GENERAL_OPTIONS));
+    command.addOption(option.helpGroup(GENERAL_HELP_GROUP));
   return command;
 }
 

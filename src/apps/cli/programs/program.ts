@@ -1,15 +1,15 @@
 import type { EventEmitter } from "node:events";
 import { Command, CommanderError, Option } from "commander";
 import { textWithoutSecrets } from "../../../shared/config/without-secrets.ts";
-import { hasCondition } from "../../../shared/core/error-condition.ts";
+import { hasErrorCondition } from "../../../shared/core/error-condition.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
-import { DEFAULT_SERVER, GENERAL_OPTIONS } from "../connection.ts";
+import { DEFAULT_SERVER, GENERAL_HELP_GROUP } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf, isPermanentStartupError } from "../exit-code.ts";
 import { printable } from "../table.ts";
-import { VERB_GROUPS, verbsFor } from "../verbs.ts";
+import { COMMAND_GROUPS, commandsToLoad } from "../verbs.ts";
 import type { CommandExitStatus } from "../verdict.ts";
-import type { Programs } from "./programs.ts";
+import type { ProgramLoader } from "./programs.ts";
 
 /**
  * @param args without the program's name
@@ -18,7 +18,7 @@ import type { Programs } from "./programs.ts";
 export async function runCli(
   args: readonly string[],
   context: CliContext,
-  programs: Programs,
+  programs: ProgramLoader,
 ): Promise<number> {
   const verdict: CommandExitStatus = { exitCode: EXIT.ok };
   const program = newProgram(context);
@@ -27,7 +27,7 @@ export async function runCli(
     running = command;
   });
   try {
-    for (const { name, load, findsServer } of verbsFor(args)) {
+    for (const { name, load, findsServer } of commandsToLoad(args)) {
       const command = program.commands.find((one) => one.name() === name);
       if (command === undefined) continue;
       (await load())(command, context, verdict, programs);
@@ -68,7 +68,7 @@ function mayPrintHelp(command: Command, args: readonly string[]): boolean {
 async function findServer(context: CliContext, command: Command): Promise<void> {
   const options = command.opts();
   if (options["server"] !== undefined || options["agent"] !== undefined) return;
-  const found = await (await import("../local-agents.ts")).useServerOfAgents(context, options);
+  const found = await (await import("../local-agents.ts")).announceAgentsServer(context, options);
   if (found !== undefined) command.setOptionValue("server", [found.server]);
 }
 
@@ -79,7 +79,7 @@ async function findServer(context: CliContext, command: Command): Promise<void> 
 async function adviseServer(context: CliContext, command: Command, error: unknown): Promise<void> {
   const isUnreachable = error instanceof MeshError && error.code === "UNREACHABLE";
   if (!isUnreachable || error.detail.info?.["address"] !== DEFAULT_SERVER) return;
-  const found = await (await import("../local-agents.ts")).findAgentsServer(
+  const found = await (await import("../local-agents.ts")).findLocalAgentServer(
     context,
     command.opts(),
   );
@@ -94,7 +94,7 @@ function newProgram({ version, terminal }: CliContext): Command {
   const program = new Command("weir")
     .description("Weir is a service mesh: service discovery, load balancing and mutual TLS.")
     .addHelpOption(
-      new Option("-h, --help", "show the help for this command").helpGroup(GENERAL_OPTIONS),
+      new Option("-h, --help", "show the help for this command").helpGroup(GENERAL_HELP_GROUP),
     )
     .configureOutput({
       writeOut: (text) => terminal.out(text),
@@ -106,13 +106,13 @@ function newProgram({ version, terminal }: CliContext): Command {
     })
     .showHelpAfterError("(run with --help for usage)")
     .exitOverride();
-  for (const [task, verbs] of Object.entries(VERB_GROUPS)) {
+  for (const [task, verbs] of Object.entries(COMMAND_GROUPS)) {
     program.commandsGroup(`${task}:`);
     for (const { name, description } of verbs)
       program.command(name, { hidden: description === "" }).description(description);
   }
   program.helpCommand(true);
-  program.optionsGroup(GENERAL_OPTIONS).option("-V, --version", "print the version");
+  program.optionsGroup(GENERAL_HELP_GROUP).option("-V, --version", "print the version");
   program.on("option:version", () => {
     terminal.out(`${version}\n`);
     throw new CommanderError(EXIT.ok, "commander.version", version);
@@ -151,6 +151,6 @@ function formatCliError(error: unknown): string {
   const text = errorMessage(error);
   const code = error instanceof MeshError ? ` (${error.code})` : "";
   // Each settings problem starts on a line indented by two spaces.
-  const lines = hasCondition(error, "INVALID_SETTINGS") ? text.split(/\n(?= {2})/) : [text];
+  const lines = hasErrorCondition(error, "INVALID_SETTINGS") ? text.split(/\n(?= {2})/) : [text];
   return `${lines.map(printable).join("\n")}${code}`;
 }

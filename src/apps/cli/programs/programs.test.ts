@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
-import { conditionDetail } from "../../../shared/core/error-condition.ts";
+import { errorDetailFor } from "../../../shared/core/error-condition.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 
 let cli: FakeCli;
@@ -74,7 +74,7 @@ describe("programs", () => {
     cli.configured = new MeshError(
       "INVALID_ARGUMENT",
       "settings cannot be used:\n  lisen: what?",
-      conditionDetail("INVALID_SETTINGS"),
+      errorDetailFor("INVALID_SETTINGS"),
     );
     expect(await cli.run("agent")).toBe(64);
     expect(cli.said).toBe("weir: settings cannot be used:\n  lisen: what?\n");

@@ -7,7 +7,7 @@ import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 import type { MigrationPlan } from "../../mirror/main.ts";
-import { adaptCommandsToInstall } from "../as-installed.ts";
+import { dropNpxUnlessInNpm } from "../as-installed.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { reportReadiness } from "../systemd/report-readiness.ts";
@@ -15,9 +15,9 @@ import { printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import { loadProgramFlags, type ProgramName } from "./program-flags.ts";
 
-export type Flags = Readonly<Record<string, string | boolean | readonly string[]>>;
+export type ParsedFlags = Readonly<Record<string, string | boolean | readonly string[]>>;
 
-export interface Setting {
+export interface EffectiveSetting {
   readonly name: string;
   readonly value: string;
   /** The display form of the value, if it differs from `value`. */
@@ -27,7 +27,7 @@ export interface Setting {
 }
 
 export interface ConfiguredProgram {
-  readonly settings: readonly Setting[];
+  readonly settings: readonly EffectiveSetting[];
   /** Warnings about settings that have no effect. */
   readonly warnings?: readonly string[];
   /** Whether the program wraps a command. Standard output is then reserved for the command's data, such as a backup. */
@@ -52,17 +52,17 @@ export interface RunningProgram {
 }
 
 /** Loads each program of `weir` with its settings. The methods reject if the settings are invalid. */
-export interface Programs {
+export interface ProgramLoader {
   /** The same programs with their settings taken from other environment variables. */
-  withEnvironment(env: CliContext["env"]): Programs;
-  server(flags: Flags): Promise<ConfiguredProgram>;
+  withEnvironment(env: CliContext["env"]): ProgramLoader;
+  server(flags: ParsedFlags): Promise<ConfiguredProgram>;
   /** @param command program and arguments to start once the agent is ready; empty for none. */
-  agent(flags: Flags, command: readonly string[]): Promise<ConfiguredProgram>;
+  agent(flags: ParsedFlags, command: readonly string[]): Promise<ConfiguredProgram>;
   /** Installs the rules for an agent's `--capture`, then exits. */
-  capture(flags: Flags): Promise<ConfiguredProgram>;
-  gateway(flags: Flags): Promise<ConfiguredProgram>;
-  kubernetes(flags: Flags): Promise<ConfiguredProgram>;
-  dev(flags: Flags): Promise<ConfiguredProgram>;
+  capture(flags: ParsedFlags): Promise<ConfiguredProgram>;
+  gateway(flags: ParsedFlags): Promise<ConfiguredProgram>;
+  kubernetes(flags: ParsedFlags): Promise<ConfiguredProgram>;
+  dev(flags: ParsedFlags): Promise<ConfiguredProgram>;
   haproxy(settings: HaproxySettings): Promise<ConfiguredProgram>;
   /** Runs the demo on a temporary mesh, then exits. */
   demo(): Promise<ConfiguredProgram>;
@@ -78,7 +78,7 @@ export async function defineProgram(name: ProgramName) {
     command: Command,
     context: CliContext,
     verdict: CommandExitStatus,
-    programs: Programs,
+    programs: ProgramLoader,
   ): void => {
     if (name === "agent")
       command.argument(
@@ -86,7 +86,9 @@ export async function defineProgram(name: ProgramName) {
         "application command to start when the agent is ready; put -- before the command",
       );
     withFlags(command).action(() =>
-      runProgram(context, verdict, () => programs[name](command.opts<Flags>(), programOf(command))),
+      runProgram(context, verdict, () =>
+        programs[name](command.opts<ParsedFlags>(), programOf(command)),
+      ),
     );
   };
 }
@@ -117,10 +119,10 @@ export async function defineCapture() {
     command: Command,
     context: CliContext,
     verdict: CommandExitStatus,
-    programs: Programs,
+    programs: ProgramLoader,
   ): void => {
     withFlags(command).action(() =>
-      runProgram(context, verdict, () => programs.capture(command.opts<Flags>())),
+      runProgram(context, verdict, () => programs.capture(command.opts<ParsedFlags>())),
     );
     for (const option of command.options)
       option.helpGroup("Options:").hideHelp(!CAPTURE_FLAGS.includes(option.name()));
@@ -134,7 +136,7 @@ export function defineDemo(
   command: Command,
   context: CliContext,
   verdict: CommandExitStatus,
-  programs: Programs,
+  programs: ProgramLoader,
 ): void {
   command.action(() => runProgram(context, verdict, () => programs.demo()));
 }
@@ -150,7 +152,7 @@ export async function runProgram(
   context.signals.onHangup(() => {
     void reloads.run(async () => reload(context, await started.promise));
   });
-  const configured = await readSettings(context, verdict, configure);
+  const configured = await configureOrReport(context, verdict, configure);
   if (configured === undefined) return;
   // Handle stop signals before starting, because a script may send one as soon as the addresses are printed.
   const stopped = context.signals.stop(configured.stopSignals);
@@ -166,7 +168,7 @@ export async function runProgram(
     if (configured.hasCommand) verdict.exitCode = 128 + constants.signals[await stopped];
     return;
   }
-  const banner = adaptCommandsToInstall(running.lines.join("\n"), context);
+  const banner = dropNpxUnlessInNpm(running.lines.join("\n"), context);
   if (configured.hasCommand) context.terminal.say(banner);
   else context.terminal.out(`${banner}\n`);
   started.resolve(running);
@@ -179,7 +181,7 @@ export async function runProgram(
 }
 
 /** Loads a program's settings. If they are invalid, prints why, sets the exit code and returns `undefined`. */
-export async function readSettings(
+export async function configureOrReport(
   { terminal }: CliContext,
   verdict: CommandExitStatus,
   configure: () => Promise<ConfiguredProgram>,

@@ -3,7 +3,7 @@ import type { AgentConfig } from "../../agent/config.ts";
 import type { RunningAgent } from "../../agent/main.ts";
 import type { CliContext } from "../context.ts";
 import { commandEnvironment } from "./command-environment.ts";
-import { CommandSignals, stopSignalsOf, type TerminalUse } from "./command-signals.ts";
+import { CommandSignals, stopSignalsOf, type TerminalSharing } from "./command-signals.ts";
 import type { ConfiguredProgram, RunningProgram } from "./programs.ts";
 import { StartedCommand } from "./started-command.ts";
 
@@ -12,7 +12,7 @@ const READY_POLL_MS = 100;
 /** The delay before the agent prints why the command has not started yet. */
 const SAY_WAITING_AFTER_MS = 5_000;
 
-export interface OwnProcess {
+export interface CurrentProcess {
   hasTerminal(): boolean;
   /** Whether stdin is a terminal and this process is its foreground job. */
   isInteractive(): boolean;
@@ -22,7 +22,7 @@ export interface OwnProcess {
 
 export interface RunCommandOptions {
   readonly context: CliContext;
-  readonly own: OwnProcess;
+  readonly own: CurrentProcess;
   readonly config: AgentConfig;
   readonly command: readonly string[];
   startAgent(signal: AbortSignal): Promise<{
@@ -36,7 +36,9 @@ export interface RunCommandOptions {
  * instances from the mesh, and then stops the command. The agent proxies the command's requests until the command
  * exits, and then exits with the same code.
  */
-export function agentWithCommand(options: RunCommandOptions): Omit<ConfiguredProgram, "settings"> {
+export function configureAgentCommand(
+  options: RunCommandOptions,
+): Omit<ConfiguredProgram, "settings"> {
   const { context, own, config, command } = options;
   const terminal = terminalUse(config, own);
   const stopSignals = stopSignalsOf(config.stopSignals, terminal);
@@ -92,7 +94,10 @@ const NO_REAPER =
   "start it below an init, for example with docker run --init or tini";
 
 /** By default, Ctrl-C reaches the wrapped command directly if the agent has no instances to drain. */
-function terminalUse({ shareTerminal, instances }: AgentConfig, own: OwnProcess): TerminalUse {
+function terminalUse(
+  { shareTerminal, instances }: AgentConfig,
+  own: CurrentProcess,
+): TerminalSharing {
   if (!own.hasTerminal()) return "none";
   return (shareTerminal ?? (instances.length === 0 && own.isInteractive())) ? "shared" : "agent";
 }

@@ -7,10 +7,10 @@ import type { Log } from "../../../shared/log/log.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { CliContext } from "../context.ts";
 import {
-  COMMAND_MARK,
+  COMMAND_ID_VARIABLE,
   childrenOfShells,
   findProcessTree,
-  type Process,
+  type ProcessInfo,
   rootProcesses,
 } from "./process-tree.ts";
 
@@ -55,7 +55,7 @@ export class StartedCommand {
     this.#mark = context.newId();
     this.#child = spawn(program, args, {
       stdio: "inherit",
-      env: { ...env, [COMMAND_MARK]: this.#mark },
+      env: { ...env, [COMMAND_ID_VARIABLE]: this.#mark },
       detached: !sharesTerminal,
     });
     // A second stop signal ends the agent at once. Kill the command then, so that it does not run without an agent.
@@ -123,7 +123,7 @@ export class StartedCommand {
   }
 
   /** Falls back to SIGTERM if the process ignores the signal, as shell background jobs do with SIGINT and SIGQUIT. */
-  #signalFor({ pid, ignored }: Process, signal: StopSignal): StopSignal {
+  #signalFor({ pid, ignored }: ProcessInfo, signal: StopSignal): StopSignal {
     if (pid === this.#child.pid) return signal;
     const isIgnored = ((ignored >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n;
     return isIgnored ? "SIGTERM" : signal;
@@ -132,8 +132,8 @@ export class StartedCommand {
   /** @returns the processes that still run after `limitMs`. */
   async #whileRunning(
     limitMs: number,
-    poll: (running: readonly Process[], waitedMs: number) => void = () => undefined,
-  ): Promise<readonly Process[]> {
+    poll: (running: readonly ProcessInfo[], waitedMs: number) => void = () => undefined,
+  ): Promise<readonly ProcessInfo[]> {
     const { clock } = this.#options.context;
     const startedAtMs = clock.nowMs();
     for (;;) {
@@ -145,7 +145,7 @@ export class StartedCommand {
     }
   }
 
-  #processes(): Process[] {
+  #processes(): ProcessInfo[] {
     const { pid } = this.#child;
     return pid === undefined ? [] : findProcessTree(pid, this.#mark, !this.hasEnded);
   }

@@ -7,13 +7,13 @@ import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { parseRevision } from "../policy/policy.ts";
-import { printable, styled } from "../table.ts";
+import { printable, styleForTerminal } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import {
   addChangeOptions,
-  type ChangeOptions,
-  changeOutcome,
+  describeResourceChange,
   parseResourceArguments,
+  type ResourceWriteOptions,
   readDesiredResources,
   reportResourceChanges,
   resourceLabel,
@@ -44,7 +44,7 @@ export function defineApply(
 ): void {
   addChangeOptions(command)
     .requiredOption(FILE_FLAG, FILE_HELP, collect)
-    .action((options: ChangeOptions & FileOptions) =>
+    .action((options: ResourceWriteOptions & FileOptions) =>
       withApi(context, options, async (api) => {
         const batches = batchesOf(await readDesiredResources(context, api, options, options.file));
         const isDry = options.dryRun ?? false;
@@ -76,14 +76,14 @@ export function defineDiff(
           true,
         ),
       );
-      const changes = all.filter((change) => changeOutcome(change) !== "unchanged");
+      const changes = all.filter((change) => describeResourceChange(change) !== "unchanged");
       if (changes.length > 0) verdict.exitCode = EXIT.failed;
       if (options.output === "table")
         for (const change of changes) printDifferences(context, change);
       else {
         const resources = changes.map((change) => ({
           ...change.resource?.name,
-          outcome: changeOutcome(change),
+          outcome: describeResourceChange(change),
           differences: specDifferences(change.formerSpec, change.resource?.spec ?? ""),
         }));
         printJson(context, { resources });
@@ -96,7 +96,7 @@ export function defineDelete(
   context: CliContext,
   verdict: CommandExitStatus,
 ): void {
-  type Options = ChangeOptions & Partial<FileOptions> & { readonly etag?: string };
+  type Options = ResourceWriteOptions & Partial<FileOptions> & { readonly etag?: string };
   addChangeOptions(command)
     .argument("[kind]", "resource kind, for example Policy")
     .argument("[service]", "service name, or NAMESPACE/NAME")
@@ -153,7 +153,7 @@ export function defineRollback(
         kind: string,
         service: string,
         revision: number,
-        options: ChangeOptions & { etag?: string },
+        options: ResourceWriteOptions & { etag?: string },
       ) =>
         withApi(context, options, async (api) => {
           const { change } = await api.resources.rollbackResource({
@@ -227,7 +227,9 @@ async function applyAll(
 
 function printDifferences({ terminal }: CliContext, change: ResourceChange): void {
   const line = (colour: "red" | "green", text: string): void =>
-    terminal.out(`${terminal.hasColours ? styled(colour, printable(text)) : printable(text)}\n`);
+    terminal.out(
+      `${terminal.hasColours ? styleForTerminal(colour, printable(text)) : printable(text)}\n`,
+    );
   terminal.out(`${resourceLabel(change.resource)}${change.formerSpec === "" ? " (new)" : ""}\n`);
   for (const { field, from, to } of specDifferences(
     change.formerSpec,

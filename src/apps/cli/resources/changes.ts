@@ -16,7 +16,7 @@ import { parseDeadline } from "../drain.ts";
 import { EXIT } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { routeWarnings } from "../routes/route-warnings.ts";
-import { type Column, printable, table } from "../table.ts";
+import { type Column, formatTable, printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import { type DesiredResource, MAX_FILES_MIB, parseResources } from "./documents.ts";
 import { ineffectiveProtectionWarnings } from "./idle-guards.ts";
@@ -26,7 +26,7 @@ const WAITS_AT_ONCE = 16;
 /** Added to the wait deadline to get the RPC timeout, so that the server's response can still arrive. */
 const WAIT_GRACE_MS = 5_000;
 
-export interface ChangeOptions extends ConnectionOptions {
+export interface ResourceWriteOptions extends ConnectionOptions {
   readonly dryRun?: boolean;
   readonly wait?: boolean;
   readonly deadline: number;
@@ -89,7 +89,7 @@ export function resourceLabel(resource: Pick<Resource, "name"> | undefined): str
   return printable(`${kind} ${serviceKey(namespace, name)}`);
 }
 
-export function changeOutcome({ resource, formerSpec }: ResourceChange): string {
+export function describeResourceChange({ resource, formerSpec }: ResourceChange): string {
   if (resource?.spec === formerSpec) return "unchanged";
   if (formerSpec === "") return "created";
   return resource?.spec === "" ? "deleted" : "changed";
@@ -99,14 +99,16 @@ export function changeOutcome({ resource, formerSpec }: ResourceChange): string 
 export async function reportResourceChanges(
   { context, verdict }: { readonly context: CliContext; readonly verdict: CommandExitStatus },
   api: ControlPlaneApi,
-  options: ChangeOptions,
+  options: ResourceWriteOptions,
   changes: readonly ResourceChange[],
 ): Promise<void> {
   const { terminal } = context;
   const isJson = options.output === "json";
   for (const change of isJson ? [] : changes) {
     const suffix = options.dryRun ? "dry run" : `revision ${change.resource?.revision}`;
-    terminal.out(`${resourceLabel(change.resource)} ${changeOutcome(change)} (${suffix})\n`);
+    terminal.out(
+      `${resourceLabel(change.resource)} ${describeResourceChange(change)} (${suffix})\n`,
+    );
   }
   const stored = changes.flatMap(({ resource }) => resource ?? []);
   const warnings = [
@@ -119,11 +121,11 @@ export async function reportResourceChanges(
   if (isJson) {
     const resources = changes.map((change) => {
       const { name, revision = 0n, etag } = change.resource ?? {};
-      return { ...name, outcome: changeOutcome(change), revision: Number(revision), etag };
+      return { ...name, outcome: describeResourceChange(change), revision: Number(revision), etag };
     });
     printJson(context, { dryRun: options.dryRun ?? false, resources, warnings, ...waited });
   } else if (waited?.pending.length) {
-    terminal.out(table(PENDING_COLUMNS, waited.pending, terminal.hasColours));
+    terminal.out(formatTable(PENDING_COLUMNS, waited.pending, terminal.hasColours));
     terminal.say("the change is stored, but these did not have it at the deadline");
   } else if (waited)
     terminal.out(`every agent has it (${formatCountOf(waited.agentCount, "agent")})\n`);

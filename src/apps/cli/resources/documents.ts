@@ -131,7 +131,7 @@ export function toYaml(resources: readonly Resource[], hasEtags: boolean): strin
 }
 
 /** The JSON Schema with which editors validate resource files: one resource of any kind, or a list of resources. */
-export function fileSchema(kinds: readonly ResourceKind[]): object {
+export function resourceFileSchema(kinds: readonly ResourceKind[]): object {
   const { $schema, properties, ...envelope } = z.toJSONSchema(document, {
     io: "input",
     target: "draft-7",

@@ -11,9 +11,9 @@ import {
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
-import { type Column, table } from "../table.ts";
+import { type Column, formatTable } from "../table.ts";
 import { parseResourceArguments } from "./changes.ts";
-import { fileSchema, toYaml } from "./documents.ts";
+import { resourceFileSchema, toYaml } from "./documents.ts";
 
 /** The maximum number of spec characters shown in a table. */
 const MAX_SHOWN = 80;
@@ -67,7 +67,7 @@ export function defineGet(command: Command, context: CliContext): void {
 export function defineSchema(command: Command, context: CliContext): void {
   addControlPlaneOptions(command).action(async (options: ConnectionOptions) => {
     const { kinds } = await withApi(context, options, (api) => api.resources.listResourceKinds({}));
-    context.terminal.out(`${JSON.stringify(fileSchema(kinds), undefined, 2)}\n`);
+    context.terminal.out(`${JSON.stringify(resourceFileSchema(kinds), undefined, 2)}\n`);
   });
 }
 
@@ -94,7 +94,7 @@ function printList(
     printJson(context, { [history ? "revisions" : "resources"]: resources.map(asJson) });
   else if (resources.length === 0) terminal.say("no resources; `weir apply -f FILE` creates them");
   else if (output === "table")
-    terminal.out(table(history ? HISTORY_COLUMNS : COLUMNS, resources, terminal.hasColours));
+    terminal.out(formatTable(history ? HISTORY_COLUMNS : COLUMNS, resources, terminal.hasColours));
   else terminal.out(toYaml(resources, false));
 }
 

@@ -1,5 +1,5 @@
 /** `from` or `to` is omitted if that spec lacks the field. */
-export interface Difference {
+export interface SpecDifference {
   /** The path of the field, for example `spec.labels[0].weight`. */
   readonly field: string;
   readonly from?: unknown;
@@ -7,7 +7,7 @@ export interface Difference {
 }
 
 /** Lists the fields in which two specs differ. Each spec is JSON, or `""` if there is no spec. */
-export function specDifferences(from: string, to: string): Difference[] {
+export function specDifferences(from: string, to: string): SpecDifference[] {
   const [before, after] = [valuesIn(from), valuesIn(to)];
   return [...new Set([...before.keys(), ...after.keys()])]
     .map((field) => ({ field, from: before.get(field), to: after.get(field) }))

@@ -15,7 +15,11 @@ interface CanOptions extends ConnectionOptions {
   readonly as?: string;
 }
 
-export function defineCan(command: Command, context: CliContext, verdict: CommandExitStatus): void {
+export function defineCanCommand(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+): void {
   addClientOptions(command)
     .argument(
       "<verb>",

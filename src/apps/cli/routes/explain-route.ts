@@ -2,9 +2,9 @@ import { type Command, InvalidArgumentError } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { ExplainRouteResponse, RouteBackend, RouteStep } from "../../../gen/weir/v1/route.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import { type Column, printable, table } from "../table.ts";
+import { type Column, formatTable, printable } from "../table.ts";
 
-export interface RequestOptions {
+export interface ExplainRequestFlags {
   readonly method?: string;
   readonly path?: string;
   readonly header?: ReadonlyMap<string, string>;
@@ -30,7 +30,7 @@ export function addRequestFlags(command: Command): Command {
     .option("--from <service>", "name of the service that sends the request");
 }
 
-export function hasRequestFlags({ method, path, header, from }: RequestOptions): boolean {
+export function hasRequestFlags({ method, path, header, from }: ExplainRequestFlags): boolean {
   return (method ?? path ?? header ?? from) !== undefined;
 }
 
@@ -38,7 +38,7 @@ export function hasRequestFlags({ method, path, header, from }: RequestOptions):
 export function fetchRouteExplanation(
   api: ControlPlaneApi,
   name: { readonly namespace: string; readonly service: string },
-  options: RequestOptions,
+  options: ExplainRequestFlags,
 ): Promise<ExplainRouteResponse | undefined> {
   const { method = "", path = "", header, from: caller = "", client: clientAddress = "" } = options;
   const request = { ...name, method, path, headers: new Map(header), caller, clientAddress };
@@ -53,7 +53,7 @@ function ignoreUnavailableRoutes(error: unknown): undefined {
   throw error;
 }
 
-export function routeJson({ steps, ...rest }: ExplainRouteResponse): object {
+export function routeExplanationJson({ steps, ...rest }: ExplainRouteResponse): object {
   return {
     steps: steps.map((step) => ({ ...step, spec: JSON.parse(step.spec) as unknown })),
     ...rest,
@@ -67,7 +67,7 @@ const COLUMNS: readonly Column<RouteBackend & { readonly isChosen: boolean }>[] 
   { title: "TAKES IT", text: ({ isChosen }) => (isChosen ? "yes" : "") },
 ];
 
-export function routeText(
+export function routeExplanationText(
   { steps, path, redirect }: ExplainRouteResponse,
   hasColours: boolean,
 ): string {
@@ -91,7 +91,7 @@ function stepText(
   const rest = isElsewhere
     ? printable(`none of these has a healthy instance, so ${chosen} takes it`)
     : "";
-  const shares = rows.length === 0 ? "" : table(COLUMNS, rows, hasColours);
+  const shares = rows.length === 0 ? "" : formatTable(COLUMNS, rows, hasColours);
   return `${lines.map(printable).join("\n")}\n${shares}${rest && `${rest}\n`}`;
 }
 
@@ -102,7 +102,7 @@ function parsePath(text: string): string {
 
 function collectHeader(
   text: string,
-  former: RequestOptions["header"] = new Map(),
+  former: ExplainRequestFlags["header"] = new Map(),
 ): Map<string, string> {
   const colon = text.indexOf(":");
   if (colon <= 0) throw new InvalidArgumentError('Write it as NAME:VALUE, like "x-user: ann".');

@@ -1,7 +1,7 @@
 import type { RolloutStatus, VersionFigures } from "../../../gen/weir/v1/route.ts";
 import type { Terminal } from "../context.ts";
-import { LiveText } from "../live-text.ts";
-import { type Column, printable, table } from "../table.ts";
+import { RedrawnText } from "../live-text.ts";
+import { type Column, formatTable, printable } from "../table.ts";
 
 const ROLLOUT_COLUMNS: readonly Column<RolloutStatus>[] = [
   { title: "NAMESPACE", text: ({ namespace }) => namespace },
@@ -32,7 +32,7 @@ const VERSION_COLUMNS: readonly Column<VersionRow>[] = [
 ];
 
 export function rolloutsTable(rollouts: readonly RolloutStatus[], hasColours: boolean): string {
-  return table(ROLLOUT_COLUMNS, rollouts, hasColours);
+  return formatTable(ROLLOUT_COLUMNS, rollouts, hasColours);
 }
 
 /** Formats a summary such as `default/orders to version=v2: observing at 10 % (steps 1 [10] 50 100)`. */
@@ -57,7 +57,7 @@ function whyOtherShare({ to, percent, servedPercent }: RolloutStatus): string {
   return `${to} gets all requests while the old version has no healthy instance`;
 }
 
-export function statusText(status: RolloutStatus): string {
+export function rolloutStatusText(status: RolloutStatus): string {
   const { detail, waitsFor, exceptions, operations, percent, servedPercent = percent } = status;
   const lines = [
     detail,
@@ -73,7 +73,7 @@ export function statusText(status: RolloutStatus): string {
     ),
   );
   const stats = rows.some(({ requests }) => requests > 0)
-    ? table(VERSION_COLUMNS, rows, false)
+    ? formatTable(VERSION_COLUMNS, rows, false)
     : "";
   return `${[headline(status), ...lines].join("\n")}\n${stats}`;
 }
@@ -81,7 +81,7 @@ export function statusText(status: RolloutStatus): string {
 /** Shows rollout progress: redraws the status in a terminal, and otherwise prints it when the state changes. */
 export class RolloutProgressPrinter {
   readonly #terminal: Terminal;
-  readonly #live: LiveText | undefined;
+  readonly #live: RedrawnText | undefined;
   readonly #isAside: boolean;
   #shown = "";
 
@@ -89,11 +89,11 @@ export class RolloutProgressPrinter {
   constructor(terminal: Terminal, isAside: boolean) {
     this.#terminal = terminal;
     this.#isAside = isAside;
-    this.#live = isAside || terminal.size() === undefined ? undefined : new LiveText(terminal);
+    this.#live = isAside || terminal.size() === undefined ? undefined : new RedrawnText(terminal);
   }
 
   show(status: RolloutStatus): void {
-    const text = statusText(status);
+    const text = rolloutStatusText(status);
     const agents = status.waitsFor.map((line) => line.split(": ")[0]);
     const shown = [headline(status), ...agents].join();
     if (this.#live !== undefined) this.#live.show(text);

@@ -17,7 +17,7 @@ import { EXIT, exitCodeOf, UsageError } from "../exit-code.ts";
 import { collectPair } from "../filters.ts";
 import { printJson } from "../output.ts";
 import type { CommandExitStatus } from "../verdict.ts";
-import { RolloutProgressPrinter, rolloutsTable, statusText } from "./rollout-text.ts";
+import { RolloutProgressPrinter, rolloutStatusText, rolloutsTable } from "./rollout-text.ts";
 
 const POLL_MS = 1_000;
 
@@ -218,7 +218,7 @@ async function report(
     if (end.problem !== "") context.terminal.say(end.problem);
     const hasFailed = status.isOver && !wanted.includes(status.state);
     if (hasFailed || end.problem !== "") verdict.exitCode = hasFailed ? EXIT.failed : EXIT.timeout;
-  } else if (!isJson) context.terminal.out(statusText(status));
+  } else if (!isJson) context.terminal.out(rolloutStatusText(status));
   if (isJson) printJson(context, { rollout: status });
 }
 

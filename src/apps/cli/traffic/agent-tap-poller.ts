@@ -2,23 +2,20 @@ import { z } from "zod";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { countersBetween } from "../../../telemetry/core/tap/counter-sums.ts";
+import { counterDeltas } from "../../../telemetry/core/tap/counter-sums.ts";
 import {
   NOTHING_TAPPED,
   TAP_COUNT_INTERVAL_MS,
   type TapBatch,
   type TapQuery,
 } from "../../../telemetry/core/tap/tap.ts";
-import {
-  TAPPED_DETAILS,
-  type TappedRequests,
-} from "../../../telemetry/core/tap/tapped-requests.ts";
+import { type AgentTapPage, TAPPED_DETAILS } from "../../../telemetry/core/tap/tapped-requests.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { fetchAgentPage } from "../ask-agent.ts";
 import type { ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
-const REQUESTS: z.ZodType<TappedRequests> = z.object({
+const REQUESTS: z.ZodType<AgentTapPage> = z.object({
   sequence: z.number(),
   leftOut: z.number(),
   requests: z.array(
@@ -109,7 +106,7 @@ export class AgentTapPoller {
     const after = await this.#ask("/traffic", COUNTERS);
     this.#counters = after;
     if (after.atMs > before.atMs)
-      return { services: countersBetween(before, after), latencyBoundsMs: after.latencyBoundsMs };
+      return { services: counterDeltas(before, after), latencyBoundsMs: after.latencyBoundsMs };
     // The agent restarted and reset its counters, so measure again.
     if (mayRepeat) return this.#count(false);
     throw new MeshError("UNREACHABLE", "the agent was restarted just now: try again");

@@ -1,5 +1,5 @@
 import type { ConnectionStats } from "../../../telemetry/core/recent-connections.ts";
-import { type Column, table } from "../table.ts";
+import { type Column, formatTable } from "../table.ts";
 import { rateText } from "./traffic-table.ts";
 
 /** A service, an instance or a caller. */
@@ -28,7 +28,7 @@ export function connectionTables(all: readonly Named[], hasColours: boolean): st
   const rows = all.flatMap(({ name, connections }) =>
     connections ? { name, ...connections } : [],
   );
-  return rows.length === 0 ? [] : [table(COLUMNS, rows, hasColours)];
+  return rows.length === 0 ? [] : [formatTable(COLUMNS, rows, hasColours)];
 }
 
 function bytesText(bytes: number): string {

@@ -1,16 +1,16 @@
-import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
+import type { ServiceTrafficSummary, TrafficDetail } from "../../../api/traffic.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { unansweredShare } from "../../../telemetry/core/request-stats.ts";
 import { busiestFirst, type TrafficRates } from "./traffic-rates.ts";
 
-type Stats = MeasuredService["traffic"];
+type Stats = ServiceTrafficSummary["traffic"];
 
-export type ServiceMeshRates = ReturnType<typeof serviceMeshRates>;
+export type MeshServiceStats = ReturnType<typeof meshServiceStats>;
 
-export type ServiceMeshDetail = ReturnType<typeof serviceMeshDetail>;
+export type MeshServiceDetail = ReturnType<typeof meshServiceDetail>;
 
 /** A service's statistics for `weir stat`, as measured by all agents during the last 10 to 20 s. */
-export function serviceMeshRates(measured: MeasuredService) {
+export function meshServiceStats(measured: ServiceTrafficSummary) {
   const { instanceCount, servingCount, traffic, requests, connections } = measured;
   const service = serviceKey(measured.namespace, measured.service);
   return {
@@ -24,7 +24,7 @@ export function serviceMeshRates(measured: MeasuredService) {
 }
 
 /** A service's statistics by instance and by caller, busiest first. */
-export function serviceMeshDetail(detail: TrafficDetail) {
+export function meshServiceDetail(detail: TrafficDetail) {
   const instances = detail.instances.map(({ id, state, traffic, requests, connections }) => ({
     id,
     state,
@@ -40,7 +40,7 @@ export function serviceMeshDetail(detail: TrafficDetail) {
     ...(connections && { connections }),
   }));
   return {
-    ...serviceMeshRates(detail.service),
+    ...meshServiceStats(detail.service),
     instances: instances.sort(busiestFirst),
     callers: callers.sort(busiestFirst),
     operations: detail.operations.map(({ name, requests }) => ({
@@ -56,7 +56,7 @@ export type RequestOutcomes = ReturnType<typeof outcomes>;
  * Returns request outcomes as callers saw them; `null` if there was no request in the last hour, or if the server
  * counts only attempts.
  */
-function outcomes(stats: MeasuredService["requests"]) {
+function outcomes(stats: ServiceTrafficSummary["requests"]) {
   if (stats === undefined) return null;
   const { p50Ms = null, p95Ms = null, p99Ms = null } = stats;
   return { ...stats, p50Ms, p95Ms, p99Ms };

@@ -2,7 +2,11 @@ import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import { type TapBatch, type TapQuery, tapBatchWithGap } from "../../../telemetry/core/tap/tap.ts";
-import { type ConnectionOptions, connectToAnyReplica, serversOf } from "../connection.ts";
+import {
+  type ConnectionOptions,
+  connectToAnyReplica,
+  controlPlaneAddresses,
+} from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
 const RETRY_MS = 1_000;
@@ -27,7 +31,7 @@ export class ControlPlaneTapPoller {
     this.#context = context;
     this.#options = options;
     this.#query = query;
-    this.#servers = serversOf(context, options);
+    this.#servers = controlPlaneAddresses(context, options);
   }
 
   /** @throws MeshError */

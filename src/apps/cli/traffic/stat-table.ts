@@ -1,11 +1,11 @@
 import { formatCountOf } from "../../../shared/core/counted.ts";
-import { resultText } from "../../../shared/core/request-outcome.ts";
-import { type Column, table } from "../table.ts";
+import { formatRequestResult } from "../../../shared/core/request-outcome.ts";
+import { type Column, formatTable } from "../table.ts";
 import { connectionTables } from "./connection-table.ts";
 import {
+  type MeshServiceDetail,
+  type MeshServiceStats,
   type RequestOutcomes,
-  type ServiceMeshDetail,
-  type ServiceMeshRates,
   withRequestRates,
 } from "./mesh-rates.ts";
 import type { TrafficRates } from "./traffic-rates.ts";
@@ -29,7 +29,7 @@ const ERRORS: Column<{ readonly requests?: RequestOutcomes }> = {
   text: ({ requests }) =>
     (requests?.causes ?? [])
       .slice(0, MAX_CAUSES)
-      .map((one) => `${shareText(one.share)} ${resultText(one)}`)
+      .map((one) => `${shareText(one.share)} ${formatRequestResult(one)}`)
       .join(", "),
 };
 
@@ -58,7 +58,7 @@ const INSTANCES: readonly Column<Row>[] = [
   ERRORS,
 ];
 
-const CALLERS: readonly Column<ServiceMeshDetail["callers"][number]>[] = [
+const CALLERS: readonly Column<MeshServiceDetail["callers"][number]>[] = [
   { title: "CALLER", text: ({ source }) => source || "others" },
   ...RATE_COLUMNS,
   RETRIES,
@@ -74,15 +74,18 @@ const NO_RATES = {
   p99Ms: null,
 };
 
-export function servicesText(services: readonly ServiceMeshRates[], hasColours: boolean): string {
+export function serviceStatsTables(
+  services: readonly MeshServiceStats[],
+  hasColours: boolean,
+): string {
   const named = services.map((one) => ({ ...one, name: one.service }));
   return [
-    table([...SERVICES, ERRORS], services.map(serviceRow), hasColours),
+    formatTable([...SERVICES, ERRORS], services.map(serviceRow), hasColours),
     ...connectionTables(named, hasColours),
   ].join("\n");
 }
 
-export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
+export function serviceDetailTables(detail: MeshServiceDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
     // Show the lower success rate. Rates per attempt miss abandoned calls, and rates per request miss retries.
     const seen = withRequestRates(one);
@@ -90,7 +93,7 @@ export function detailText(detail: ServiceMeshDetail, hasColours: boolean): stri
     const { requestsPerSecond } = one;
     return { ...seen, requestsPerSecond, successRate, name: `  ${one.id}`, instances: one.state };
   });
-  const service = table(INSTANCES, [serviceRow(detail), ...instances], hasColours);
+  const service = formatTable(INSTANCES, [serviceRow(detail), ...instances], hasColours);
   const operations = detail.operations.map((one) => withRequestRates({ ...NO_RATES, ...one }));
   const callers = detail.callers.map(withRequestRates);
   const named = [
@@ -101,12 +104,12 @@ export function detailText(detail: ServiceMeshDetail, hasColours: boolean): stri
   return [
     service,
     ...connectionTables(named, hasColours),
-    ...(operations.length === 0 ? [] : [table(OPERATIONS, operations, hasColours)]),
-    ...(callers.length === 0 ? [] : [table(CALLERS, callers, hasColours)]),
+    ...(operations.length === 0 ? [] : [formatTable(OPERATIONS, operations, hasColours)]),
+    ...(callers.length === 0 ? [] : [formatTable(CALLERS, callers, hasColours)]),
   ].join("\n");
 }
 
-function serviceRow(service: ServiceMeshRates): Row {
+function serviceRow(service: MeshServiceStats): Row {
   const { servingCount, instanceCount } = service;
   const instances = `${servingCount}/${instanceCount}`;
   return { ...withRequestRates(service), name: service.service, instances };

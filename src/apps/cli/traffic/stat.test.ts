@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
+import type { ServiceTrafficSummary, TrafficDetail } from "../../../api/traffic.ts";
 
 let cli: FakeCli;
 
@@ -8,7 +8,7 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-type Stats = NonNullable<MeasuredService["traffic"]>;
+type Stats = NonNullable<ServiceTrafficSummary["traffic"]>;
 
 function stats(perSecond: number, more: Partial<Stats> = {}): Stats {
   const latency = perSecond === 0 ? undefined : 4;

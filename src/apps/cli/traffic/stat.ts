@@ -9,18 +9,18 @@ import {
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
-import { LiveText } from "../live-text.ts";
+import { RedrawnText } from "../live-text.ts";
 import { NO_SERVICES, printJson } from "../output.ts";
 import { repeatUntilStopped } from "../until-stopped.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import {
-  type ServiceMeshDetail,
-  type ServiceMeshRates,
-  serviceMeshDetail,
-  serviceMeshRates,
+  type MeshServiceDetail,
+  type MeshServiceStats,
+  meshServiceDetail,
+  meshServiceStats,
   withRequestRates,
 } from "./mesh-rates.ts";
-import { detailText, servicesText } from "./stat-table.ts";
+import { serviceDetailTables, serviceStatsTables } from "./stat-table.ts";
 import { busiestFirst } from "./traffic-rates.ts";
 
 /** The refresh interval matches the interval at which agents report. */
@@ -33,7 +33,7 @@ interface StatOptions extends ConnectionOptions {
   readonly watch?: boolean;
 }
 
-type Stat = { readonly services: readonly ServiceMeshRates[] } | ServiceMeshDetail;
+type Stat = { readonly services: readonly MeshServiceStats[] } | MeshServiceDetail;
 
 export function defineStat(
   command: Command,
@@ -58,7 +58,7 @@ export function defineStat(
           print(context, options, await ask());
           return;
         }
-        const view = new LiveText(terminal);
+        const view = new RedrawnText(terminal);
         verdict.exitCode = await repeatUntilStopped(context, REFRESH_MS, async () => {
           view.show(textOf(await ask(), false) || NO_SERVICES);
         });
@@ -73,12 +73,12 @@ async function read(
   text: string | undefined,
 ): Promise<Stat> {
   if (text !== undefined)
-    return serviceMeshDetail(
+    return meshServiceDetail(
       await api.admin.getTraffic(parseServiceArgument(context, options, text)),
     );
   const namespace = namespaceOf(context, options) ?? "";
   const { services } = await api.admin.listTraffic({ namespace });
-  return { services: services.map(serviceMeshRates).sort(troubledFirst) };
+  return { services: services.map(meshServiceStats).sort(troubledFirst) };
 }
 
 function print(context: CliContext, { output }: StatOptions, stat: Stat): void {
@@ -91,15 +91,15 @@ function print(context: CliContext, { output }: StatOptions, stat: Stat): void {
 
 /** @returns `""` when there are no services. */
 function textOf(stat: Stat, hasColours: boolean): string {
-  if (!("services" in stat)) return detailText(stat, hasColours);
-  return stat.services.length === 0 ? "" : servicesText(stat.services, hasColours);
+  if (!("services" in stat)) return serviceDetailTables(stat, hasColours);
+  return stat.services.length === 0 ? "" : serviceStatsTables(stat.services, hasColours);
 }
 
-function troubledFirst(a: ServiceMeshRates, b: ServiceMeshRates): number {
+function troubledFirst(a: MeshServiceStats, b: MeshServiceStats): number {
   return Number(hasTrouble(b)) - Number(hasTrouble(a)) || busiestFirst(a, b);
 }
 
-function hasTrouble(service: ServiceMeshRates): boolean {
+function hasTrouble(service: MeshServiceStats): boolean {
   const { instanceCount, servingCount, successRate } = withRequestRates(service);
   const isDown = instanceCount > 0 && servingCount === 0;
   return isDown || (successRate !== null && 1 - successRate >= TROUBLED_FAILURE_RATE);

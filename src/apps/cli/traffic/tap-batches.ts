@@ -2,13 +2,13 @@ import { type Command, Option } from "commander";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { mergeBatches } from "../../../telemetry/core/tap/merge-batches.ts";
+import { mergeTapBatches } from "../../../telemetry/core/tap/merge-batches.ts";
 import {
   TAP_COUNT_INTERVAL_MS,
   type TapQuery,
   tapBatchWithGap,
 } from "../../../telemetry/core/tap/tap.ts";
-import { DEFAULT_AGENT_ADMIN, withAgentOption } from "../ask-agent.ts";
+import { addAgentOption, DEFAULT_AGENT_ADMIN } from "../ask-agent.ts";
 import { addClientOptions, type ConnectionOptions } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { localAgents } from "../local-agents.ts";
@@ -20,14 +20,14 @@ export interface TapPollOptions extends ConnectionOptions {
   readonly agentId?: string;
 }
 
-export type NextBatch = () => Promise<PolledTapBatch>;
+export type TapPollFunction = () => Promise<PolledTapBatch>;
 
 export function addAgentOptions(command: Command): Command {
   const id = new Option(
     "--agent-id <id>",
     "show only traffic from the agent with this ID, as listed by `weir agents`",
   );
-  return withAgentOption(
+  return addAgentOption(
     addClientOptions(command),
     "query the agent at this admin address instead of the control plane",
   ).addOption(id.conflicts("agent"));
@@ -38,11 +38,11 @@ export function addAgentOptions(command: Command): Command {
  * tap.
  * @throws MeshError if the first poll fails
  */
-export async function withBatches<T>(
+export async function withTapPolling<T>(
   context: CliContext,
   options: TapPollOptions,
   target: Omit<TapQuery, "tapId" | "agentId">,
-  use: (next: NextBatch) => Promise<T>,
+  use: (next: TapPollFunction) => Promise<T>,
 ): Promise<T> {
   const query = { ...target, tapId: context.newId(), agentId: options.agentId ?? "" };
   if (options.agent !== undefined) {
@@ -61,7 +61,7 @@ export async function withBatches<T>(
   }
 }
 
-function beginningWith(first: PolledTapBatch, next: NextBatch): NextBatch {
+function beginningWith(first: PolledTapBatch, next: TapPollFunction): TapPollFunction {
   const waiting = [first];
   return async () => waiting.pop() ?? (await next());
 }
@@ -83,7 +83,7 @@ async function localBatches(
   options: TapPollOptions,
   query: TapQuery,
   failure: unknown,
-): Promise<NextBatch> {
+): Promise<TapPollFunction> {
   const isOfPlane = failure instanceof MeshError && failure.code !== "INVALID_ARGUMENT";
   if (!isOfPlane || query.agentId !== "") throw failure;
   const addresses = await localAgents(await context.checkProbe());
@@ -103,7 +103,7 @@ async function localBatches(
   const next = async (): Promise<PolledTapBatch> => {
     const batches = await Promise.all(agents.map(batchOrGap));
     const { latencyBoundsMs } = batches.find((batch) => batch.latencyBoundsMs) ?? {};
-    return { ...mergeBatches([why, ...batches]), latencyBoundsMs };
+    return { ...mergeTapBatches([why, ...batches]), latencyBoundsMs };
   };
   const first = await next();
   if (first.agentIds.length === 0) throw failure;

@@ -4,7 +4,7 @@ import { FakeControlPlaneApi } from "../../../../test/support/cli/fake-control-p
 import { aTappedRequest } from "../../../../test/support/telemetry/tapped.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { NOTHING_TAPPED, type TapBatch } from "../../../telemetry/core/tap/tap.ts";
-import type { TappedRequest, TappedRequests } from "../../../telemetry/core/tap/tapped-requests.ts";
+import type { AgentTapPage, TappedRequest } from "../../../telemetry/core/tap/tapped-requests.ts";
 
 let cli: FakeCli;
 
@@ -27,7 +27,7 @@ const FAILED: TappedRequest = {
 };
 
 /** Responds to agent polls in order, and sends Ctrl-C with the last response. @returns the requested paths */
-function answer(...pages: readonly TappedRequests[]): string[] {
+function answer(...pages: readonly AgentTapPage[]): string[] {
   const asked: string[] = [];
   cli.agentAnswer = (path) => {
     asked.push(path);
@@ -37,7 +37,7 @@ function answer(...pages: readonly TappedRequests[]): string[] {
   return asked;
 }
 
-const NOTHING: TappedRequests = { sequence: 7, leftOut: 0, requests: [] };
+const NOTHING: AgentTapPage = { sequence: 7, leftOut: 0, requests: [] };
 
 test("`weir tap` prints each request until Ctrl-C", async () => {
   const page = { sequence: 12, leftOut: 3, requests: [WELL, FAILED] };
@@ -167,8 +167,11 @@ test.each([
   [{ outcome: "success" }, "1.2ms\n"],
   [{ outcome: "server_error", grpcCode: "INTERNAL" }, "1.2ms (INTERNAL, server error)\n"],
   [{ outcome: "refused", refusedBy: "limit:carts" }, "1.2ms (refused by limit:carts)\n"],
-])("`weir tap` ends a request's line with the latency and any failure, for the outcome %o", async (details, end) => {
-  answer(NOTHING, { ...NOTHING, requests: [{ ...WELL, ...details }] });
-  await cli.runToEnd("tap orders --agent 127.0.0.1:15000");
-  expect(cli.out.slice(-end.length)).toBe(end);
-});
+])(
+  "`weir tap` ends a request's line with the latency and any failure, for the outcome %o",
+  async (details, end) => {
+    answer(NOTHING, { ...NOTHING, requests: [{ ...WELL, ...details }] });
+    await cli.runToEnd("tap orders --agent 127.0.0.1:15000");
+    expect(cli.out.slice(-end.length)).toBe(end);
+  },
+);

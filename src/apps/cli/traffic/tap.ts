@@ -5,10 +5,10 @@ import { parseServiceArgument } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJsonLine } from "../output.ts";
-import { printable, styled } from "../table.ts";
+import { printable, styleForTerminal } from "../table.ts";
 import { repeatUntilStopped } from "../until-stopped.ts";
 import type { CommandExitStatus } from "../verdict.ts";
-import { addAgentOptions, type TapPollOptions, withBatches } from "./tap-batches.ts";
+import { addAgentOptions, type TapPollOptions, withTapPolling } from "./tap-batches.ts";
 import { TapNotices } from "./tap-notices.ts";
 import { latencyText } from "./traffic-table.ts";
 
@@ -30,7 +30,7 @@ export function defineTap(command: Command, context: CliContext, verdict: Comman
       if (service === "") throw new UsageError("name a service: NAME, or NAMESPACE/NAME");
       const target = { namespace, service, onlyFailed: options.failed === true, counts: false };
       const notices = new TapNotices(serviceKey(namespace, service));
-      verdict.exitCode = await withBatches(context, options, target, (next) =>
+      verdict.exitCode = await withTapPolling(context, options, target, (next) =>
         repeatUntilStopped(context, POLL_MS, async () => {
           const batch = await next();
           for (const line of notices.of(batch, context.clock.nowMs()))
@@ -50,7 +50,9 @@ function print(context: CliContext, { output }: TapOptions, request: TappedReque
     return;
   }
   const line = printable(`${time} ${inWords(request)}`);
-  terminal.out(`${terminal.hasColours && request.isFailed ? styled("red", line) : line}\n`);
+  terminal.out(
+    `${terminal.hasColours && request.isFailed ? styleForTerminal("red", line) : line}\n`,
+  );
 }
 
 function inWords(request: TappedRequest): string {

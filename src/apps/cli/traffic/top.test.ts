@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import { aTappedService } from "../../../../test/support/telemetry/tapped.ts";
+import { aServiceCounters } from "../../../../test/support/telemetry/tapped.ts";
 import { NOTHING_TAPPED } from "../../../telemetry/core/tap/tap.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 
@@ -97,7 +97,7 @@ test("`weir top` exits with 3 if the agent does not know the service", async () 
 
 test("`weir top` shows the total traffic of all agents when it polls the control plane", async () => {
   const gaps = [{ agentId: "c", replicaId: "r", message: "agent c does not answer" }];
-  const services = [aTappedService({ "o-1": 10, "o-2": 5 })];
+  const services = [aServiceCounters({ "o-1": 10, "o-2": 5 })];
   const asked: object[] = [];
   cli.api.taps = {
     async tap(query) {

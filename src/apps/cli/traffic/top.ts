@@ -4,7 +4,7 @@ import { averageOverSeconds } from "../../../telemetry/core/tap/counter-sums.ts"
 import type { ServiceCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { namespaceOf, parseServiceArgument } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { LiveText } from "../live-text.ts";
+import { RedrawnText } from "../live-text.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 import { repeatUntilStopped } from "../until-stopped.ts";
@@ -12,9 +12,9 @@ import type { CommandExitStatus } from "../verdict.ts";
 import type { PolledTapBatch } from "./agent-tap-poller.ts";
 import {
   addAgentOptions,
-  type NextBatch,
+  type TapPollFunction,
   type TapPollOptions,
-  withBatches,
+  withTapPolling,
 } from "./tap-batches.ts";
 import { trafficRates } from "./traffic-rates.ts";
 import { trafficTable } from "./traffic-table.ts";
@@ -39,7 +39,7 @@ export function defineTop(command: Command, context: CliContext, verdict: Comman
           ? { namespace: namespaceOf(context, options) ?? "", service: "" }
           : parseServiceArgument(context, options, text);
       const isLive = !options.once && options.output === "table" && context.terminal.size();
-      await withBatches(
+      await withTapPolling(
         context,
         options,
         { ...name, onlyFailed: false, counts: true },
@@ -74,8 +74,8 @@ function notesOf({ gaps, leftOut }: PolledTapBatch): string[] {
 }
 
 /** Redraws the table until Ctrl-C. Each poll takes a second. @returns the exit code */
-function showLive(context: CliContext, next: NextBatch): Promise<number> {
-  const view = new LiveText(context.terminal);
+function showLive(context: CliContext, next: TapPollFunction): Promise<number> {
+  const view = new RedrawnText(context.terminal);
   let seconds: (readonly ServiceCounters[])[] = [];
   return repeatUntilStopped(context, 0, async () => {
     const batch = await next();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { countersBetween } from "../../../telemetry/core/tap/counter-sums.ts";
+import { counterDeltas } from "../../../telemetry/core/tap/counter-sums.ts";
 import type {
   EndpointCounters,
   TrafficCounters,
@@ -7,7 +7,7 @@ import type {
 import { type ServiceRates, trafficRates } from "./traffic-rates.ts";
 
 function trafficBetween(before: TrafficCounters, after: TrafficCounters): ServiceRates[] {
-  return trafficRates(countersBetween(before, after), after.latencyBoundsMs);
+  return trafficRates(counterDeltas(before, after), after.latencyBoundsMs);
 }
 
 const IDLE = { inFlight: 0, begun: 0, succeeded: 0, failed: 0, latencyCounts: [] };

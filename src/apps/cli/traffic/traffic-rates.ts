@@ -32,7 +32,7 @@ export interface ServiceRates extends TrafficRates {
   readonly endpoints: readonly EndpointRates[];
 }
 
-/** Computes the rates of each service, busiest first. @param counted the result of `countersBetween` */
+/** Computes the rates of each service, busiest first. @param counted the result of `counterDeltas` */
 export function trafficRates(
   counted: readonly ServiceCounters[],
   bounds: readonly number[] = LATENCY_BOUNDS_MS,

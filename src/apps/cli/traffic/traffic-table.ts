@@ -1,5 +1,5 @@
 import { formatDuration } from "../../../shared/core/duration-text.ts";
-import { type Column, table } from "../table.ts";
+import { type Column, formatTable } from "../table.ts";
 import type { ServiceRates, TrafficRates } from "./traffic-rates.ts";
 
 interface Row extends TrafficRates {
@@ -33,7 +33,7 @@ export function trafficTable(services: readonly ServiceRates[], hasColours: bool
       weight: String(endpoint.weight),
     })),
   ]);
-  return table(COLUMNS, rows, hasColours);
+  return formatTable(COLUMNS, rows, hasColours);
 }
 
 function countText(ejections: number): string {

@@ -7,7 +7,7 @@ import {
   accessSettingsOf,
   addClientOptions,
   type ConnectionOptions,
-  serversOf,
+  controlPlaneAddresses,
   withApi,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -102,7 +102,7 @@ async function replicas(
   context: CliContext,
   options: ConnectionOptions,
 ): Promise<readonly string[]> {
-  const named = serversOf(context, options);
+  const named = controlPlaneAddresses(context, options);
   try {
     const members = (await withApi(context, options, clusterOf))?.members ?? [];
     const others = members.filter(({ isSelf, address }) => !isSelf && address !== "");

@@ -3,17 +3,17 @@ import type { TrafficService } from "../../../api/traffic-service.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { WatchService } from "../../../discovery/watch-service.ts";
-import type { DrainWaits } from "../../../drains/drain-waits.ts";
+import type { DrainWaiter } from "../../../drains/drain-waits.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/resource-service.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
-import type { Traffic } from "../traffic/traffic.ts";
-import type { Weights } from "../weights/weights.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
+import type { ServiceWeights } from "../weights/weights.ts";
 import { AdminAccess } from "./admin-access.ts";
 import { RegistryAccess } from "./registry-access.ts";
-import { resourceAccess } from "./resource-access.ts";
+import { guardResources } from "./resource-access.ts";
 import { TrafficAccess } from "./traffic-access.ts";
 import { WatchAccess } from "./watch-access.ts";
 
@@ -33,18 +33,18 @@ export interface AccessOptions {
   readonly discovery: Discovery;
   readonly watches: WatchSessions;
   readonly resources: Resources;
-  readonly drains: DrainWaits;
+  readonly drains: DrainWaiter;
   readonly admin: AdminViews;
-  readonly traffic: Traffic;
-  readonly weights: Weights;
+  readonly traffic: MeshTraffic;
+  readonly weights: ServiceWeights;
 }
 
-export function openAccess(guard: Guard, options: AccessOptions): GuardedServices {
+export function createGuardedServices(guard: Guard, options: AccessOptions): GuardedServices {
   return {
     guard,
     registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
     watches: new WatchAccess(guard, options.watches),
-    resources: resourceAccess(guard, options.resources, options.drains),
+    resources: guardResources(guard, options.resources, options.drains),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic, options.discovery),
   };

@@ -1,11 +1,11 @@
 import type {
   AttachSession,
-  Catalog,
   RegistryService,
+  ServiceCatalog,
   ServiceState,
 } from "../../../api/registry-service.ts";
 import { ChangeLog } from "../../../discovery/change-log.ts";
-import { ChangeWaits } from "../../../discovery/change-waits.ts";
+import { ServiceLongPolls } from "../../../discovery/change-waits.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { DrainResult } from "../../../drains/drain-waits.ts";
@@ -14,7 +14,7 @@ import type { AttachSink } from "../../../registry/attach-sink.ts";
 import type { RegisterInput } from "../../../registry/core/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../../../registry/core/record.ts";
 import type { LeaseKey, LeaseResult } from "../../../registry/core/registry.ts";
-import { notSynced } from "../../../registry/find-record.ts";
+import { notSyncedError } from "../../../registry/find-record.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
 import { checkBatchLimit } from "../../../shared/core/batch-limit.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
@@ -23,10 +23,10 @@ import type { InstanceId, ServiceKey } from "../../../shared/core/names.ts";
 import type { RegistrationWarning } from "../../../shared/core/registration-warning.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { ExplainedWeight } from "../../../shared/core/weight-source.ts";
-import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
+import type { PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
-import type { Weights } from "../weights/weights.ts";
+import type { ServiceWeights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
 import { registrationWarnings } from "./registration-warnings.ts";
 
@@ -38,17 +38,22 @@ export class RegistryAccess implements RegistryService {
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
   readonly #discovery: Discovery;
-  readonly #changes: ChangeWaits;
+  readonly #changes: ServiceLongPolls;
   #log: ChangeLog | undefined;
-  readonly #weights: Weights;
+  readonly #weights: ServiceWeights;
 
-  constructor(guard: Guard, replica: RegistryReplica, discovery: Discovery, weights: Weights) {
+  constructor(
+    guard: Guard,
+    replica: RegistryReplica,
+    discovery: Discovery,
+    weights: ServiceWeights,
+  ) {
     this.#weights = weights;
     this.replicaId = replica.replicaId;
     this.#guard = guard;
     this.#replica = replica;
     this.#discovery = discovery;
-    this.#changes = new ChangeWaits(discovery);
+    this.#changes = new ServiceLongPolls(discovery);
   }
 
   get isComplete(): boolean {
@@ -80,7 +85,7 @@ export class RegistryAccess implements RegistryService {
     });
   }
 
-  checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void {
+  checkRight(caller: Principal, verb: PermissionVerb, target: ServiceKey | LeaseKey): void {
     if (typeof target === "string") this.#guard.allow(caller, verb, target);
     else this.#guard.allowInstance(caller, verb, target);
   }
@@ -166,7 +171,7 @@ export class RegistryAccess implements RegistryService {
     this.#guard.allowAll(caller, "list", namespace);
     const found = this.#replica.listServices(namespace, page);
     if (found.items.length === 0 && page.token === "" && this.#replica.mayLack)
-      throw notSynced("any service");
+      throw notSyncedError("any service");
     return found;
   }
 
@@ -190,7 +195,7 @@ export class RegistryAccess implements RegistryService {
     return this.#stateOf(service);
   }
 
-  catalog(caller: Principal, namespace: string): Catalog {
+  catalog(caller: Principal, namespace: string): ServiceCatalog {
     this.#guard.allowAll(caller, "watch", namespace);
     this.#discovery.commit();
     return this.#catalogOf(namespace);
@@ -201,7 +206,7 @@ export class RegistryAccess implements RegistryService {
     namespace: string,
     version: number,
     signal: AbortSignal,
-  ): Promise<Catalog> {
+  ): Promise<ServiceCatalog> {
     this.#guard.allowAll(caller, "watch", namespace);
     if (version < 0) this.#discovery.commit();
     if (this.#discovery.version === version) await this.#changes.next(signal);
@@ -243,7 +248,7 @@ export class RegistryAccess implements RegistryService {
     if (this.#guard.rights.rules !== undefined) check();
   }
 
-  #catalogOf(namespace: string): Catalog {
+  #catalogOf(namespace: string): ServiceCatalog {
     const { version, epoch, isSettled, isRestored, isCutOff } = this.#discovery;
     const isInside = (view: ServiceView) => namespace === "" || view.namespace === namespace;
     const isListed = (view: ServiceView) => view.exists && isInside(view);

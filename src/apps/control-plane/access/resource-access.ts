@@ -1,4 +1,4 @@
-import type { DrainWaits } from "../../../drains/drain-waits.ts";
+import type { DrainWaiter } from "../../../drains/drain-waits.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
 import { pageOf } from "../../../registry/page.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
@@ -8,7 +8,7 @@ import {
   type ResourceName,
   splitResourceKey,
 } from "../../../shared/core/resource.ts";
-import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
+import type { PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceService } from "../resources/resource-service.ts";
 import type { Resources } from "../resources/resources.ts";
@@ -20,12 +20,17 @@ import { RIGHTS } from "../rights/rights-kind.ts";
 const MAX_PAGE_CHARACTERS = 1024 * 1024;
 
 /** Wraps `resources` with access checks, and records the caller's name in each change. */
-export function resourceAccess(
+export function guardResources(
   guard: Guard,
   resources: Resources,
-  waits: DrainWaits,
+  waits: DrainWaiter,
 ): ResourceService {
-  const allow = (caller: Principal, verb: Verb, name: ResourceName, change = ""): void => {
+  const allow = (
+    caller: Principal,
+    verb: PermissionVerb,
+    name: ResourceName,
+    change = "",
+  ): void => {
     const known = resources.kinds.find((one) => one.name.toLowerCase() === name.kind.toLowerCase());
     const action = `${change} ${known?.name ?? "an unknown kind"} ${name.namespace}/${name.name}`;
     if (known === RIGHTS) guard.allowAll(caller, change ? "identity" : "inspect", "", action);

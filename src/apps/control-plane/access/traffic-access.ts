@@ -1,4 +1,4 @@
-import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
+import type { ServiceTrafficSummary, TrafficDetail } from "../../../api/traffic.ts";
 import type { TrafficService } from "../../../api/traffic-service.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
@@ -8,31 +8,35 @@ import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/co
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
-import { serviceCallers } from "../service-access/service-callers.ts";
-import type { Traffic } from "../traffic/traffic.ts";
+import { reportServiceCallers } from "../service-access/service-callers.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
 
 const NO_FIGURES = { traffic: undefined, requests: undefined, connections: undefined } as const;
 
 export class TrafficAccess implements TrafficService {
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
-  readonly #traffic: Traffic;
+  readonly #traffic: MeshTraffic;
   readonly #discovery: Discovery;
 
-  constructor(guard: Guard, replica: RegistryReplica, traffic: Traffic, discovery: Discovery) {
+  constructor(guard: Guard, replica: RegistryReplica, traffic: MeshTraffic, discovery: Discovery) {
     this.#discovery = discovery;
     this.#guard = guard;
     this.#replica = replica;
     this.#traffic = traffic;
   }
 
-  list(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService> {
+  list(caller: Principal, namespace: string, page: PageRequest): Page<ServiceTrafficSummary> {
     const { items, nextPageToken } = this.#registered(caller, namespace, page);
     const routed = nextPageToken === "" ? this.#routedOnly(namespace) : [];
     return { items: [...items, ...routed.map((key) => this.#measured(key, 0, 0))], nextPageToken };
   }
 
-  #registered(caller: Principal, namespace: string, page: PageRequest): Page<MeasuredService> {
+  #registered(
+    caller: Principal,
+    namespace: string,
+    page: PageRequest,
+  ): Page<ServiceTrafficSummary> {
     this.#guard.allowAll(caller, "list", namespace);
     const { items, nextPageToken } = this.#replica.listServices(namespace, page);
     const services = items.map(({ key, records, states }) =>
@@ -78,7 +82,7 @@ export class TrafficAccess implements TrafficService {
     const mode = this.#guard.rights.rules?.mode;
     const keys = items.map((one) => serviceKey(one.namespace, one.service));
     return {
-      items: keys.map((key) => serviceCallers(key, this.#discovery, this.#traffic, mode)),
+      items: keys.map((key) => reportServiceCallers(key, this.#discovery, this.#traffic, mode)),
       nextPageToken,
       observedMs: clock.nowMs() - startedAtMs,
     };
@@ -89,7 +93,7 @@ export class TrafficAccess implements TrafficService {
     return keys.filter((key) => namespace === "" || splitServiceKey(key).namespace === namespace);
   }
 
-  #measured(key: ServiceKey, instanceCount: number, servingCount: number): MeasuredService {
+  #measured(key: ServiceKey, instanceCount: number, servingCount: number): ServiceTrafficSummary {
     return {
       ...splitServiceKey(key),
       instanceCount,

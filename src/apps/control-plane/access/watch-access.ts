@@ -19,7 +19,7 @@ import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { ReplicaAddress } from "../../../shared/grpc/client/destination.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
-import type { TapAnswer } from "../../../telemetry/core/tap/tap.ts";
+import type { AgentTapResponse } from "../../../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
@@ -154,7 +154,7 @@ class GuardedWatch implements WatchSession {
     this.#session.reportDemand(demands);
   }
 
-  answerTap(answer: TapAnswer): void {
+  answerTap(answer: AgentTapResponse): void {
     this.#session.answerTap(answer);
   }
 

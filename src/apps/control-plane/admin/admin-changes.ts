@@ -13,10 +13,10 @@ import {
 } from "../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
-import type { AdminChange, AdminChanges } from "../../../shared/http/admin-http.ts";
+import type { AdminPostRequest, AdminPostRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 
-type Fields = AdminChange["fields"];
+type Fields = AdminPostRequest["fields"];
 
 /** Options for a change without an etag check, because the caller has just seen the current value. */
 const UNCONDITIONAL_CHANGE = { etag: "", isValidateOnly: false, requestId: "" };
@@ -34,7 +34,7 @@ export function adminPostRoutes({
   readonly registry: RegistryService;
   readonly policies: PolicyService;
   readonly weights: WeightService;
-}): AdminChanges {
+}): AdminPostRoutes {
   return {
     "/drain": async ({ caller, fields, signal }) =>
       done(await registry.drain(caller, leaseIn(fields), undefined, signal)),
@@ -57,7 +57,7 @@ export function adminPostRoutes({
 /** Sets a service's policy from the `balancing` field (policy file syntax). `""` deletes the policy. */
 async function changePolicy(
   policies: PolicyService,
-  { caller, fields }: AdminChange,
+  { caller, fields }: AdminPostRequest,
 ): Promise<HttpAnswer> {
   const { namespace, service } = serviceIn(fields);
   const balancing = textIn(fields, "balancing");

@@ -6,23 +6,27 @@ import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
 import { type Instance, NO_METADATA } from "../../../shared/core/instance.ts";
 import { METRICS_CONTENT_TYPE } from "../../../shared/core/metrics-text.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
-import type { AdminRequest, AdminRoutes, PlainRoutes } from "../../../shared/http/admin-http.ts";
+import type {
+  AdminRequest,
+  AdminRoutes,
+  SyncAdminRoutes,
+} from "../../../shared/http/admin-http.ts";
 import { serviceFromQuery } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
-import { WaitingQueries } from "../waiting-queries.ts";
+import { LongPollLimiter } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
 import { membersPage } from "./members-page.ts";
 import type { MeshFactsSource } from "./mesh-facts.ts";
-import { type ServerMetricsSource, serverMetrics } from "./metrics.ts";
+import { renderServerMetrics, type ServerMetricsSource } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
 import {
   createScrapeTargetIndex,
   prometheusTargets,
   SCRAPE_METADATA_KEY,
 } from "./prometheus-targets.ts";
-import { Readiness, type ReadinessFacts } from "./readiness.ts";
+import { type ReadinessFacts, ReadinessTracker } from "./readiness.ts";
 import { serviceTrafficPage, trafficPage, trendsPage } from "./traffic-pages.ts";
 
 const NOT_SETTLED_RESPONSE = {
@@ -36,11 +40,11 @@ const MAX_WAITING = 1_024;
 const EVENTS = 200;
 
 /** The routes for orchestrator probes (`/healthz`, `/readyz`, `/version`). They require no rights. */
-export function serverProbes(
+export function createProbeRoutes(
   { admin }: { readonly admin: AdminViews },
   isDraining: () => boolean,
-): { readonly pages: PlainRoutes; whyNotReady(): string[] } {
-  const readiness = new Readiness();
+): { readonly pages: SyncAdminRoutes; whyNotReady(): string[] } {
+  const readiness = new ReadinessTracker();
   const facts = (): ReadinessFacts => ({
     isDraining: isDraining() || admin.isDraining,
     whyUnsure: admin.whyUnsure,
@@ -53,7 +57,7 @@ export function serverProbes(
     const failing = readiness.gates(facts()).find(({ state }) => state === "failing");
     return failing === undefined ? [] : [failing.why];
   };
-  const pages: PlainRoutes = {
+  const pages: SyncAdminRoutes = {
     "/healthz": () => ({ status: 200, body: "ok\n" }),
     "/readyz": ({ query }) => {
       const [why] = whyNotReady();
@@ -82,7 +86,7 @@ export function adminPages(
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
   const { store, clock } = plane.traffic;
-  const waiting = new WaitingQueries(MAX_WAITING);
+  const waiting = new LongPollLimiter(MAX_WAITING);
   const findings = findingsPage(plane, alarms.report);
   return {
     "/status": ({ caller }) => ({
@@ -91,7 +95,7 @@ export function adminPages(
     }),
     "/metrics": ({ caller }) => ({
       status: 200,
-      body: serverMetrics(plane, admin.status(caller)) + alarms.metrics(),
+      body: renderServerMetrics(plane, admin.status(caller)) + alarms.metrics(),
       contentType: METRICS_CONTENT_TYPE,
     }),
     "/services": ({ caller }) => ({

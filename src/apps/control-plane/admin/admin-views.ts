@@ -4,7 +4,7 @@ import type {
   ServerResources,
   ServerStatus,
 } from "../../../api/registry-service.ts";
-import type { ServerHost } from "../../../api/server-host.ts";
+import type { ServerHostState } from "../../../api/server-host.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { AgentState, AgentView } from "../../../discovery/watch/agent-views.ts";
 import { MAX_WATCHERS, type WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
@@ -17,7 +17,7 @@ import type { Page, PageRequest } from "../../../registry/page.ts";
 import { pageOf } from "../../../registry/page.ts";
 import type { ClusterView } from "../../../replication/cluster-view.ts";
 import type { MeshErrorCode } from "../../../shared/core/mesh-error.ts";
-import type { Tally } from "../../../shared/core/tally.ts";
+import type { EventCounter } from "../../../shared/core/tally.ts";
 import type { CaExpiryStatus } from "../../../shared/core/trust.ts";
 import type { FinishedCallCount } from "../../../shared/grpc/server/finished-calls.ts";
 import type { Authorizer } from "../../../shared/listener/authorizer.ts";
@@ -38,11 +38,11 @@ interface AdminParts {
   readonly reaper: Pick<LeaseReaper, "expired">;
   readonly events: Pick<MeshEvents, "latest">;
   /** Refused registrations by error code. */
-  readonly refusals: Pick<Tally<MeshErrorCode>, "counts">;
+  readonly refusals: Pick<EventCounter<MeshErrorCode>, "counts">;
   readonly startedAtMs: number;
   /** Returns descriptions of the server's current problems. */
   readonly degraded: () => readonly string[];
-  readonly host: ServerHost;
+  readonly host: ServerHostState;
   readonly isDraining: () => boolean;
   readonly authorizer?: Authorizer;
   readonly resourceStore: {
@@ -101,7 +101,7 @@ export class AdminViews {
     return [...this.#parts.watches.agentViews(), ...this.#parts.xds.agentViews()];
   }
 
-  get ca(): ServerHost["ca"] {
+  get ca(): ServerHostState["ca"] {
     return this.#parts.host.ca;
   }
 

@@ -1,10 +1,10 @@
 import type { ClusterStatus } from "../../../api/registry-service.ts";
 import type { ClusterMember } from "../../../replication/cluster-status.ts";
 import type { ReplicatedMember } from "../../../replication/cluster-view.ts";
-import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
+import type { MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import { isLive } from "../../../shared/core/replica-state.ts";
 
-export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void {
+export function writeClusterMetrics(text: MetricsBuilder, cluster: ClusterStatus): void {
   const others = cluster.members.filter(({ isSelf }) => !isSelf);
   const live = others.filter(({ state }) => isLive(state));
   text.gauge("weir_cluster_members", "Replicas by state, including this replica.", states(cluster));
@@ -51,14 +51,14 @@ export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void 
   bus(text, cluster);
 }
 
-function states({ members }: ClusterStatus): Sample[] {
+function states({ members }: ClusterStatus): MetricSample[] {
   const counts = new Map<string, number>();
   for (const { state } of members) counts.set(state, (counts.get(state) ?? 0) + 1);
   const all = ["alive", "suspect", "dead", "left"];
   return all.map((state) => ({ labels: { state }, value: counts.get(state) ?? 0 }));
 }
 
-function peers(text: MetricsText, live: readonly ClusterMember[]): void {
+function peers(text: MetricsBuilder, live: readonly ClusterMember[]): void {
   const gauge = (name: string, help: string, value: (member: ClusterMember) => number): void =>
     text.gauge(name, help, byPeer(live, value));
   gauge(
@@ -83,7 +83,7 @@ function peers(text: MetricsText, live: readonly ClusterMember[]): void {
   );
 }
 
-function copies(text: MetricsText, others: readonly ReplicatedMember[]): void {
+function copies(text: MetricsBuilder, others: readonly ReplicatedMember[]): void {
   const known = others.filter(({ pulls }) => pulls !== undefined);
   const counter = (name: string, help: string, value: (of: ClusterMember) => number): void =>
     text.counter(name, help, byPeer(known, value));
@@ -119,7 +119,7 @@ function copies(text: MetricsText, others: readonly ReplicatedMember[]): void {
   );
 }
 
-function bus(text: MetricsText, { bus: state, garbageCount }: ClusterStatus): void {
+function bus(text: MetricsBuilder, { bus: state, garbageCount }: ClusterStatus): void {
   text.gauge(
     "weir_bus_connected",
     "1 while this replica is connected to NATS.",
@@ -152,10 +152,10 @@ function bus(text: MetricsText, { bus: state, garbageCount }: ClusterStatus): vo
 function byPeer(
   members: readonly ClusterMember[],
   value: (member: ClusterMember) => number,
-): Sample[] {
+): MetricSample[] {
   return members.map((member) => ({ labels: { peer: member.id }, value: value(member) }));
 }
 
-function one(value: number): Sample[] {
+function one(value: number): MetricSample[] {
   return [{ value }];
 }

@@ -7,7 +7,7 @@ import {
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../start.ts";
-import { serverMetrics } from "./metrics.ts";
+import { renderServerMetrics } from "./metrics.ts";
 
 let clock: FakeClock;
 let plane: ControlPlane;
@@ -19,7 +19,7 @@ beforeEach(() => {
 
 /** The samples of one metric, without its name. */
 function samples(name: string): string[] {
-  return serverMetrics(plane, plane.admin.status())
+  return renderServerMetrics(plane, plane.admin.status())
     .split("\n")
     .filter((line) => line.startsWith(name))
     .map((line) => line.slice(name.length).trim());

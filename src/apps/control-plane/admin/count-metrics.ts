@@ -1,7 +1,7 @@
-import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
+import type { MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { ServerCounts } from "./admin-views.ts";
 
-export function countMetrics(text: MetricsText, counts: ServerCounts): void {
+export function writeCounterMetrics(text: MetricsBuilder, counts: ServerCounts): void {
   text.counter(
     "weir_leases_expired_total",
     "Expired registrations. Either the lease was not renewed, or an instance taken over from another replica refused a connection.",
@@ -45,6 +45,6 @@ export function countMetrics(text: MetricsText, counts: ServerCounts): void {
   );
 }
 
-function byReason(counts: ReadonlyMap<string, number>): Sample[] {
+function byReason(counts: ReadonlyMap<string, number>): MetricSample[] {
   return [...counts].map(([reason, value]) => ({ labels: { reason }, value }));
 }

@@ -7,7 +7,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
-import { WaitingQueries } from "../waiting-queries.ts";
+import { LongPollLimiter } from "../waiting-queries.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 
 interface Page {
@@ -29,7 +29,7 @@ beforeEach(() => {
 async function ask(query: Record<string, string> = {}): Promise<Page> {
   const { body } = await endpointsPage(
     plane.access.registry,
-    new WaitingQueries(10),
+    new LongPollLimiter(10),
     "default/orders" as ServiceKey,
     {
       path: "/endpoints",

@@ -5,7 +5,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { AdminRequest } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
-import type { WaitingQueries } from "../waiting-queries.ts";
+import type { LongPollLimiter } from "../waiting-queries.ts";
 
 /** The default and the maximum time that a request waits for a change. */
 const DEFAULT_WAIT_S = 30;
@@ -17,7 +17,7 @@ const MAX_WAIT_S = 300;
  */
 export async function endpointsPage(
   registry: RegistryService,
-  waiting: WaitingQueries,
+  waiting: LongPollLimiter,
   service: ServiceKey,
   { caller, query, signal }: AdminRequest,
 ): Promise<HttpAnswer> {

@@ -4,12 +4,12 @@ import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import {
   applyRule,
+  type DiagnosisRule,
   evaluateDiagnosisRules,
-  type Rule,
   type RuleViolation,
 } from "../../../diagnosis/rule.ts";
-import { TurnPacer } from "../reads/pace.ts";
-import { type MeshFactsSource, meshFacts } from "./mesh-facts.ts";
+import { EventLoopPacer } from "../reads/pace.ts";
+import { collectMeshFacts, type MeshFactsSource } from "./mesh-facts.ts";
 
 /** How long findings are cached, because computing them reads every instance. */
 const SHARED_MS = 5_000;
@@ -23,8 +23,8 @@ export function findingsPage(
 ): () => Promise<readonly Finding[]> {
   let last: { readonly atMs: number; readonly findings: Promise<readonly Finding[]> } | undefined;
   const check = async () => {
-    const facts = meshFacts(plane, alarms());
-    const pace = new TurnPacer();
+    const facts = collectMeshFacts(plane, alarms());
+    const pace = new EventLoopPacer();
     for (const service of facts.services) {
       // Evaluates the expensive getters in advance, yielding to the event loop, so that the rules run quickly.
       await pace.each(
@@ -35,7 +35,7 @@ export function findingsPage(
     }
     // Many rules examine every instance, so with many instances the check yields to the event loop between rules.
     const instanceCount = facts.services.reduce((sum, service) => sum + service.instanceCount, 0);
-    const results = new Map<Rule, readonly RuleViolation[] | undefined>();
+    const results = new Map<DiagnosisRule, readonly RuleViolation[] | undefined>();
     await pace.each(
       FINDING_RULES,
       (rule) => results.set(rule, applyRule(rule, facts)),

@@ -5,12 +5,12 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
-import { serverMetrics } from "./metrics.ts";
+import { renderServerMetrics } from "./metrics.ts";
 
 test("instance metrics count by service and state, and show 0 healthy for a service without instances", async () => {
   const plane = aControlPlane(new FakeClock());
   const samples = (name: string) =>
-    serverMetrics(plane, plane.admin.status())
+    renderServerMetrics(plane, plane.admin.status())
       .split("\n")
       .filter((line) => line.startsWith(`${name}{`))
       .map((line) => line.slice(name.length));

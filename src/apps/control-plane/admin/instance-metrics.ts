@@ -1,17 +1,17 @@
 import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { EndpointState } from "../../../shared/core/endpoint.ts";
-import type { MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
+import type { MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 
 type Counts = Map<EndpointState, number>;
 
 /** Every replica counts all instances, so aggregate these metrics across replicas with max, not sum. */
-export function instanceMetrics(
-  text: MetricsText,
+export function writeInstanceMetrics(
+  text: MetricsBuilder,
   services: ReadonlyMap<ServiceKey, RegisteredService>,
 ): void {
   const total: Counts = new Map();
-  const byService: Sample[] = [];
+  const byService: MetricSample[] = [];
   for (const { key, states } of services.values()) {
     for (const [state, value] of Object.entries(states) as [EndpointState, number][]) {
       // The healthy count is reported even at 0, so that an alert can detect a service without instances.

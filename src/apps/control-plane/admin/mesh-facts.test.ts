@@ -7,7 +7,7 @@ import {
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
-import { AlarmCollector } from "../alarms/alarm-facts.ts";
+import { AlarmFactsCollector } from "../alarms/alarm-facts.ts";
 import { ALARM_RULES } from "../alarms/alarm-rules.ts";
 import { findingsPage } from "./findings-page.ts";
 
@@ -23,7 +23,7 @@ function aPlane() {
 test("alarm rules do not read the instances of a healthy service", () => {
   const { plane } = aPlane();
   const read = vi.spyOn(plane.replica, "leaseRemainingMs");
-  const facts = new AlarmCollector(plane).facts([], []);
+  const facts = new AlarmFactsCollector(plane).facts([], []);
   expect(ALARM_RULES.flatMap(({ find, limit = 0 }) => find(facts, limit) ?? [])).toEqual([]);
   expect(read).not.toHaveBeenCalled();
   expect(facts.services?.[0]?.instances).toHaveLength(1);
@@ -43,7 +43,7 @@ test("the findings page caches its result for five seconds", async () => {
 
 test("an idle service keeps its failure count until its requests succeed again", () => {
   const { clock, plane } = aPlane();
-  const collector = new AlarmCollector(plane);
+  const collector = new AlarmFactsCollector(plane);
   const failedAfter = (succeeded: number, failed: number): number | undefined => {
     const endpoints = [
       {

@@ -4,15 +4,15 @@ import type {
   InstanceFacts,
   MeshFacts,
   ServiceFacts,
-  ServiceMeasures,
+  ServiceMeasurements,
 } from "../../../diagnosis/facts.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
-import { serviceCallers } from "../service-access/service-callers.ts";
-import type { Traffic } from "../traffic/traffic.ts";
-import type { Weights } from "../weights/weights.ts";
+import { reportServiceCallers } from "../service-access/service-callers.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
+import type { ServiceWeights } from "../weights/weights.ts";
 import type { AdminViews } from "./admin-views.ts";
 
 /** The address that CLI commands use when `--server` is omitted. */
@@ -22,18 +22,18 @@ export interface MeshFactsSource {
   readonly admin: AdminViews;
   readonly replica: RegistryReplica;
   readonly discovery: Discovery;
-  readonly traffic: Traffic;
-  readonly weights: Weights;
+  readonly traffic: MeshTraffic;
+  readonly weights: ServiceWeights;
   readonly rights: Rights;
 }
 
 type OwnServiceFacts = ServiceFacts & { readonly callers: ServiceCallers };
 
 /** Collects the input of the finding and alarm rules. Expensive facts are getters, computed only when read. */
-export function meshFacts(
+export function collectMeshFacts(
   plane: MeshFactsSource,
   alarms: AlarmReport | undefined,
-  measure?: (service: RegisteredService) => ServiceMeasures,
+  measure?: (service: RegisteredService) => ServiceMeasurements,
 ): Omit<MeshFacts, "services"> & { readonly services: readonly OwnServiceFacts[] } {
   const { admin, replica } = plane;
   const server = Object.assign(admin.resources(), admin.status());
@@ -70,7 +70,7 @@ export function meshFacts(
 function serviceFacts(
   { replica, discovery, traffic, weights, rights }: MeshFactsSource,
   { key, namespace, name, defaults, records, states, hasConflictingDefaults }: RegisteredService,
-  measured: ServiceMeasures | undefined,
+  measured: ServiceMeasurements | undefined,
 ): OwnServiceFacts {
   let instances: InstanceFacts[] | undefined;
   let callers: ServiceCallers | undefined;
@@ -85,7 +85,7 @@ function serviceFacts(
     hasConflictingDefaults,
     measured,
     get callers() {
-      callers ??= serviceCallers(key, discovery, traffic, rights.rules?.mode);
+      callers ??= reportServiceCallers(key, discovery, traffic, rights.rules?.mode);
       return callers;
     },
     get instances() {

@@ -1,19 +1,19 @@
 import type { ServerResources, ServerStatus } from "../../../api/registry-service.ts";
 import { ACK_BUCKET_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
-import { MetricsText, type Sample } from "../../../shared/core/metrics-text.ts";
+import { type MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
-import { rightsMetrics } from "../rights/rights-metrics.ts";
-import type { Traffic } from "../traffic/traffic.ts";
+import { addRightsMetrics } from "../rights/rights-metrics.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import type { AdminViews } from "./admin-views.ts";
-import { clusterMetrics } from "./cluster-metrics.ts";
-import { countMetrics } from "./count-metrics.ts";
+import { writeClusterMetrics } from "./cluster-metrics.ts";
+import { writeCounterMetrics } from "./count-metrics.ts";
 import { diskProblems } from "./disk-problems.ts";
-import { instanceMetrics } from "./instance-metrics.ts";
-import { requestMetrics } from "./request-metrics.ts";
-import { trafficMetrics } from "./traffic-metrics.ts";
+import { writeInstanceMetrics } from "./instance-metrics.ts";
+import { writeRequestMetrics } from "./request-metrics.ts";
+import { writeTrafficMetrics } from "./traffic-metrics.ts";
 
 export interface ServerMetricsSource {
   readonly replica: RegistryReplica;
@@ -21,20 +21,20 @@ export interface ServerMetricsSource {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly rights: Rights;
-  readonly traffic: Pick<Traffic, "store" | "clock">;
+  readonly traffic: Pick<MeshTraffic, "store" | "clock">;
 }
 
-export function serverMetrics(
+export function renderServerMetrics(
   { replica, admin, watches, xds, traffic, rights }: ServerMetricsSource,
   status: ServerStatus,
 ): string {
-  const text = new MetricsText();
+  const text = new MetricsBuilder();
   const resources = admin.resources();
   text.gauge("weir_build_info", "The running version.", [
     { labels: { version: status.softwareVersion }, value: 1 },
   ]);
-  instanceMetrics(text, replica.registry.services);
-  rightsMetrics(text, rights);
+  writeInstanceMetrics(text, replica.registry.services);
+  addRightsMetrics(text, rights);
   text.gauge("weir_registry_services", "Known services.", one(status.serviceCount));
   text.gauge("weir_watch_streams", "Open Watch streams.", one(status.watchCount));
   text.gauge("weir_xds_streams", "Open xDS streams from gRPC and Envoy clients.", one(xds.size));
@@ -77,22 +77,22 @@ export function serverMetrics(
     "Current problems with the registry's journal or snapshot file.",
     one(broken),
   );
-  requestMetrics(text, traffic.store);
-  trafficMetrics(text, traffic.store, traffic.clock.nowMs());
-  countMetrics(text, admin.counts());
+  writeRequestMetrics(text, traffic.store);
+  writeTrafficMetrics(text, traffic.store, traffic.clock.nowMs());
+  writeCounterMetrics(text, admin.counts());
   resourceMetrics(text, resources);
   const cluster = admin.cluster();
-  if (cluster !== undefined) clusterMetrics(text, cluster);
+  if (cluster !== undefined) writeClusterMetrics(text, cluster);
   return text.toString();
 }
 
-function requestsOf(xds: XdsSessions): Sample[] {
+function requestsOf(xds: XdsSessions): MetricSample[] {
   return [...xds.requests].flatMap(([service, counts]) =>
     Object.entries(counts).map(([outcome, value]) => ({ labels: { service, outcome }, value })),
   );
 }
 
-function resourceMetrics(text: MetricsText, { policyStore, process }: ServerResources): void {
+function resourceMetrics(text: MetricsBuilder, { policyStore, process }: ServerResources): void {
   const isWritable = policyStore.isWritable ? 1 : 0;
   text.gauge("weir_policies_writable", "1 while policies can be changed.", one(isWritable));
   text.gauge(
@@ -115,10 +115,10 @@ function resourceMetrics(text: MetricsText, { policyStore, process }: ServerReso
   text.gauge("process_max_fds", "Maximum number of open files, or 0 if unknown.", limit);
 }
 
-function byState(counts: ReadonlyMap<string, number>): Sample[] {
+function byState(counts: ReadonlyMap<string, number>): MetricSample[] {
   return [...counts].map(([state, value]) => ({ labels: { state }, value }));
 }
 
-function one(value: number): Sample[] {
+function one(value: number): MetricSample[] {
   return [{ value }];
 }

@@ -1,11 +1,15 @@
 import { accessSync, constants, statfsSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
-import type { ListenerState, ProcessState, StateDirectoryState } from "../../../api/server.ts";
-import type { ServerHost } from "../../../api/server-host.ts";
+import type {
+  ListenerState,
+  ServerProcessState,
+  StateDirectoryState,
+} from "../../../api/server.ts";
+import type { ServerHostState } from "../../../api/server-host.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { FinishedCallCount } from "../../../shared/grpc/server/finished-calls.ts";
-import type { ProgramAdmission } from "../../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import { countOpenFiles, openFilesLimit } from "../../../shared/process/open-files.ts";
 import type { ServerCertificates } from "../../../shared/tls/certificates.ts";
 
@@ -18,16 +22,16 @@ const LAG_WINDOW_MS = 10_000;
 const NO_DIRECTORY: StateDirectoryState = { path: "", freeBytes: 0, totalBytes: 0, problem: "" };
 
 export interface ServerDiagnosticSources {
-  readonly admission?: ProgramAdmission;
+  readonly admission?: AdmissionQueues;
   readonly finishedCalls?: () => readonly FinishedCallCount[];
   readonly dnsAnswers?: ReadonlyMap<string, number>;
   readonly certificates?: ServerCertificates | undefined;
-  readonly ca?: ServerHost["ca"];
-  readonly redundancy?: ServerHost["redundancy"];
+  readonly ca?: ServerHostState["ca"];
+  readonly redundancy?: ServerHostState["redundancy"];
 }
 
 /** Reports the state of this process and its machine. Measures the event loop's lag until `stop`. */
-export class NodeServerHost implements ServerHost {
+export class NodeServerHost implements ServerHostState {
   readonly #stateDir: string | undefined;
   readonly #lag = new LagMeter();
   readonly #listeners: ListenerState[] = [];
@@ -38,11 +42,11 @@ export class NodeServerHost implements ServerHost {
     this.#ports = ports;
   }
 
-  get ca(): ServerHost["ca"] {
+  get ca(): ServerHostState["ca"] {
     return this.#ports.ca;
   }
 
-  get redundancy(): ServerHost["redundancy"] {
+  get redundancy(): ServerHostState["redundancy"] {
     return this.#ports.redundancy;
   }
 
@@ -58,7 +62,7 @@ export class NodeServerHost implements ServerHost {
     return this.#stateDir === undefined ? NO_DIRECTORY : directoryState(this.#stateDir);
   }
 
-  process(): ProcessState {
+  process(): ServerProcessState {
     const heap = getHeapStatistics();
     return {
       eventLoopLagMs: this.#lag.maxMs(),

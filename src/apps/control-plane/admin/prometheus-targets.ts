@@ -5,7 +5,7 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { joinHostPort } from "../../../shared/core/host-port.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 import { EndpointIndex, type ServiceEndpointEntry } from "../reads/endpoint-index.ts";
-import { TurnPacer } from "../reads/pace.ts";
+import { EventLoopPacer } from "../reads/pace.ts";
 
 /** A group of Prometheus' `http_sd_configs`. Source: prometheus.io/docs/prometheus/latest/http_sd. */
 interface TargetGroup {
@@ -41,7 +41,9 @@ export async function prometheusTargets(
   scraping: ScrapeTlsOptions,
 ): Promise<TargetGroup[]> {
   const groups = agents.flatMap((agent) => agentTarget(agent, scraping));
-  await new TurnPacer().each(instances, (one) => groups.push(...instanceTarget(one, scraping)));
+  await new EventLoopPacer().each(instances, (one) =>
+    groups.push(...instanceTarget(one, scraping)),
+  );
   return groups;
 }
 

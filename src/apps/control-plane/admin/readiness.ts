@@ -6,9 +6,9 @@ import type {
 import { WAIT_FOR_BUS_MS } from "../../../replication/cluster.ts";
 import { describeIncompatibleReplica } from "../../../replication/core/incompatible-replicas.ts";
 import {
-  degradedIfProblem,
   type ReadinessCheck,
   readinessCheck,
+  readinessFromProblem,
 } from "../../../shared/core/readiness-check.ts";
 import { diskProblems } from "./disk-problems.ts";
 
@@ -16,7 +16,7 @@ import { diskProblems } from "./disk-problems.ts";
  * After this time, a replica reports ready even if it has not caught up with its peers. A stale replica is better than
  * none, and agents keep the endpoints that an unsettled replica does not list.
  */
-export const READY_AT_LATEST_MS = 30_000;
+export const MAX_READY_WAIT_MS = 30_000;
 
 export interface ReadinessFacts {
   readonly isDraining: boolean;
@@ -36,14 +36,14 @@ export interface ReadinessFacts {
  * its reachable peers, and stays ready during a NATS outage. An outage at startup delays readiness by ten seconds.
  * Problems that do not affect clients only mark the replica as degraded.
  */
-export class Readiness {
+export class ReadinessTracker {
   #wasSynced = false;
 
   /** Returns the checks that determine readiness. The checks must be cheap, because probes arrive every second. */
   gates(facts: ReadinessFacts): ReadinessCheck[] {
     const { isDraining, whyUnsure, whyLacking, awaitsPeers, status, cluster } = facts;
     const isSynced = (cluster?.isSynced ?? true) && !awaitsPeers;
-    const waitMs = isIsolated(cluster) ? WAIT_FOR_BUS_MS : READY_AT_LATEST_MS;
+    const waitMs = isIsolated(cluster) ? WAIT_FOR_BUS_MS : MAX_READY_WAIT_MS;
     this.#wasSynced ||= isSynced || status.isSettled || status.uptimeMs >= waitMs;
     return [
       readinessCheck(
@@ -71,14 +71,14 @@ export class Readiness {
     const frozen = status.frozen.map(({ scope, reason }) => `${scope}: ${reason}`).join("; ");
     return [
       ...this.gates(facts),
-      degradedIfProblem("settled", status.isSettled ? "" : whyUnsettled(cluster)),
+      readinessFromProblem("settled", status.isSettled ? "" : whyUnsettled(cluster)),
       busCheck(cluster),
-      degradedIfProblem(
+      readinessFromProblem(
         "disk",
         stateDirectory.problem || diskProblems(status, resources).join("; "),
       ),
-      degradedIfProblem("policies", policyStore.problem),
-      degradedIfProblem("expiry", frozen),
+      readinessFromProblem("policies", policyStore.problem),
+      readinessFromProblem("expiry", frozen),
     ];
   }
 

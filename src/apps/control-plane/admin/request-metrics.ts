@@ -1,4 +1,8 @@
-import type { Labels, MetricsText, Sample } from "../../../shared/core/metrics-text.ts";
+import type {
+  MetricLabels,
+  MetricSample,
+  MetricsBuilder,
+} from "../../../shared/core/metrics-text.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../shared/core/request-outcome.ts";
 import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
 import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
@@ -7,7 +11,7 @@ import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
  * Writes request metrics as seen by callers. Each replica counts only its own agents' reports, so sum over the replicas
  * for mesh totals.
  */
-export function requestMetrics(text: MetricsText, store: TrafficStore): void {
+export function writeRequestMetrics(text: MetricsBuilder, store: TrafficStore): void {
   const services = store.services().map(([key, { totals }]) => [key, totals] as const);
   const operations = services.flatMap(([service, totals]) =>
     Array.from(totals.operations, ([operation, own]) => ({ labels: { service, operation }, own })),
@@ -54,7 +58,7 @@ export function requestMetrics(text: MetricsText, store: TrafficStore): void {
   );
 }
 
-function byOutcome(labels: Labels, counts: OutcomeCounts): Sample[] {
+function byOutcome(labels: MetricLabels, counts: OutcomeCounts): MetricSample[] {
   return REQUEST_OUTCOMES.map((outcome) => ({
     labels: { ...labels, outcome },
     value: counts[outcome],

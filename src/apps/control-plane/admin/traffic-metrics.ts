@@ -1,7 +1,7 @@
-import type { MetricsText } from "../../../shared/core/metrics-text.ts";
-import { connectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
+import type { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import { writeConnectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
 import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
-import { routeMetrics } from "../../../telemetry/core/route-metrics.ts";
+import { writeRouteMetrics } from "../../../telemetry/core/route-metrics.ts";
 import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 
 const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
@@ -10,7 +10,11 @@ const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
  * Writes the per-service metrics that agents report, so that agents need not be scraped. Each replica counts only its
  * own agents' reports, so sum over the replicas for mesh totals.
  */
-export function trafficMetrics(text: MetricsText, store: TrafficStore, nowMs: number): void {
+export function writeTrafficMetrics(
+  text: MetricsBuilder,
+  store: TrafficStore,
+  nowMs: number,
+): void {
   const services = store.services().map(([key, { totals }]) => [key, totals.attempts] as const);
   text.counter(
     "weir_service_requests_total",
@@ -39,8 +43,8 @@ export function trafficMetrics(text: MetricsText, store: TrafficStore, nowMs: nu
   const routes = store
     .services()
     .flatMap(([key, stats]) => stats.routes.totals().map((counts) => [key, counts] as const));
-  routeMetrics(text, "weir_route", routes);
-  connectionMetrics(
+  writeRouteMetrics(text, "weir_route", routes);
+  writeConnectionMetrics(
     text,
     "weir_service",
     store.services().map(([key, { totals }]) => [key, totals.connections(nowMs)]),

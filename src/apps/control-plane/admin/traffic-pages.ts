@@ -8,7 +8,7 @@ import type {
 } from "../../../api/admin-pages.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import { resultText } from "../../../shared/core/request-outcome.ts";
+import { formatRequestResult } from "../../../shared/core/request-outcome.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { ConnectionStats } from "../../../telemetry/core/recent-connections.ts";
@@ -17,10 +17,10 @@ import type { RequestStats } from "../../../telemetry/core/request-stats.ts";
 import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
 import type { TrafficPoint } from "../../../telemetry/core/traffic-series.ts";
 import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
-import type { Traffic } from "../traffic/traffic.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
 
 export function trafficPage(
-  traffic: Traffic,
+  traffic: MeshTraffic,
   services: readonly RegisteredService[],
 ): HttpAnswer<AdminPages["traffic"]> {
   const { clock } = traffic;
@@ -45,7 +45,7 @@ export function trafficPage(
  * of `[Unix seconds, requests per second, failure ratio, p50 ms, p99 ms]`.
  */
 export function serviceTrafficPage(
-  traffic: Traffic,
+  traffic: MeshTraffic,
   key: ServiceKey,
 ): HttpAnswer<AdminPages["traffic?"]> {
   const { clock } = traffic;
@@ -147,7 +147,7 @@ function requestsAsJson(stats: RequestStats | undefined): RequestsRow | undefine
     causes: causes.map((one) => ({
       ...one,
       share: roundForJson(one.share) ?? 0,
-      text: resultText(one),
+      text: formatRequestResult(one),
     })),
   };
 }

@@ -2,7 +2,7 @@ import type {
   GatewayCertificateFacts,
   MeshFacts,
   RolloutFacts,
-  ServiceMeasures,
+  ServiceMeasurements,
 } from "../../../diagnosis/facts.ts";
 import { cliServiceName } from "../../../diagnosis/service-rules.ts";
 import { compiledRulesOf } from "../../../discovery/view-rules.ts";
@@ -10,12 +10,12 @@ import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
-import { OTHER_NAMES } from "../../../telemetry/core/unknown-services.ts";
-import { type MeshFactsSource, meshFacts } from "../admin/mesh-facts.ts";
-import { statusOf } from "../rollouts/rollout-status.ts";
+import { OTHER_SERVICES_LABEL } from "../../../telemetry/core/unknown-services.ts";
+import { collectMeshFacts, type MeshFactsSource } from "../admin/mesh-facts.ts";
+import { buildRolloutStatus } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
-import { bypassedGuards } from "../routes/core/bypassed-guards.ts";
-import { failingBackends, unknownBackends } from "../routes/core/review.ts";
+import { guardBypassWarnings } from "../routes/core/bypassed-guards.ts";
+import { failingBackendWarnings, unknownBackendWarnings } from "../routes/core/review.ts";
 import type { AgentConnectionState, MissingAgent } from "./core/missing-agents.ts";
 
 /** The maximum time for which a drain mutes a service's alarms, in case an operator forgets the drain. */
@@ -31,7 +31,7 @@ export interface AlarmFactsSource extends MeshFactsSource {
   };
 }
 
-export class AlarmCollector {
+export class AlarmFactsCollector {
   readonly #plane: AlarmFactsSource;
   readonly #drainingSinceMs = new Map<ServiceKey, number>();
 
@@ -50,12 +50,12 @@ export class AlarmCollector {
     const { admin, traffic } = this.#plane;
     const { nowMs, frozen } = admin.status();
     const scopes = new Set([...frozen.map(({ scope }) => scope), ...frozenElsewhere]);
-    return Object.assign(meshFacts(this.#plane, undefined, this.#measurer(scopes, nowMs)), {
+    return Object.assign(collectMeshFacts(this.#plane, undefined, this.#measurer(scopes, nowMs)), {
       ca: admin.ca?.facts(),
       rollouts: this.#rollouts(),
       gatewayCertificates: this.#plane.features.open.gateways.reports.certificates(),
       failingRoutes: this.#failingRoutes(),
-      bypassedRoutes: this.#routeProblems(bypassedGuards),
+      bypassedRoutes: this.#routeProblems(guardBypassWarnings),
       routedOnly: traffic.routedOnly().map((key) => {
         const { namespace, service: name } = splitServiceKey(key);
         const refused = traffic.of(key)?.badRequests(["refused"], nowMs);
@@ -71,7 +71,7 @@ export class AlarmCollector {
     return traffic.store.unknown
       .calls(nowMs)
       .flatMap(({ name: key, recentCount: count, source }) => {
-        if (key === OTHER_NAMES) return { name: key, count, source };
+        if (key === OTHER_SERVICES_LABEL) return { name: key, count, source };
         const { namespace, service: name } = splitServiceKey(key);
         return discovery.find(key)?.exists
           ? []
@@ -83,8 +83,8 @@ export class AlarmCollector {
     const { discovery } = this.#plane;
     if (!discovery.isSettled) return [];
     return this.#routeProblems((rules) => [
-      ...failingBackends(rules, (key) => discovery.find(key)?.endpoints()),
-      ...unknownBackends(rules, (key) => discovery.find(key)?.exists === true),
+      ...failingBackendWarnings(rules, (key) => discovery.find(key)?.endpoints()),
+      ...unknownBackendWarnings(rules, (key) => discovery.find(key)?.exists === true),
     ]);
   }
 
@@ -103,7 +103,7 @@ export class AlarmCollector {
   #rollouts(): RolloutFacts[] {
     const rollouts = this.#plane.features.open.rollouts.running;
     return Array.from(rollouts.followed, ([key, rollout]) => {
-      const { namespace, service: name, ...status } = statusOf(key, rollout, rollouts);
+      const { namespace, service: name, ...status } = buildRolloutStatus(key, rollout, rollouts);
       return { ...status, name: cliServiceName({ namespace, name }) };
     });
   }
@@ -113,7 +113,7 @@ export class AlarmCollector {
     const { replica, traffic } = this.#plane;
     for (const key of this.#drainingSinceMs.keys())
       if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
-    return ({ key, states }: RegisteredService): ServiceMeasures => {
+    return ({ key, states }: RegisteredService): ServiceMeasurements => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
       const stats = traffic.of(key);
       const { perSecond = 0, successShare = 0, p99Ms } = stats?.figures(nowMs).requests ?? {};

@@ -1,10 +1,10 @@
-import { CATALOGUE } from "../../../diagnosis/catalogue.ts";
+import { ALL_DIAGNOSIS_RULES } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 
 /** The catalogue rules that define an alarm. A rule also adds its findings to the alarm that its `raises` names. */
-export const ALARM_RULES = CATALOGUE.flatMap(({ id, severity, title, why, alarm }) => {
+export const ALARM_RULES = ALL_DIAGNOSIS_RULES.flatMap(({ id, severity, title, why, alarm }) => {
   if (alarm === undefined) return [];
-  const causes = CATALOGUE.filter((rule) => (rule.raises ?? rule.id) === id);
+  const causes = ALL_DIAGNOSIS_RULES.filter((rule) => (rule.raises ?? rule.id) === id);
   const find = (facts: MeshFacts, limit: number) => {
     if (alarm.isPaused?.(facts)) return undefined;
     const found = causes.flatMap((rule) => rule.find(facts, limit) ?? []);

@@ -1,14 +1,14 @@
 import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { AlarmReport } from "../../../api/alarms.ts";
-import { MetricsText } from "../../../shared/core/metrics-text.ts";
+import { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
-import type { Alarms } from "./alarms.ts";
+import type { AlarmMonitor } from "./alarms.ts";
 import { alarmKey } from "./core/alarm.ts";
 
-export type AlarmViews = Pick<Alarms, "alarms" | "problems" | "channels" | "isSending">;
+export type AlarmsReadModel = Pick<AlarmMonitor, "alarms" | "problems" | "channels" | "isSending">;
 
-function alarmMetrics({ alarms, channels }: AlarmViews): string {
-  const text = new MetricsText();
+function alarmMetrics({ alarms, channels }: AlarmsReadModel): string {
+  const text = new MetricsBuilder();
   text.gauge(
     "weir_alarms",
     "Active alarms by rule. Every replica counts the alarms of the whole mesh.",
@@ -28,7 +28,12 @@ function alarmMetrics({ alarms, channels }: AlarmViews): string {
   return text.toString();
 }
 
-function alarmsPage({ alarms, problems, channels, isSending }: AlarmViews): AdminPages["alarms"] {
+function alarmsPage({
+  alarms,
+  problems,
+  channels,
+  isSending,
+}: AlarmsReadModel): AdminPages["alarms"] {
   const latest = new Map(problems.map((problem) => [alarmKey(problem), problem.what]));
   const shown = alarms.map((alarm) => ({
     ...alarm,
@@ -40,7 +45,7 @@ function alarmsPage({ alarms, problems, channels, isSending }: AlarmViews): Admi
 /** Keeps the response within gRPC's message size limit. */
 const MAX_REPORTED = 10_000;
 
-export function alarmReport({ problems, channels, isSending }: AlarmViews): AlarmReport {
+export function buildAlarmReport({ problems, channels, isSending }: AlarmsReadModel): AlarmReport {
   const errorsFirst = problems.toSorted((a, b) => a.severity.localeCompare(b.severity));
   return {
     isSending,
@@ -50,7 +55,7 @@ export function alarmReport({ problems, channels, isSending }: AlarmViews): Alar
 }
 
 /** Returns the state of each channel, with counts summed over the channel's recipients. */
-function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"] {
+function channelStates(channels: AlarmsReadModel["channels"]): AlarmReport["channels"] {
   return Array.from(
     Map.groupBy(channels, ({ name }) => name),
     ([name, parts]) => ({
@@ -62,10 +67,10 @@ function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"
   );
 }
 
-export function alarmPages(alarms: AlarmViews) {
+export function alarmPages(alarms: AlarmsReadModel) {
   return {
     metrics: () => alarmMetrics(alarms),
     page: () => alarmsPage(alarms),
-    report: () => alarmReport(alarms),
+    report: () => buildAlarmReport(alarms),
   };
 }

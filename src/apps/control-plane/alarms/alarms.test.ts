@@ -15,7 +15,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { ControlPlane } from "../start.ts";
 import { StateFiles } from "../state-files.ts";
 import type { AlarmChannel, SendResult } from "./alarm-channel.ts";
-import { Alarms, type AlarmsOptions } from "./alarms.ts";
+import { AlarmMonitor, type AlarmsOptions } from "./alarms.ts";
 import type { AlarmNotice } from "./core/alarm.ts";
 
 /** A fake channel. It fails once for each entry in `failures`, and then records the notifications. */
@@ -47,7 +47,7 @@ function watchOver(
   const times = { resolveAfterMs: 60_000, groupWaitMs: 10_000 };
   const log: Log = { debug() {}, info() {}, warn() {}, error() {} };
   const deps = { plane, channels: [channel], rules: {}, name: "weir", log };
-  const alarms = new Alarms({ ...deps, ...times, ...more });
+  const alarms = new AlarmMonitor({ ...deps, ...times, ...more });
   return { alarms, channels: alarms.channels, end: alarms.start() };
 }
 

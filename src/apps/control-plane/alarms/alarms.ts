@@ -2,25 +2,25 @@ import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Bus } from "../../../shared/nats/bus.ts";
 import type { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
-import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { PersistedDocument } from "../saved-body.ts";
-import { jsonBytes, Topic } from "../topic.ts";
+import { BroadcastTopic, jsonBytes } from "../topic.ts";
 import type { AlarmChannel } from "./alarm-channel.ts";
-import { AlarmCollector, type AlarmFactsSource } from "./alarm-facts.ts";
+import { AlarmFactsCollector, type AlarmFactsSource } from "./alarm-facts.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import { ChannelNotifier } from "./channel-notifier.ts";
-import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
+import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
 import { AlarmTracker, type RuleSettings } from "./core/alarm-tracker.ts";
-import { MissingAgents } from "./core/missing-agents.ts";
-import { SendingReplica } from "./sending-replica.ts";
+import { MissingAgentTracker } from "./core/missing-agents.ts";
+import { AlarmSenderElection } from "./sending-replica.ts";
 import {
   type AlarmsMessage,
   alarmsSchema,
   decodeAlarms,
   fromAlarmsMessage,
-  type SharedAlarms,
+  type SharedAlarmState,
   toAlarmsMessage,
 } from "./shared-alarms.ts";
 
@@ -50,7 +50,7 @@ export interface AlarmsOptions {
     | {
         readonly bus: Bus;
         readonly subjects: ClusterSubjects;
-        readonly leadership?: Pick<Leadership, "term" | "leader"> | undefined;
+        readonly leadership?: Pick<LeaderElection, "term" | "leader"> | undefined;
       }
     | undefined;
 }
@@ -64,36 +64,36 @@ export type ReloadableAlarmOptions = Pick<
  * Monitors the mesh and sends alarm notifications. Every replica evaluates the whole mesh, shares its local problems
  * with its peers, and records the sent alarms, so that any replica can take over sending.
  */
-export class Alarms {
+export class AlarmMonitor {
   readonly #options: AlarmsOptions;
-  readonly #topic: Topic<AlarmsMessage>;
+  readonly #topic: BroadcastTopic<AlarmsMessage>;
   readonly #tracker: AlarmTracker<MeshFacts>;
-  readonly #collector: AlarmCollector;
-  readonly #missing = new MissingAgents();
-  readonly #sender: SendingReplica;
+  readonly #collector: AlarmFactsCollector;
+  readonly #missing = new MissingAgentTracker();
+  readonly #sender: AlarmSenderElection;
   readonly #heard = new Map<
     string,
-    { readonly atMs: number; readonly problems: readonly Problem[] }
+    { readonly atMs: number; readonly problems: readonly AlarmProblem[] }
   >();
   channels: readonly ChannelNotifier[] = [];
   /** The alarms sent by the previous sending replica, or by this replica before its restart. */
-  #toldBefore: SharedAlarms["told"];
+  #toldBefore: SharedAlarmState["told"];
   /** The serialized keys of the alarms that were last saved, used to skip redundant writes. */
   #saved = "";
-  #ownProblems: readonly Problem[] = [];
+  #ownProblems: readonly AlarmProblem[] = [];
   #hasPolled = false;
   isSending = false;
 
   constructor(options: AlarmsOptions) {
     this.#options = options;
-    this.#topic = new Topic("alarms", alarmsSchema, {
+    this.#topic = new BroadcastTopic("alarms", alarmsSchema, {
       ...options,
       replicaId: options.plane.admin.replicaId,
     });
     const { plane, clock, rules: settings, resolveAfterMs } = options;
     this.#tracker = new AlarmTracker({ rules: ALARM_RULES, settings, resolveAfterMs });
-    this.#collector = new AlarmCollector(plane);
-    this.#sender = new SendingReplica(clock, options.peers?.leadership);
+    this.#collector = new AlarmFactsCollector(plane);
+    this.#sender = new AlarmSenderElection(clock, options.peers?.leadership);
     this.reconfigure(options);
   }
 
@@ -142,7 +142,7 @@ export class Alarms {
     const kept = memory?.load();
     this.#toldBefore = kept && decodeAlarms(kept)?.told;
     const unsubscribe = this.#topic.subscribe((message) => this.#hear(fromAlarmsMessage(message)));
-    const end = repeat(clock, POLL_MS, () => this.#poll());
+    const end = repeatEvery(clock, POLL_MS, () => this.#poll());
     return () => {
       end();
       unsubscribe();
@@ -192,7 +192,7 @@ export class Alarms {
     }
   }
 
-  #hear({ replica, problems, told, ...agents }: SharedAlarms): void {
+  #hear({ replica, problems, told, ...agents }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
     this.#heard.set(replica, { atMs: nowMs, problems });
     this.#missing.applyPeerReport(agents, nowMs);

@@ -5,8 +5,8 @@ import { systemClock } from "../../../shared/timing/system-clock.ts";
 import { readSecretFile } from "../../../shared/tls/file-error.ts";
 import type { StateFiles } from "../state-files.ts";
 import { alarmPages } from "./alarm-views.ts";
-import { Alarms, type AlarmsOptions, type ReloadableAlarmOptions } from "./alarms.ts";
-import { alarmChannels } from "./io/alarm-channels.ts";
+import { AlarmMonitor, type AlarmsOptions, type ReloadableAlarmOptions } from "./alarms.ts";
+import { createAlarmChannels } from "./io/alarm-channels.ts";
 import { parseAlarmSettings } from "./settings.ts";
 
 export interface AlarmsConfig {
@@ -15,14 +15,14 @@ export interface AlarmsConfig {
   readonly cluster: string;
 }
 
-export interface AlarmsFile {
+export interface LoadedAlarmsFile {
   readonly text: string;
   readonly watch: ReloadableAlarmOptions;
 }
 
 export interface AlarmsContext extends Pick<AlarmsOptions, "plane" | "peers"> {
   readonly config: AlarmsConfig;
-  readonly alarmsFile: AlarmsFile;
+  readonly alarmsFile: LoadedAlarmsFile;
   readonly stateFiles: StateFiles | undefined;
   readonly log: Log;
   readonly background: CleanupStack;
@@ -35,7 +35,7 @@ export const alarms = {
     const { plane, peers, log } = context;
     const memory = stateFiles?.document("alarms", ALARMS_FILE);
     const deps = { plane, peers, log, memory, clock: systemClock, name: config.cluster };
-    const running = new Alarms({ ...alarmsFile.watch, ...deps });
+    const running = new AlarmMonitor({ ...alarmsFile.watch, ...deps });
     background.defer(running.start());
     let { text } = alarmsFile;
     onReload((wanted) => {
@@ -52,9 +52,12 @@ export const alarms = {
 };
 
 /** @throws MeshError when the file cannot be used */
-function readAlarms({ alarms: path }: AlarmsConfig): AlarmsFile {
+function readAlarms({ alarms: path }: AlarmsConfig): LoadedAlarmsFile {
   const text = path === undefined ? "" : readSecretFile(path);
   const settings = parseAlarmSettings({ path: path ?? "", text });
   const { rules, groupWait: groupWaitMs, resolveAfter: resolveAfterMs } = settings;
-  return { text, watch: { rules, groupWaitMs, resolveAfterMs, channels: alarmChannels(settings) } };
+  return {
+    text,
+    watch: { rules, groupWaitMs, resolveAfterMs, channels: createAlarmChannels(settings) },
+  };
 }

@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "../../../api/registry-service.ts";
 import { isLive } from "../../../shared/core/replica-state.ts";
-import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 
 /** Longer than an election. After this long without a leader, NATS is assumed unable to store the leader lease. */
@@ -11,13 +11,13 @@ const NO_LEADER_MS = 60_000;
  * until it learns of a successor, so that alarms are sent during a NATS outage. After a minute, the live replica with
  * the lowest id also sends, in case the last leader crashed. During a partition, several replicas may therefore send.
  */
-export class SendingReplica {
+export class AlarmSenderElection {
   readonly #clock: Clock;
-  readonly #leadership: Pick<Leadership, "term" | "leader"> | undefined;
+  readonly #leadership: Pick<LeaderElection, "term" | "leader"> | undefined;
   #ledAtMs: number;
   #isLast = false;
 
-  constructor(clock: Clock, leadership: Pick<Leadership, "term" | "leader"> | undefined) {
+  constructor(clock: Clock, leadership: Pick<LeaderElection, "term" | "leader"> | undefined) {
     this.#clock = clock;
     this.#leadership = leadership;
     this.#ledAtMs = clock.nowMs();

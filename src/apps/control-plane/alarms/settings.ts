@@ -6,9 +6,9 @@ import {
   wordsField,
 } from "../../../shared/config/fields.ts";
 import { parseSettings } from "../../../shared/config/parse-settings.ts";
-import { filePath } from "../../../shared/config/security-fields.ts";
+import { filePathField } from "../../../shared/config/security-fields.ts";
 import type { SettingsFile } from "../../../shared/config/settings-file.ts";
-import { oneOf } from "../../../shared/config/word-fields.ts";
+import { enumField } from "../../../shared/config/word-fields.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import type { RuleSettings } from "./core/alarm-tracker.ts";
 
@@ -16,7 +16,7 @@ import type { RuleSettings } from "./core/alarm-tracker.ts";
 const url = z.string().refine(isWebUrl, { error: "is not an address; write https://HOST/PATH" });
 
 /** The minimum severity that a channel sends. */
-const severity = oneOf(["warning", "error"]);
+const severity = enumField(["warning", "error"]);
 
 const MAX_MS = 86_400_000;
 const time = boundedDuration({ minMs: 0, maxMs: MAX_MS });
@@ -37,7 +37,7 @@ export const alarmSettingsSchema = z.object({
     .strictObject({
       url,
       /** A file with the token to send as `Authorization: Bearer`. */
-      tokenFile: filePath.optional(),
+      tokenFile: filePathField.optional(),
       severity: severity.default("warning"),
     })
     .refine(({ url, tokenFile }) => tokenFile === undefined || !hasLogin(url), {
@@ -51,11 +51,11 @@ export const alarmSettingsSchema = z.object({
       from: z.string().min(3),
       to: wordsField.pipe(z.array(z.string().min(3)).min(1)),
       user: z.string().optional(),
-      passwordFile: filePath.optional(),
+      passwordFile: filePathField.optional(),
       /** Defaults to true if a password is set. */
       requireTls: flagField.optional(),
       /** The CA certificate file, for a mail server with a private CA. */
-      ca: filePath.optional(),
+      ca: filePathField.optional(),
       /** The name in the mail server's certificate, if it differs from the server's address. */
       serverName: z.string().optional(),
       severity: severity.default("warning"),
@@ -65,7 +65,7 @@ export const alarmSettingsSchema = z.object({
     .strictObject({
       url,
       /** A file with the bot's signing secret (`SEC...`). */
-      secretFile: filePath.optional(),
+      secretFile: filePathField.optional(),
       severity: severity.default("warning"),
     })
     .optional(),
@@ -78,7 +78,7 @@ export const alarmSettingsSchema = z.object({
       contentType: z.string().default("application/json"),
       /** The value of the `Authorization` header. May contain `{secret}`. */
       authorization: z.string().optional(),
-      secretFile: filePath.optional(),
+      secretFile: filePathField.optional(),
       /** Text that the gateway's response contains when it has accepted a message. */
       success: z.string().min(1).optional(),
       severity: severity.default("error"),

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { fromJsonBytes } from "../topic.ts";
-import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
-import type { AgentReport } from "./core/missing-agents.ts";
+import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
+import type { MissingAgentsReport } from "./core/missing-agents.ts";
 
 /** Keeps a message well below NATS's size limit. Alarms over this count may be resent after a leader change. */
 const MAX_ITEMS = 200;
@@ -29,17 +29,17 @@ export const alarmsSchema = z.object({
   told: z.record(z.string(), z.array(z.string())).optional(),
 });
 
-export interface SharedAlarms extends AgentReport {
+export interface SharedAlarmState extends MissingAgentsReport {
   readonly replica: string;
   /** Problems that only this replica sees. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly AlarmProblem[];
   /** The alarms that each channel has sent. Only the sending replica sets this field. */
   readonly told?: ReadonlyMap<string, readonly Alarm[]>;
 }
 
 export type AlarmsMessage = z.infer<typeof alarmsSchema>;
 
-export function toAlarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessage {
+export function toAlarmsMessage({ told, ...shared }: SharedAlarmState): AlarmsMessage {
   const alarms = new Map([...(told?.values() ?? [])].flat().map((one) => [alarmKey(one), one]));
   const keys = told && Array.from(told, ([name, ones]) => [name, ones.map(alarmKey)]);
   return {
@@ -54,7 +54,7 @@ export function toAlarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessag
 }
 
 /** Decodes the state file `alarms`. @returns `undefined` if the file is corrupt or has another version */
-export function decodeAlarms(bytes: Uint8Array): SharedAlarms | undefined {
+export function decodeAlarms(bytes: Uint8Array): SharedAlarmState | undefined {
   const message = fromJsonBytes(alarmsSchema, bytes);
   return message && fromAlarmsMessage(message);
 }
@@ -64,7 +64,7 @@ export function fromAlarmsMessage({
   told,
   departed = [],
   ...rest
-}: AlarmsMessage): SharedAlarms {
+}: AlarmsMessage): SharedAlarmState {
   const shared = { ...rest, departed };
   if (told === undefined) return shared;
   const byKey = new Map(alarms.map((one) => [alarmKey(one), one]));

@@ -1,12 +1,12 @@
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 
 /** Files of a state directory, by name. */
-export type StateCopy = ReadonlyMap<string, Uint8Array>;
+export type StateFilesCopy = ReadonlyMap<string, Uint8Array>;
 
 export interface Backup {
   readonly backupId: string;
   readonly replicaId: string;
-  readonly files: StateCopy;
+  readonly files: StateFilesCopy;
 }
 
 /** See `weir.v1.BackupService`. All methods need the right `admin`, and throw MeshError. */

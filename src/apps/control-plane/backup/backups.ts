@@ -4,7 +4,7 @@ import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
-import type { Backup, BackupService, StateCopy } from "./backup-service.ts";
+import type { Backup, BackupService, StateFilesCopy } from "./backup-service.ts";
 
 /** The size of a backup chunk: half of the message size that gRPC clients accept by default. */
 const CHUNK_BYTES = 2 * 1024 * 1024;
@@ -17,7 +17,7 @@ export interface BackupsOptions {
   readonly snapshots: Pick<SnapshotScheduler, "write" | "failure">;
   readonly resources: Resources;
   /** Reads the current state files. Default: no files. */
-  readonly copyState?: () => Promise<StateCopy>;
+  readonly copyState?: () => Promise<StateFilesCopy>;
 }
 
 /** Holds one copy of the state files while a client reads it, because the files themselves change every second. */

@@ -1,6 +1,6 @@
 import type { PeerContact } from "../../../registry/contact.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
-import type { RegistryApi } from "./http/registry-http.ts";
+import type { RegistryHttpHandler } from "./http/registry-http.ts";
 
 /**
  * Wraps `api` to close connections while the replica is cut off from its peers, so that a load balancer or DNS can
@@ -8,10 +8,10 @@ import type { RegistryApi } from "./http/registry-http.ts";
  * @param failed converts an error to a response
  */
 export function closeConnectionsWhileCutOff(
-  api: RegistryApi,
+  api: RegistryHttpHandler,
   contact: Pick<PeerContact, "isCutOff">,
   failed: (error: unknown) => HttpAnswer,
-): RegistryApi {
+): RegistryHttpHandler {
   const closing = (answer: HttpAnswer): HttpAnswer =>
     contact.isCutOff ? { ...answer, headers: { ...answer.headers, connection: "close" } } : answer;
   const failing = (error: unknown): HttpAnswer => {

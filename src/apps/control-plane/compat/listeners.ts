@@ -6,11 +6,11 @@ import {
   type CompatListenerAddresses,
   type CompatListenerName,
 } from "../../../shared/core/compat-listeners.ts";
-import type { Tally } from "../../../shared/core/tally.ts";
+import type { EventCounter } from "../../../shared/core/tally.ts";
 import { CONSUL_FILE } from "../../../shared/files/formats.ts";
 import { startGrpcServer } from "../../../shared/grpc/server/server.ts";
 import { errorToHttpAnswer } from "../../../shared/http/http-caller.ts";
-import type { ProgramAdmission } from "../../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import type { ListenerSecurity } from "../../../shared/listener/listener-security.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { grpcProber } from "../../../shared/probe/grpc-prober.ts";
@@ -22,8 +22,8 @@ import type { ServerConfig } from "../config.ts";
 import type { StateFiles } from "../state-files.ts";
 import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
-import type { DnsCode } from "./dns/core/dns-answer.ts";
-import { startDns } from "./dns/io/dns-server.ts";
+import type { DnsResponseCode } from "./dns/core/dns-answer.ts";
+import { startDnsServer } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
 import { startRegistryHttp } from "./http/registry-listener.ts";
 import { nacosServices } from "./nacos/io/nacos-server.ts";
@@ -39,12 +39,12 @@ interface CompatListener {
 interface CompatDependencies
   extends Pick<ConsulListenerOptions, "records" | "peers" | "replicas" | "contact"> {
   readonly registry: RegistryService;
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   readonly security: ListenerSecurity;
   readonly log: Log;
   readonly softwareVersion: string;
   readonly stateFiles: StateFiles | undefined;
-  readonly dnsAnswers: Tally<DnsCode>;
+  readonly dnsAnswers: EventCounter<DnsResponseCode>;
 }
 
 type OpenOne = (
@@ -55,7 +55,7 @@ type OpenOne = (
 
 const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   dns: (listen, { registry, dnsAnswers, replicas }) =>
-    startDns(listen, registry, dnsAnswers, replicas),
+    startDnsServer(listen, registry, dnsAnswers, replicas),
   async consul(listen, { security, stateFiles, ...deps }, { advertise, registryHosts: hostNames }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
     const baseDeps = { clock: systemClock, random: Math.random, prober, linearRegExp };

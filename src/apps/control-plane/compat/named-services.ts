@@ -10,7 +10,7 @@ import { isMissingService } from "../missing-service.ts";
 export type ServiceKeyCandidates = readonly [ServiceKey, ServiceKey?];
 
 /** Selects a new instance's service: the plain name, or the hashed name if another foreign name has taken it. */
-export function serviceFor(
+export function chooseServiceKey(
   registry: Pick<RegistryService, "holderOf">,
   [plain, hashed = plain]: ServiceKeyCandidates,
   isOfOtherName: (holder: InstanceRecord) => boolean,
@@ -20,7 +20,7 @@ export function serviceFor(
   return holder !== undefined && isOfOtherName(holder) ? hashed : plain;
 }
 
-export interface CandidateViews {
+export interface CandidateServiceViews {
   /**
    * The views of the candidate services that exist. Empty while the replica awaits its peers, because clients would
    * accept an incomplete list.
@@ -35,13 +35,13 @@ export interface CandidateViews {
 type States = readonly (ServiceState | undefined)[];
 
 /** Returns the candidate services' views. If their version equals `known`, first waits for a change or an abort. */
-export async function viewsSince(
+export async function longPollServiceViews(
   registry: RegistryService,
   caller: Principal,
   candidates: ServiceKeyCandidates,
   known: number,
   signal: AbortSignal,
-): Promise<CandidateViews> {
+): Promise<CandidateServiceViews> {
   const keys = candidates.filter((key) => key !== undefined);
   const since = (key: ServiceKey, version: number, until: AbortSignal) =>
     registry.changedSince(caller, key, version, until).catch(unlessMissing);

@@ -3,8 +3,8 @@ import type { WatchHello } from "../../../discovery/watch-service.ts";
 import { isName } from "../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
-import { Topic, type TopicPeers } from "../topic.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { BroadcastTopic, type TopicPeers } from "../topic.ts";
 
 const SHARE_MS = 5_000;
 
@@ -34,9 +34,9 @@ export class GatewayNames {
 
   /** @returns a function that stops sharing names with the other replicas */
   start(): () => void {
-    const topic = new Topic("gateways", schema, this.#options);
+    const topic = new BroadcastTopic("gateways", schema, this.#options);
     const unsubscribe = topic.subscribe(({ names }) => this.#note(names));
-    const stop = repeat(this.#options.clock, SHARE_MS, () => {
+    const stop = repeatEvery(this.#options.clock, SHARE_MS, () => {
       const names = this.#own();
       this.#note(names);
       if (names.length > 0) topic.publish({ names });

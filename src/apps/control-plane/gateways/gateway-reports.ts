@@ -1,10 +1,10 @@
 import { z } from "zod";
 import type { GatewayCertificateFacts } from "../../../diagnosis/facts.ts";
 import {
-  type GatewayNotes,
+  GATEWAY_REPORT_LIMITS,
+  GATEWAY_REPORT_TTL_MS,
   type GatewayReport,
-  REPORT_LIFE_MS,
-  REPORT_LIMITS,
+  type GatewayReportResponse,
 } from "../../../shared/core/gateway-report.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { isInstanceId, isName } from "../../../shared/core/names.ts";
@@ -12,7 +12,7 @@ import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import { printableAscii } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { Topic, type TopicPeers } from "../topic.ts";
+import { BroadcastTopic, type TopicPeers } from "../topic.ts";
 
 /** The limit on gateways per identity, because each gateway receives the data of all the others every second. */
 const MAX_OF_IDENTITY = 64;
@@ -31,14 +31,14 @@ const reportSchema = z.object({
   certificates: z
     .array(
       z.object({
-        name: z.string().max(REPORT_LIMITS.name),
+        name: z.string().max(GATEWAY_REPORT_LIMITS.name),
         validFromMs: time,
         expiresAtMs: time,
-        problem: z.string().max(REPORT_LIMITS.problem),
+        problem: z.string().max(GATEWAY_REPORT_LIMITS.problem),
       }),
     )
-    .max(REPORT_LIMITS.certificates),
-  note: z.string().max(REPORT_LIMITS.note),
+    .max(GATEWAY_REPORT_LIMITS.certificates),
+  note: z.string().max(GATEWAY_REPORT_LIMITS.note),
 });
 
 const sharedSchema = z.object({ identity: z.string(), report: reportSchema });
@@ -74,7 +74,7 @@ export function validateReport(report: GatewayReport): GatewayReport {
 /** The latest report of each gateway at any replica. */
 export class GatewayReports {
   readonly #options: GatewayReportsOptions;
-  readonly #topic: Topic<Shared>;
+  readonly #topic: BroadcastTopic<Shared>;
   /** The reports by identity and run id, so that a caller cannot read or replace another identity's report. */
   readonly #entries = new Map<string, Map<string, Entry>>();
   #size = 0;
@@ -82,7 +82,7 @@ export class GatewayReports {
 
   constructor(options: GatewayReportsOptions) {
     this.#options = options;
-    this.#topic = new Topic<Shared>("gateway-reports", sharedSchema, options);
+    this.#topic = new BroadcastTopic<Shared>("gateway-reports", sharedSchema, options);
   }
 
   /** @returns a function that unsubscribes from the other replicas' reports */
@@ -91,7 +91,7 @@ export class GatewayReports {
   }
 
   /** @throws MeshError LIMIT_REACHED */
-  report(identity: string, report: GatewayReport): GatewayNotes {
+  report(identity: string, report: GatewayReport): GatewayReportResponse {
     const refusal = this.#keep(identity, report);
     if (refusal !== undefined) throw new MeshError("LIMIT_REACHED", refusal);
     this.#topic.publish({ identity, report });
@@ -144,7 +144,7 @@ export class GatewayReports {
     this.#sweptAtMs = nowMs;
     for (const [identity, runs] of this.#entries) {
       for (const [runId, { atMs, size }] of runs)
-        if (nowMs - atMs > REPORT_LIFE_MS && runs.delete(runId)) this.#size -= size;
+        if (nowMs - atMs > GATEWAY_REPORT_TTL_MS && runs.delete(runId)) this.#size -= size;
       if (runs.size === 0) this.#entries.delete(identity);
     }
   }

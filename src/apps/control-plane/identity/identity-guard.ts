@@ -1,7 +1,7 @@
-import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
+import type { PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
 
 export interface IdentityGuard {
   /** @param action a description for the audit log @throws MeshError PERMISSION_DENIED */
-  allowAll(caller: Principal, verb: Verb, namespace?: string, action?: string): void;
+  allowAll(caller: Principal, verb: PermissionVerb, namespace?: string, action?: string): void;
   refusedJoin(peer: string, why: string): void;
 }

@@ -3,8 +3,12 @@ import type { WaitingFeature } from "../../../replication/core/feature-gate.ts";
 import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
-import { ETAG_OF_NONE, resourceKey } from "../../../shared/core/resource.ts";
-import { changeCountOf, isGuard, totalGuardChanges } from "../resources/core/guards.ts";
+import { MISSING_RESOURCE_ETAG, resourceKey } from "../../../shared/core/resource.ts";
+import {
+  changeCountOf,
+  isSecurityResource,
+  totalSecurityChanges,
+} from "../resources/core/guards.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 import type { ResourceStore, SharedStore } from "../resources/resource-store.ts";
@@ -26,10 +30,10 @@ const NAME = serviceKey("default", "mesh");
 export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
 
 /** Lists the replicas that lack a capability. Returns `undefined` if all replicas are known to have it. */
-export type FindReplicasLacking = (capability: ReplicaCapability) => readonly string[] | undefined;
+export type CapabilityGapFinder = (capability: ReplicaCapability) => readonly string[] | undefined;
 
 async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Revision) {
-  const expected = spec === undefined ? ETAG_OF_NONE : etag;
+  const expected = spec === undefined ? MISSING_RESOURCE_ETAG : etag;
   await store
     .write({ key, spec, expected, changedBy, changeId: crypto.randomUUID() })
     .catch((error: MeshError) => {
@@ -41,7 +45,7 @@ async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Rev
 function sharedGuards(
   store: ResourceStore,
   shared: SharedStore,
-  lacking: FindReplicasLacking,
+  lacking: CapabilityGapFinder,
 ): SharedAccessRules {
   let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
   /** Counts access-control changes. Cached, because it runs every second and there may be thousands of resources. */
@@ -51,8 +55,8 @@ function sharedGuards(
     if (seen?.at === at) return seen;
     const uncounted = history
       .latest()
-      .filter((one) => isGuard(one.key) && changeCountOf(one) === 0);
-    seen = { at, count: totalGuardChanges(history), uncounted };
+      .filter((one) => isSecurityResource(one.key) && changeCountOf(one) === 0);
+    seen = { at, count: totalSecurityChanges(history), uncounted };
     return seen;
   };
   return {
@@ -71,20 +75,21 @@ export function missingCapabilityFinder({
   admin,
 }: {
   readonly admin: { cluster(): { waiting: readonly WaitingFeature[] } | undefined };
-}): FindReplicasLacking {
+}): CapabilityGapFinder {
   return (name) =>
     admin.cluster()?.waiting.find(({ capability }) => capability === name)?.replicaIds;
 }
 
 export function authorityStore(
   resources: Resources,
-  lacking: FindReplicasLacking = () => undefined,
+  lacking: CapabilityGapFinder = () => undefined,
 ): AuthorityStore {
   const { store } = resources;
   return {
     shared: store.shared && sharedGuards(store, store.shared, lacking),
     read() {
-      const { spec: json = "", etag = ETAG_OF_NONE } = store.history.get(AUTHORITY_KEY) ?? {};
+      const { spec: json = "", etag = MISSING_RESOURCE_ETAG } =
+        store.history.get(AUTHORITY_KEY) ?? {};
       return { json, etag };
     },
     write(spec, etag) {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { addressesField, flagField, wordsField } from "../../../shared/config/fields.ts";
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
-import { filePath } from "../../../shared/config/security-fields.ts";
+import { filePathField } from "../../../shared/config/security-fields.ts";
 import { setting } from "../../../shared/config/setting.ts";
 import { idField } from "../../../shared/config/word-fields.ts";
 import { ROLE_RULE } from "./core/accounts.ts";
@@ -17,7 +17,7 @@ export const kubernetesShape = {
     "allow pods to join the mesh with their Kubernetes service account token",
   ),
   kubeconfig: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> kubeconfig file for connecting to the Kubernetes API",
     {
       default: "the pod's service account",
@@ -44,7 +44,7 @@ export const kubernetesShape = {
     "<host:port,...> addresses of the replicas from which a new replica obtains the cluster's CA",
   ),
   joinTokenFile: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> file with the Kubernetes service account token with which this replica authenticates to --kubernetes-peers",
   ),
 };

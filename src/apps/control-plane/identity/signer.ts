@@ -1,5 +1,5 @@
 /** A CA certificate and its private key, both as PEM. The key is PKCS #8. */
-export interface SigningPair {
+export interface CertAndKey {
   readonly cert: string;
   readonly key: string;
 }
@@ -11,9 +11,9 @@ interface Certificate {
   readonly notAfterMs: number;
 }
 
-export interface LeafOrder extends Certificate {
+export interface LeafSignRequest extends Certificate {
   readonly type: "leaf";
-  readonly by: SigningPair;
+  readonly by: CertAndKey;
   /** The SPIFFE ID. */
   readonly id: string;
   readonly holder: string;
@@ -23,27 +23,27 @@ export interface LeafOrder extends Certificate {
 }
 
 /** A request for a CA certificate. A root is self-signed, so `by.cert` is `""`. An issuer may sign only leaves. */
-export interface CaOrder extends Certificate {
+export interface CaSignRequest extends Certificate {
   readonly type: "root" | "issuer";
-  readonly by: SigningPair;
+  readonly by: CertAndKey;
   readonly commonName: string;
   readonly trustDomain: string;
 }
 
 /** A request to cross-sign the CA certificate `of` with the CA `by`. */
-export interface CrossSignOrder {
+export interface CrossSignRequest {
   readonly type: "cross";
-  readonly by: SigningPair;
+  readonly by: CertAndKey;
   readonly of: string;
 }
 
 /** A request that creates no certificate. It fails unless the CA chain `by` may sign intermediate CAs. */
-export interface CaValidationOrder {
+export interface CaCheckRequest {
   readonly type: "check";
-  readonly by: SigningPair;
+  readonly by: CertAndKey;
 }
 
-export type CertificateOrder = LeafOrder | CaOrder | CrossSignOrder | CaValidationOrder;
+export type SignerRequest = LeafSignRequest | CaSignRequest | CrossSignRequest | CaCheckRequest;
 
 /** @returns the certificate as PEM */
-export type Signer = (order: CertificateOrder) => Promise<string>;
+export type Signer = (order: SignerRequest) => Promise<string>;

@@ -1,11 +1,11 @@
 import { hostname } from "node:os";
 import { readJoinToken } from "../../../identity/core/token-text.ts";
 import { redeemJoinCredential } from "../../../identity/member/enrol.ts";
-import { credentialOf } from "../../../identity/member/join-credential.ts";
+import { joinCredentialOf } from "../../../identity/member/join-credential.ts";
 import { publicKeyOf } from "../../../identity/tls/keys.ts";
 import { hostOf } from "../../../shared/core/host-port.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import type { Trust } from "../../../shared/core/trust.ts";
+import type { ClusterTrust } from "../../../shared/core/trust.ts";
 import { findRestoreMark } from "../../../shared/files/restore-mark.ts";
 import type { Authorizer } from "../../../shared/listener/authorizer.ts";
 import type { Log } from "../../../shared/log/log.ts";
@@ -46,7 +46,7 @@ export interface StartedIdentity {
   readonly unjoined: UnjoinedReplicaGate | undefined;
   readonly authorizer: Authorizer;
   readonly valueSigner: ValueSigner;
-  readonly trust: () => Trust | undefined;
+  readonly trust: () => ClusterTrust | undefined;
   readonly controllers: readonly string[];
   readonly secureBus: (bus: Bus) => Bus;
 }
@@ -144,7 +144,7 @@ async function obtainInitialCaFiles(
       : undefined;
   if (kubernetesFounder !== undefined && joinPin === undefined)
     return createFounderCa(stateDir, log);
-  const token = credentialOf({ join, joinTokenFile, joinPin });
+  const token = joinCredentialOf({ join, joinTokenFile, joinPin });
   if (token === undefined) return undefined;
   const addresses = join === undefined ? kubernetesPeers : readJoinToken(join).addresses;
   const key = await newReplicaKey(stateDir);

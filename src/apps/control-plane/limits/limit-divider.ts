@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { SUSPECT_AFTER_MS } from "../../../replication/core/membership.ts";
-import { type CombinedDemand, shareOf } from "../../../routing/core/limits/division.ts";
+import { agentRateShare, type CombinedDemand } from "../../../routing/core/limits/division.ts";
 import type {
   LimitDemand,
   LimitShare,
@@ -8,9 +8,9 @@ import type {
 } from "../../../routing/core/limits/limit-spec.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
-import { Topic, type TopicPeers } from "../topic.ts";
+import { BroadcastTopic, type TopicPeers } from "../topic.ts";
 import { LIMITS } from "./limits-kind.ts";
 
 /** The interval for publishing demand to peers: twice as often as agents report. */
@@ -61,12 +61,12 @@ export class LimitDivider {
   readonly #agents = new Map<object, Report<number>>();
   readonly #sums = new Map<string, CombinedDemand>();
   readonly #others = new Map<string, Report<CombinedDemand>>();
-  readonly #topic: Topic<Sums>;
+  readonly #topic: BroadcastTopic<Sums>;
   #hasSaidSums = false;
 
   constructor(options: LimitDividerOptions) {
     this.#options = options;
-    this.#topic = new Topic("limits", message, options);
+    this.#topic = new BroadcastTopic("limits", message, options);
   }
 
   follow(delivery: ResourceDelivery): void {
@@ -79,7 +79,7 @@ export class LimitDivider {
   /** @returns a function that stops the exchange with peers */
   start(): () => void {
     const unsubscribe = this.#topic.subscribe((heard) => this.#heard(heard));
-    const cancel = repeat(this.#options.clock, SHARE_MS, () => this.#share());
+    const cancel = repeatEvery(this.#options.clock, SHARE_MS, () => this.#share());
     return () => {
       cancel();
       this.#publish([]);
@@ -112,7 +112,7 @@ export class LimitDivider {
     if (!this.#options.isComplete()) return [];
     return known
       .filter(({ id }) => !this.#isInDoubt(id))
-      .map(({ name, id, own }) => ({ ...name, share: shareOf(own, this.#allOf(id)) }));
+      .map(({ name, id, own }) => ({ ...name, share: agentRateShare(own, this.#allOf(id)) }));
   }
 
   #isInDoubt(id: string): boolean {

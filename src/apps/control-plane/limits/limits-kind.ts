@@ -1,4 +1,8 @@
-import { claimOf, LIMITS_KIND, type LimitsSpec } from "../../../routing/core/limits/limit-spec.ts";
+import {
+  claimKeyOf,
+  LIMITS_KIND,
+  type LimitsSpec,
+} from "../../../routing/core/limits/limit-spec.ts";
 import { limitsSchema } from "../../../routing/schema/limits-schema.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
@@ -8,5 +12,5 @@ export const LIMITS: ResourceKind<LimitsSpec> = {
   schema: limitsSchema,
   isForAgents: true,
   capability: "limits",
-  capabilityOf: (spec) => (JSON.parse(spec).rates?.some(claimOf) ? "route-filters" : undefined),
+  capabilityOf: (spec) => (JSON.parse(spec).rates?.some(claimKeyOf) ? "route-filters" : undefined),
 };

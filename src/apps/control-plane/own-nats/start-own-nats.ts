@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseJoinToken, readJoinToken } from "../../../identity/core/token-text.ts";
-import { bucketsOf } from "../../../replication/bus/cluster-bus.ts";
+import { bucketNamesOf } from "../../../replication/bus/cluster-bus.ts";
 import { hostOf, isWildcard, joinHostPort, splitHostPort } from "../../../shared/core/host-port.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { lockFolder } from "../../../shared/files/folder-lock.ts";
 import { assertSupportedStateDir } from "../../../shared/files/formats.ts";
 import { makeFolder } from "../../../shared/files/make-folder.ts";
-import { storageFailed } from "../../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../../shared/files/storage-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { findNatsProgram } from "../../../shared/nats/nats-program.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
@@ -16,13 +16,13 @@ import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import type { ServerConfig } from "../config.ts";
 import { ThreadSigner } from "../identity/io/certificates/thread-signer.ts";
 import type { ClusterCa } from "../identity/io/cluster-ca.ts";
-import { isInitialised, ownNatsMemberIn } from "../identity/io/state/signed-authority.ts";
-import { foundingResources, refuseOwnResources } from "../resources/io/open-store.ts";
+import { isInitialised, readOwnNatsMember } from "../identity/io/state/signed-authority.ts";
+import { checkNoStandaloneFile, loadInitialResources } from "../resources/io/open-store.ts";
 import { hasRunInCluster } from "./io/cluster-history.ts";
-import { credentialsOf } from "./io/credentials.ts";
-import { saveAddressIsLocal, sourceAddressToPeers } from "./io/own-address.ts";
-import { type SelfManagedReplica, startSelfManaged } from "./io/self-managed-replica.ts";
-import { contentOfFile } from "./io/stream-copy.ts";
+import { issueNatsCredentials } from "./io/credentials.ts";
+import { saveIsAddressLocal, sourceAddressToPeers } from "./io/own-address.ts";
+import { type OwnNatsReplica, startSelfManaged } from "./io/self-managed-replica.ts";
+import { toStreamContent } from "./io/stream-copy.ts";
 
 /** The settings for the replica's NATS server, validated before the join token is consumed. */
 export interface OwnNatsPlan {
@@ -47,10 +47,10 @@ export async function planOwnNats({
 }: OwnNatsContext): Promise<{ config: ServerConfig; ownNatsPlan?: OwnNatsPlan }> {
   const { stateDir, nats, join: token, natsProgram } = config;
   if (stateDir === undefined || nats !== undefined) return { config };
-  const natsMember = ownNatsMemberIn(stateDir);
+  const natsMember = readOwnNatsMember(stateDir);
   if (natsMember === undefined && (token === undefined || isInitialised(stateDir)))
     return { config };
-  if (natsMember === undefined) refuseOwnResources(stateDir);
+  if (natsMember === undefined) checkNoStandaloneFile(stateDir);
   const isNewCluster = natsMember?.others.length === 0 && !hasRunInCluster(stateDir);
   const program = await findNatsProgram(natsProgram, env["PATH"], isNewCluster);
   const configured = configuredAddress(config, natsMember?.address);
@@ -84,7 +84,7 @@ export async function startOwnNats({
   ca,
   log,
   cleanup,
-}: OwnNatsContext): Promise<{ config: ServerConfig; ownNats?: SelfManagedReplica }> {
+}: OwnNatsContext): Promise<{ config: ServerConfig; ownNats?: OwnNatsReplica }> {
   if (plan === undefined || ca === undefined) return { config };
   const { listen, replicaId, cluster: named, join: token } = config;
   const { stateDir } = plan;
@@ -99,15 +99,17 @@ export async function startOwnNats({
     const own = [address, listen].filter((one) => !isWildcard(one)).map(hostOf);
     const hosts = [...new Set(["127.0.0.1", "::1", ...own])];
     const signer = new ThreadSigner();
-    return credentialsOf(ca.shared.current, key, hosts, signer.sign).finally(() => signer.stop());
+    return issueNatsCredentials(ca.shared.current, key, hosts, signer.sign).finally(() =>
+      signer.stop(),
+    );
   };
   const founding = async () => {
     const unlock = lockFolder(stateDir);
-    const saved = await foundingResources(stateDir, clock, (reason) =>
+    const saved = await loadInitialResources(stateDir, clock, (reason) =>
       log.error({}, reason),
     ).finally(unlock);
     if (saved === undefined || saved.revisions.length === 0) return undefined;
-    return contentOfFile(saved, bucketsOf(cluster).policies, ca.valueSigner);
+    return toStreamContent(saved, bucketNamesOf(cluster).policies, ca.valueSigner);
   };
   assertSupportedStateDir(stateDir);
   const folder = prepareFolder(stateDir, ca);
@@ -123,9 +125,9 @@ function prepareFolder(stateDir: string, { shared }: ClusterCa): string {
     makeFolder(folder);
     // A join or rebuild has just chosen a new address, so record again whether the address is a local one.
     if (member !== undefined && !existsSync(join(folder, member.name)))
-      saveAddressIsLocal(stateDir, systemNetwork.has(hostOf(member.address)));
+      saveIsAddressLocal(stateDir, systemNetwork.has(hostOf(member.address)));
   } catch (error) {
-    throw storageFailed("create", folder, error);
+    throw storageFailedError("create", folder, error);
   }
   return folder;
 }

@@ -1,4 +1,4 @@
-import type { PolicyChangeFields, PolicyService } from "../../../api/policy-service.ts";
+import type { PolicyChangeInput, PolicyService } from "../../../api/policy-service.ts";
 import { pageOf } from "../../../registry/page.ts";
 import {
   type PolicyRevision,
@@ -18,7 +18,7 @@ import { POLICY, type PolicySpec } from "./policy-kind.ts";
 /** Implements `PolicyService` (`weir policy`), which edits only the `balancing` field of Policy resources. */
 export function policyAccess(guard: Guard, resources: Resources): PolicyService {
   const historyOf = (key: ServiceKey): PolicyRevision[] =>
-    resources.store.history.of(resourceKey(POLICY.name, key)).map(asPolicy);
+    resources.store.history.of(resourceKey(POLICY.name, key)).map(toPolicyRevision);
   const missing = (key: ServiceKey): never => {
     resources.checkMissing(resourceKey(POLICY.name, key));
     return noPolicy(key);
@@ -27,7 +27,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
     caller: Principal,
     key: ServiceKey,
     balancing: string | undefined,
-    change: PolicyChangeFields,
+    change: PolicyChangeInput,
   ): Promise<PolicyRevision> => {
     const edit = ({ balancing: former, ...rest }: PolicySpec = {}): PolicySpec | undefined => {
       if (balancing !== undefined) return { ...rest, balancing };
@@ -35,7 +35,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
       return Object.keys(rest).length === 0 ? undefined : rest;
     };
     const request = { ...change, changedBy: caller.name };
-    const stored = asPolicy((await resources.update(POLICY, key, edit, request)).revision);
+    const stored = toPolicyRevision((await resources.update(POLICY, key, edit, request)).revision);
     if (!change.isValidateOnly) return stored;
     const [present] = historyOf(key);
     const { revision = 0, changedAtMs = 0 } = present?.policy === undefined ? {} : present;
@@ -79,7 +79,7 @@ export function policyAccess(guard: Guard, resources: Resources): PolicyService 
 function policiesIn({ store }: Resources, namespace: string): PolicyRevision[] {
   const prefix = namespace === "" ? `${POLICY.name}/` : `${POLICY.name}/${namespace}/`;
   const revisions = store.history.list().filter(({ key }) => key.startsWith(prefix));
-  return revisions.map(asPolicy).filter(({ policy }) => policy !== undefined);
+  return revisions.map(toPolicyRevision).filter(({ policy }) => policy !== undefined);
 }
 
 function balancingAt(
@@ -95,7 +95,7 @@ function balancingAt(
   throw new MeshError("POLICY_NOT_FOUND", message);
 }
 
-export function asPolicy({ spec = "{}", ...revision }: Revision): PolicyRevision {
+export function toPolicyRevision({ spec = "{}", ...revision }: Revision): PolicyRevision {
   const key = serviceOfResource(revision.key);
   const { balancing } = JSON.parse(spec) as PolicySpec;
   const policy = balancing === undefined ? undefined : { ...splitServiceKey(key), balancing };

@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { parseBalancing } from "../../../balancing/core/balancing.ts";
 import { POLICY_NAMES } from "../../../balancing/core/policy.ts";
-import { balancingText } from "../../../routing/schema/policy-document.ts";
+import { balancingObjectToText } from "../../../routing/schema/policy-document.ts";
 import { rolloutPolicyField } from "../../../routing/schema/rollout-schema.ts";
 import { boundedDuration } from "../../../shared/config/fields.ts";
-import { durationText } from "../../../shared/core/duration-text.ts";
+import { formatExactDuration } from "../../../shared/core/duration-text.ts";
 import { POLICY_KIND } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
@@ -13,7 +13,7 @@ const balancing = z
     error: "must be a policy's name, or a map with `policy` and its parameters",
   })
   .transform((value, context) => {
-    const text = String(balancingText(value));
+    const text = String(balancingObjectToText(value));
     const read = parseBalancing(text);
     if ("policy" in read) return text;
     const path = read.parameter === "" ? [] : [read.parameter];
@@ -36,7 +36,7 @@ const schema = z
     balancing: balancing.optional(),
     weights: weights.optional(),
     slowStart: slowStart
-      .transform(durationText)
+      .transform(formatExactDuration)
       .meta({
         description: "The time over which a new instance ramps up to its full weight.",
         examples: ["30s"],

@@ -6,8 +6,8 @@ import {
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { EndpointIndex, iterateServiceEndpoints } from "./endpoint-index.ts";
-import { jsonList } from "./long-text.ts";
-import { SharedRuns, TurnPacer } from "./pace.ts";
+import { buildJsonArray } from "./long-text.ts";
+import { CoalescingRunner, EventLoopPacer } from "./pace.ts";
 
 const caller = { name: "test", peer: "test" };
 
@@ -87,27 +87,31 @@ test("after one change, the endpoint index re-reads only that endpoint", async (
   expect(looks()).toBe(1_201);
 });
 
-test("jsonList yields to the event loop while it writes a long list", async () => {
+test("buildJsonArray yields to the event loop while it writes a long list", async () => {
   const items = Array.from({ length: 3_000 }, (_, i) => `é${"x".repeat(i % 90)}`);
   let [written, writtenAtTurn] = [0, 0];
   setImmediate(() => {
     writtenAtTurn = written;
   });
-  const bytes = await jsonList(items, (item) => (++written > 0 ? [item] : []), new TurnPacer());
+  const bytes = await buildJsonArray(
+    items,
+    (item) => (++written > 0 ? [item] : []),
+    new EventLoopPacer(),
+  );
   expect(JSON.parse(String(bytes))).toEqual(items);
   expect(writtenAtTurn).toBe(500);
 });
 
-test("TurnPacer sorts a long list in the same order as the built-in sort", async () => {
+test("EventLoopPacer sorts a long list in the same order as the built-in sort", async () => {
   const items = Array.from({ length: 9_001 }, seededRandom(5));
-  expect(await new TurnPacer().sorted(items, (a, b) => a < b)).toEqual(
+  expect(await new EventLoopPacer().sorted(items, (a, b) => a < b)).toEqual(
     items.toSorted((a, b) => a - b),
   );
 });
 
-test("SharedRuns combines all calls made during a run into a single further run", async () => {
+test("CoalescingRunner combines all calls made during a run into a single further run", async () => {
   const gate = Promise.withResolvers<void>();
-  const runs = new SharedRuns((input: number) => gate.promise.then(() => input));
+  const runs = new CoalescingRunner((input: number) => gate.promise.then(() => input));
   const first = runs.run(1);
   await new Promise(setImmediate);
   const later = [runs.run(2), runs.run(3)];

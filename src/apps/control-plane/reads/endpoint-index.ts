@@ -1,8 +1,8 @@
-import type { Catalog } from "../../../api/registry-service.ts";
+import type { ServiceCatalog } from "../../../api/registry-service.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { IdMap } from "../../../shared/core/id-map.ts";
-import { SharedRuns, TurnPacer } from "./pace.ts";
+import { CoalescingRunner, EventLoopPacer } from "./pace.ts";
 
 export interface ServiceEndpointEntry {
   readonly view: ServiceView;
@@ -26,27 +26,27 @@ export class EndpointIndex {
     ServiceView,
     { version: number; readonly entries: IdMap<Indexed> }
   >();
-  readonly #updates = new SharedRuns((catalog: Catalog) => this.#update(catalog));
+  readonly #updates = new CoalescingRunner((catalog: ServiceCatalog) => this.#update(catalog));
   #version = -1;
 
   constructor(termsOf: TermsOf) {
     this.#termsOf = termsOf;
   }
 
-  async terms(catalog: Catalog): Promise<string[]> {
+  async terms(catalog: ServiceCatalog): Promise<string[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     return [...this.#byTerm.keys()];
   }
 
   /** Ordered by service and id. */
-  async find(catalog: Catalog, term: string): Promise<ServiceEndpointEntry[]> {
+  async find(catalog: ServiceCatalog, term: string): Promise<ServiceEndpointEntry[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     const found = this.#byTerm.get(term) ?? new Set();
-    return found instanceof Set ? new TurnPacer().sorted([...found], isBefore) : [found];
+    return found instanceof Set ? new EventLoopPacer().sorted([...found], isBefore) : [found];
   }
 
-  async #update(catalog: Catalog): Promise<void> {
-    const pace = new TurnPacer();
+  async #update(catalog: ServiceCatalog): Promise<void> {
+    const pace = new EventLoopPacer();
     const views =
       catalog.changedSince(this.#version) ??
       new Set([...this.#services.keys(), ...catalog.services()]);
@@ -55,7 +55,7 @@ export class EndpointIndex {
   }
 
   /** Reindexes a service entry by entry, so that a concurrent reader misses no endpoint. */
-  async #updateService(view: ServiceView, pace: TurnPacer): Promise<void> {
+  async #updateService(view: ServiceView, pace: EventLoopPacer): Promise<void> {
     const known = this.#services.get(view) ?? { version: -1, entries: new IdMap<Indexed>() };
     const { version, size } = view;
     if (known.version === version) return;

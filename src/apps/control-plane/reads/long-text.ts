@@ -1,9 +1,9 @@
-import type { TurnPacer } from "./pace.ts";
+import type { EventLoopPacer } from "./pace.ts";
 
 const PIECE_CHARACTERS = 64 * 1_024;
 
 /** A builder for responses of up to 100 MB, which keeps the text in buffers outside the heap. */
-export class LongText {
+export class LargeTextBuilder {
   readonly #pieces: Buffer[] = [];
   #tail = "";
 
@@ -17,13 +17,13 @@ export class LongText {
   }
 
   /** Appends another text, sharing its buffers without copying. */
-  append(other: LongText): void {
+  append(other: LargeTextBuilder): void {
     this.#flush();
     other.#flush();
     for (const piece of other.#pieces) this.#pieces.push(piece);
   }
 
-  async bytes(pace: TurnPacer): Promise<Buffer> {
+  async bytes(pace: EventLoopPacer): Promise<Buffer> {
     this.#flush();
     const all = Buffer.allocUnsafe(this.#pieces.reduce((size, { length }) => size + length, 0));
     let at = 0;
@@ -41,10 +41,10 @@ export class LongText {
 }
 
 /** Does not block the event loop. @param membersOf returns any number of elements per item */
-export function jsonList<Item>(
+export function buildJsonArray<Item>(
   items: Iterable<Item>,
   membersOf: (item: Item) => readonly unknown[],
-  pace: TurnPacer,
+  pace: EventLoopPacer,
 ): Promise<Buffer> {
   return joined(
     "[]",
@@ -55,10 +55,10 @@ export function jsonList<Item>(
 }
 
 /** Does not block the event loop. @param pairsOf returns an item's entries; keys must be unique */
-export function jsonObject<Item>(
+export function buildJsonObject<Item>(
   items: Iterable<Item>,
   pairsOf: (item: Item) => readonly (readonly [string, unknown])[],
-  pace: TurnPacer,
+  pace: EventLoopPacer,
 ): Promise<Buffer> {
   return joined(
     "{}",
@@ -72,9 +72,9 @@ async function joined<Item>(
   brackets: string,
   items: Iterable<Item>,
   textsOf: (item: Item) => readonly string[],
-  pace: TurnPacer,
+  pace: EventLoopPacer,
 ): Promise<Buffer> {
-  const text = new LongText();
+  const text = new LargeTextBuilder();
   await pace.each(items, (item) => {
     for (const one of textsOf(item)) text.add(`${text.isEmpty ? brackets.charAt(0) : ","}${one}`);
   });

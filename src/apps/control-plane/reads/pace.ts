@@ -7,7 +7,7 @@ const ITEMS_A_TURN = 500;
 const SORTED_AT_ONCE = 4_000;
 
 /** Spreads a long task over event loop turns, so that heartbeats and changes are not blocked. A short task never yields. */
-export class TurnPacer {
+export class EventLoopPacer {
   #left = ITEMS_A_TURN;
 
   /** @param cost the cost of one item, relative to a typical item */
@@ -42,7 +42,7 @@ export class TurnPacer {
 }
 
 /** Runs a task one run at a time. Calls that arrive during a run share the next run. */
-export class SharedRuns<Input, Result> {
+export class CoalescingRunner<Input, Result> {
   readonly #task: (input: Input) => Promise<Result>;
   readonly #runs = new SerialQueue();
   #next: { input: Input; readonly result: Promise<Result> } | undefined;

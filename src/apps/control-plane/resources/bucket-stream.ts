@@ -1,4 +1,4 @@
-export interface StreamFacts {
+export interface StreamConfigAndState {
   readonly description: string;
   /** Milliseconds since 1970. */
   readonly createdMs: number;
@@ -35,13 +35,15 @@ export interface BucketStream {
   /** Whether this NATS server has a bug: messages dropped by lowering `depth` count as used storage until a restart. */
   readonly miscountsTrimming: boolean;
   /** Fetches the stream's configuration and state. Creates a missing stream with this description. */
-  facts(description: string): Promise<StreamFacts>;
+  facts(description: string): Promise<StreamConfigAndState>;
   /** Like `facts`, but rejects when the stream does not exist. */
-  peek(): Promise<StreamFacts>;
+  peek(): Promise<StreamConfigAndState>;
   /** Reads the first message above a revision from the stream's leader. */
   after(revision: number): Promise<StreamMessage | undefined>;
   /** Rejects a `maxBytes` for which NATS has no room. */
-  update(change: Partial<Pick<StreamFacts, "description" | "depth" | "maxBytes">>): Promise<void>;
+  update(
+    change: Partial<Pick<StreamConfigAndState, "description" | "depth" | "maxBytes">>,
+  ): Promise<void>;
   last(key: string): Promise<StreamMessage | undefined>;
   /** @returns the revision; `undefined` when `previous` is not the latest any more. */
   publish(key: string, value: string, options: PublishOptions): Promise<number | undefined>;

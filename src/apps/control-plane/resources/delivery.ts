@@ -7,12 +7,12 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
   type DeliveredResource,
   type ResourceKey,
-  type ResourcesPosition,
+  type ResourcesRevision,
   resourceKey,
   serviceOfResource,
   splitResourceKey,
 } from "../../../shared/core/resource.ts";
-import { pendingDelivery } from "./core/delivery.ts";
+import { findPendingAgents } from "./core/delivery.ts";
 import { describeResourceKey, POLICY_KIND } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
 import type { ResourceStore } from "./resource-store.ts";
@@ -81,7 +81,7 @@ export class ResourceDelivery {
     const isNeeded = kind?.isForAgents === true && kind.name !== POLICY_KIND;
     const spec = newest?.spec;
     const capability = spec === undefined ? spec : (kind?.capabilityOf?.(spec) ?? kind?.capability);
-    return pendingDelivery(agents, {
+    return findPendingAgents(agents, {
       record: Math.min(view.serviceVersion, version),
       endpoints: Math.min(view.version, version),
       capability: isNeeded ? (capability ?? "resources") : undefined,
@@ -130,7 +130,7 @@ export class ResourceDelivery {
     this.#discovery.attach(service, resources, needsNoInstances, this.#positionOf(service));
   }
 
-  #positionOf(service: ServiceKey): ResourcesPosition | undefined {
+  #positionOf(service: ServiceKey): ResourcesRevision | undefined {
     const { history, shared } = this.#store;
     const revisions = this.#kinds
       .filter(({ isForAgents }) => isForAgents)

@@ -5,7 +5,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { KEEP_HISTORY_MS } from "./core/clearable.ts";
 import type { Revision } from "./core/revision.ts";
-import { Janitor } from "./janitor.ts";
+import { HistoryJanitor } from "./janitor.ts";
 
 const HOUR_MS = 60 * 60 * 1_000;
 
@@ -32,7 +32,7 @@ let clock: FakeClock;
 let policies: FakePolicies;
 let log: FakeLog;
 let term: number | undefined;
-let janitor: Janitor;
+let janitor: HistoryJanitor;
 
 beforeEach(() => {
   clock = new FakeClock();
@@ -48,7 +48,7 @@ beforeEach(() => {
     changeId: service,
     etag: service,
   }));
-  janitor = new Janitor({
+  janitor = new HistoryJanitor({
     leadership: { term: () => term },
     store: { history: policies, shared: policies },
     clock,

@@ -1,14 +1,14 @@
 import type { Log } from "../../../shared/log/log.ts";
-import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { findClearable } from "./core/clearable.ts";
+import { findClearableDeletions } from "./core/clearable.ts";
 import type { ResourceStore, SharedStore } from "./resource-store.ts";
 
 /** Hourly is often enough, because history is kept for a month. */
 const INTERVAL_MS = 60 * 60 * 1_000;
 
 export interface JanitorOptions {
-  readonly leadership: Pick<Leadership, "term">;
+  readonly leadership: Pick<LeaderElection, "term">;
   readonly store: {
     readonly history: Pick<ResourceStore["history"], "latest">;
     readonly shared?: Pick<SharedStore, "clear"> | undefined;
@@ -23,7 +23,7 @@ export interface JanitorOptions {
  * Clears the histories of resources that were deleted long ago. Every replica has a janitor, but only the leader's is
  * active. Two concurrent leaders are harmless: each write is conditional on a revision and carries the term.
  */
-export class Janitor {
+export class HistoryJanitor {
   readonly #options: JanitorOptions;
   #cancel: () => void = () => undefined;
   #isStopped = false;
@@ -54,7 +54,7 @@ export class Janitor {
     const { leadership, store, clock, log } = this.#options;
     if (leadership.term() === undefined) return;
     let clearedCount = 0;
-    for (const over of findClearable(store.history.latest(), clock.wallMs())) {
+    for (const over of findClearableDeletions(store.history.latest(), clock.wallMs())) {
       // Checked before each write, because leadership may be lost during a slow write.
       const term = leadership.term();
       if (term === undefined || this.#isStopped) break;

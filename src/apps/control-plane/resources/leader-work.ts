@@ -1,12 +1,12 @@
 import type { Log } from "../../../shared/log/log.ts";
-import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { Janitor } from "./janitor.ts";
+import { HistoryJanitor } from "./janitor.ts";
 import type { ResourceStore } from "./resource-store.ts";
 
 export interface LeaderWorkOptions {
   /** Omitted for a standalone replica. */
-  readonly cluster?: { readonly leadership?: Leadership };
+  readonly cluster?: { readonly leadership?: LeaderElection };
   readonly resourceStore: ResourceStore;
   /** A clock whose wall time is the time that the replicas agree on. */
   readonly clock: Clock;
@@ -18,7 +18,7 @@ export function startLeaderWork(options: LeaderWorkOptions): () => Promise<void>
   const { cluster, resourceStore: store, clock, log } = options;
   const leadership = cluster?.leadership;
   if (leadership === undefined) return () => Promise.resolve();
-  const janitor = store.shared && new Janitor({ leadership, store, clock, log });
+  const janitor = store.shared && new HistoryJanitor({ leadership, store, clock, log });
   return async () => {
     janitor?.stop();
     try {

@@ -1,4 +1,4 @@
-import type { PolicyChangeFields } from "../../../api/policy-service.ts";
+import type { PolicyChangeInput } from "../../../api/policy-service.ts";
 import type { DrainResult } from "../../../drains/drain-waits.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
 import type { ResourceName } from "../../../shared/core/resource.ts";
@@ -32,7 +32,7 @@ export interface ResourceService {
   apply(
     caller: Principal,
     wanted: readonly SubmittedResource[],
-    change: Omit<PolicyChangeFields, "etag">,
+    change: Omit<PolicyChangeInput, "etag">,
   ): Promise<ResourceChangeResult[]>;
   get(caller: Principal, name: ResourceName): Revision;
   /** An empty `kind` or `namespace` matches all. */
@@ -40,14 +40,14 @@ export interface ResourceService {
   delete(
     caller: Principal,
     name: ResourceName,
-    change: PolicyChangeFields,
+    change: PolicyChangeInput,
   ): Promise<ResourceChangeResult>;
   history(caller: Principal, name: ResourceName): readonly Revision[];
   rollback(
     caller: Principal,
     name: ResourceName,
     revision: number,
-    change: PolicyChangeFields,
+    change: PolicyChangeInput,
   ): Promise<ResourceChangeResult>;
   wait(
     caller: Principal,

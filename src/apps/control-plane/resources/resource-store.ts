@@ -61,11 +61,11 @@ export interface ValueSigner {
   /** @param mac `undefined` for an unsigned value */
   accepts(revision: NewRevision, mac: string | undefined): boolean;
   /** Returns the data for verifying security resources; `undefined` while the store's clients are trusted. */
-  guarding?(): GuardVerification | undefined;
+  guarding?(): SecurityChangeEvidence | undefined;
 }
 
 /** Data for verifying that the store lacks no change of a security resource (see `core/guards`). */
-export interface GuardVerification {
+export interface SecurityChangeEvidence {
   /** The number of changes to security resources that the certificate authority has recorded. */
   readonly leastCount: number;
   readonly hasEarlierReplica: boolean;

@@ -9,7 +9,7 @@ import { policyChange } from "../../../../test/support/control-plane/policy-chan
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { MAX_RESOURCES, MAX_SPEC_BYTES, resourceKey } from "../../../shared/core/resource.ts";
-import { fileSchema } from "../../cli/resources/documents.ts";
+import { resourceFileSchema } from "../../cli/resources/documents.ts";
 import { RESOURCE_KINDS } from "../features.ts";
 import { memoryStore } from "./io/local-store.ts";
 import { Resources } from "./resources.ts";
@@ -165,7 +165,7 @@ test("a stored spec that fails the schema is reported, and the previous spec sti
 });
 
 test("docs/resource.schema.json matches the schemas of the resource kinds", async () => {
-  const schema = fileSchema(aControlPlane(new FakeClock()).access.resources.kinds(ME));
+  const schema = resourceFileSchema(aControlPlane(new FakeClock()).access.resources.kinds(ME));
   await expect(`${JSON.stringify(schema, undefined, 2)}\n`).toMatchFileSnapshot(
     "../../../../docs/resource.schema.json",
   );

@@ -3,10 +3,10 @@ import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
-  ETAG_OF_NONE,
   keyOfName,
   MAX_RESOURCES,
   MAX_TOTAL_SPEC_BYTES,
+  MISSING_RESOURCE_ETAG,
   type ResourceKey,
   resourceKey,
   serviceOfResource,
@@ -17,7 +17,7 @@ import { addViolation, invalidArgument, type Violations } from "../../../shared/
 import {
   describeResourceKey,
   etagMismatch,
-  isPlainPolicy,
+  isBalancingOnlyPolicy,
   matchesExpectedEtag,
   type Revision,
 } from "./core/revision.ts";
@@ -110,7 +110,7 @@ export class Resources {
     const { name, writtenBy } = this.kindOf(splitResourceKey(key).kind);
     const revision = this.store.history.newest(key);
     if (writtenBy === undefined || revision === undefined) return undefined;
-    if (etag === ETAG_OF_NONE && revision.spec !== undefined) return undefined;
+    if (etag === MISSING_RESOURCE_ETAG && revision.spec !== undefined) return undefined;
     const whyKept = `a ${name} in a file is not applied, because only \`${writtenBy}\` changes its state`;
     return { revision, formerSpec: revision.spec, ...(spec !== revision.spec && { whyKept }) };
   }
@@ -135,7 +135,7 @@ export class Resources {
         change(JSON.parse(present?.spec ?? "null") ?? undefined),
       );
       try {
-        const etag = request.etag || (present?.etag ?? ETAG_OF_NONE);
+        const etag = request.etag || (present?.etag ?? MISSING_RESOURCE_ETAG);
         return await this.#writeOne({ key, spec, etag }, request);
       } catch (error) {
         const isOvertaken = error instanceof MeshError && error.code === "ETAG_MISMATCH";
@@ -229,7 +229,7 @@ export class Resources {
       const present = history.get(change.key);
       // Check replica support for an internal kind only at creation, so that a revoked replica cannot block updates.
       const isOffered = this.kinds.some(({ name }) => name === splitResourceKey(change.key).kind);
-      const mayWait = !isPlainPolicy(change) && (isOffered || present === undefined);
+      const mayWait = !isBalancingOnlyPolicy(change) && (isOffered || present === undefined);
       if (present?.spec !== change.spec && mayWait)
         this.needAllReplicas(this.#capabilityFor(change));
       this.#checkConflicts(change);

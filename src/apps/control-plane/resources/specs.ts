@@ -4,7 +4,7 @@ import type { FieldViolation } from "../../../shared/core/mesh-error.ts";
 import { MAX_SPEC_BYTES } from "../../../shared/core/resource.ts";
 import { quoteUntrusted, utf8Length } from "../../../shared/core/text.ts";
 import { MAX_VIOLATIONS } from "../../../shared/core/violations.ts";
-import { canonicalJson, depthOf, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
+import { canonicalJson, jsonNestingDepth, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
 
 /** @returns the JSON to store, or the violations, whose field paths start with `spec`. */
@@ -12,7 +12,8 @@ export function checkSpec(kind: ResourceKind, json: string): string | FieldViola
   const refusal = (description: string): FieldViolation[] => [{ field: "spec", description }];
   const tooLarge = refusal(`is larger than the limit of ${MAX_SPEC_BYTES / 1024} KiB`);
   if (utf8Length(json) > MAX_SPEC_BYTES) return tooLarge;
-  if (depthOf(json) > MAX_SPEC_DEPTH) return refusal(`nests deeper than ${MAX_SPEC_DEPTH} levels`);
+  if (jsonNestingDepth(json) > MAX_SPEC_DEPTH)
+    return refusal(`nests deeper than ${MAX_SPEC_DEPTH} levels`);
   let value: unknown;
   try {
     value = JSON.parse(json);

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { PolicyStoreState } from "../../../shared/nats/policy-store.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
-import { Topic, type TopicPeers } from "../topic.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { BroadcastTopic, type TopicPeers } from "../topic.ts";
 import type { ResourceStore } from "./resource-store.ts";
 
 export const DIGEST_INTERVAL_MS = 10_000;
@@ -83,7 +83,7 @@ export class StoreHealth {
   start(): () => void {
     const { peers, store, clock, replicaId } = this.#options;
     if (peers === undefined || store.shared === undefined) return () => undefined;
-    const topic = new Topic("resources", report, this.#options);
+    const topic = new BroadcastTopic("resources", report, this.#options);
     const publish = (): void => {
       if (store.history.lastRevision === 0) return;
       const isUntrusted = store.state.problemKind === "replaced";
@@ -93,7 +93,7 @@ export class StoreHealth {
       heard.isRequest ? publish() : this.#compare(heard),
     );
     const stopAsking = this.#askPeers(topic);
-    const stop = repeat(clock, DIGEST_INTERVAL_MS, () => {
+    const stop = repeatEvery(clock, DIGEST_INTERVAL_MS, () => {
       for (const [id, { atMs }] of this.#differences) {
         if (clock.nowMs() - atMs > FORGET_AFTER_MS) this.#differences.delete(id);
       }
@@ -107,10 +107,10 @@ export class StoreHealth {
   }
 
   /** Asks peers for digests. Stops when a digest matches, or when this replica settles without a mismatch. */
-  #askPeers(topic: Topic<Report>): () => void {
+  #askPeers(topic: BroadcastTopic<Report>): () => void {
     const { store, clock, replicaId, discovery, hearsSettledPeer } = this.#options;
     let hasAsked = false;
-    const stop = repeat(clock, ASK_WITHIN_MS, () => {
+    const stop = repeatEvery(clock, ASK_WITHIN_MS, () => {
       if (discovery.isSettled && this.#differences.size === 0) this.#isUnconfirmed = false;
       if (!this.#isUnconfirmed) return stop();
       if (hasAsked || !hearsSettledPeer()) return;

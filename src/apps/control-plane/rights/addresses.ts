@@ -35,7 +35,7 @@ export const isHostAllowedByDefault: HostTest = (given, peerHost) => {
 };
 
 /** @param patterns networks, names, `*.suffix`, `unix`, `peer` for the caller's own address, or `*` */
-export function hostTestOf(patterns: readonly string[]): HostTest {
+export function compileHostPatterns(patterns: readonly string[]): HostTest {
   const networks = new Networks(patterns.filter(isNetwork));
   return (given, peerHost) => {
     const host = normalised(given);

@@ -3,9 +3,9 @@ import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { LeaseKey, Registry } from "../../../registry/core/registry.ts";
 import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
-import type { Tally } from "../../../shared/core/tally.ts";
-import type { Authorizer, Principal, Verb } from "../../../shared/listener/authorizer.ts";
-import { callerUnverifiableError } from "../missing-service.ts";
+import type { EventCounter } from "../../../shared/core/tally.ts";
+import type { Authorizer, PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
+import { cannotVerifyCallerError } from "../missing-service.ts";
 import type { PermissionRequest } from "./core/rulebook.ts";
 import type { AuthorizedStream, Rights } from "./rights.ts";
 
@@ -13,7 +13,7 @@ export interface GuardOptions {
   readonly rights: Rights;
   /** Can deny a request that `rights` allows. */
   readonly authorizer?: Authorizer;
-  readonly refusals: Tally<MeshErrorCode>;
+  readonly refusals: EventCounter<MeshErrorCode>;
   readonly replica: { readonly registry: Pick<Registry, "find"> };
   readonly resources: { checkWhole(): void };
 }
@@ -52,19 +52,30 @@ export class Guard {
   }
 
   /** @param action describes a change in the audit log, and must not include its content */
-  allow(caller: Principal, verb: Verb, key: ServiceKey, action?: string, kind?: string): void {
+  allow(
+    caller: Principal,
+    verb: PermissionVerb,
+    key: ServiceKey,
+    action?: string,
+    kind?: string,
+  ): void {
     this.checkCanAuthorize(caller);
     this.#check(caller, { verb, ...splitServiceKey(key), ...(kind && { kind }) }, action);
   }
 
   /** Authorizes `verb` on all services of one namespace, or of all namespaces if `namespace` is `""`. */
-  allowAll(caller: Principal, verb: Verb, namespace = "", action?: string): void {
+  allowAll(caller: Principal, verb: PermissionVerb, namespace = "", action?: string): void {
     this.checkCanAuthorize(caller);
     this.#check(caller, { verb, namespace: namespace || "*", service: "*" }, action);
   }
 
   /** Authorizes `verb` on one instance, including the check of its owner. */
-  allowInstance(caller: Principal, verb: Verb, lease: LeaseKey, action: string = verb): void {
+  allowInstance(
+    caller: Principal,
+    verb: PermissionVerb,
+    lease: LeaseKey,
+    action: string = verb,
+  ): void {
     const record = this.rights.rules && this.#options.replica.registry.find(lease);
     if (record !== undefined && this.may(caller, verb, lease.service))
       this.rights.checkOwner(caller, verb, record);
@@ -74,7 +85,7 @@ export class Guard {
   /** @throws MeshError NOT_SYNCED while this replica may lack data that would deny the caller access */
   checkCanAuthorize(caller: Principal): void {
     const why = this.#options.authorizer?.whyUnsure?.(caller);
-    if (why !== undefined) throw callerUnverifiableError(why);
+    if (why !== undefined) throw cannotVerifyCallerError(why);
   }
 
   /** Call before serving routing data. @throws MeshError NOT_SYNCED while this replica lacks resources */
@@ -89,7 +100,7 @@ export class Guard {
   }
 
   /** Like `allow`, but returns the error, for a stream that stays open after a denial. */
-  refusal(caller: Principal, verb: Verb, key: ServiceKey): MeshError | undefined {
+  refusal(caller: Principal, verb: PermissionVerb, key: ServiceKey): MeshError | undefined {
     try {
       this.allow(caller, verb, key);
       return undefined;
@@ -100,7 +111,7 @@ export class Guard {
   }
 
   /** Whether `rights` allows the action, without counting or logging it. @param key omitted for all services */
-  may(caller: Principal, verb: Verb, key = "*/*" as ServiceKey): boolean {
+  may(caller: Principal, verb: PermissionVerb, key = "*/*" as ServiceKey): boolean {
     return this.rights.judge(caller, { verb, ...splitServiceKey(key) }).isAllowed;
   }
 
@@ -137,7 +148,7 @@ export class Guard {
 
   #check(
     caller: Principal,
-    request: PermissionRequest & { readonly verb: Verb },
+    request: PermissionRequest & { readonly verb: PermissionVerb },
     action?: string,
   ): void {
     const { verb, namespace, service } = request;

@@ -5,7 +5,7 @@ import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { GRANTED_VERBS, type PermissionRequest, QUOTA_NAMES } from "./core/rulebook.ts";
-import { idOfRuleName } from "./core/subject.ts";
+import { ruleNameToIdentity } from "./core/subject.ts";
 import type { Guard } from "./guard.ts";
 import type { Rights } from "./rights.ts";
 import type { RightsService } from "./rights-service.ts";
@@ -73,7 +73,9 @@ function describe(
 }
 
 function idIn({ rules }: Rights, text: string): string {
-  const id = text.startsWith("spiffe://") ? text : idOfRuleName(rules?.trustDomain ?? "weir", text);
+  const id = text.startsWith("spiffe://")
+    ? text
+    : ruleNameToIdentity(rules?.trustDomain ?? "weir", text);
   if (parseSpiffeId(id) !== undefined || /^caller\/[!-~]{1,256}$/.test(text)) return id;
   const description = `${quoteUntrusted(text)} is not an identity; write service/NAMESPACE/NAME, reader/NAME, operator/NAME, caller/NAME or a SPIFFE ID`;
   throw invalidArgument([{ field: "identity", description }]);

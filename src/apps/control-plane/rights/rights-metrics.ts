@@ -1,7 +1,7 @@
-import type { MetricsText } from "../../../shared/core/metrics-text.ts";
+import type { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { Rights } from "./rights.ts";
 
-export function rightsMetrics(text: MetricsText, rights: Rights): void {
+export function addRightsMetrics(text: MetricsBuilder, rights: Rights): void {
   text.counter(
     "weir_rights_refused_total",
     "API calls rejected because of a missing permission or an exceeded quota.",

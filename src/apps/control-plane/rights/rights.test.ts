@@ -4,7 +4,7 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aCaller, aSecuredPlane } from "../../../../test/support/identity/rights.ts";
+import { aCaller, aSecuredControlPlane } from "../../../../test/support/identity/rights.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
@@ -13,7 +13,7 @@ import { entryFromWire, entryToWire } from "../../../replication/wire/state-entr
 import type { RegistrationId } from "../../../shared/core/names.ts";
 import { instanceFromWire, instanceToWire } from "../../../shared/wire/instance.ts";
 import type { ControlPlane } from "../start.ts";
-import { hostTestOf, isHostAllowedByDefault } from "./addresses.ts";
+import { compileHostPatterns, isHostAllowedByDefault } from "./addresses.ts";
 
 const ORDERS = "spiffe://weir/ns/default/svc/orders";
 
@@ -41,17 +41,20 @@ test.each([
   ["replica/a", "admin", "*", false],
   ["operator/a", "identity", "*", true],
   ["anonymous", "watch", "default/orders", false],
-])("strict mode grants rights by role (caller %s, verb %s, target %s, allowed: %s)", (name, verb, target, is) => {
-  expect(verdict(aSecuredPlane("strict").plane, name, verb, target).allowed).toBe(is);
-});
+])(
+  "strict mode grants rights by role (caller %s, verb %s, target %s, allowed: %s)",
+  (name, verb, target, is) => {
+    expect(verdict(aSecuredControlPlane("strict").plane, name, verb, target).allowed).toBe(is);
+  },
+);
 
 test("an ID of another trust domain has no role", () => {
-  const { guard } = aSecuredPlane("strict").plane.access;
+  const { guard } = aSecuredControlPlane("strict").plane.access;
   expect(guard.may({ name: "spiffe://other/operator/a", peer: "" }, "list")).toBe(false);
 });
 
 test("a permission error names the caller, the missing right and the grant that would fix it", async () => {
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   expect(verdict(plane, "reader/ci", "drain", "shop/cart").reason).toBe(
     'spiffe://weir/reader/ci lacks the right drain on shop/cart: the role reader allows watch, list, inspect on *, and no grant gives more; add {to: [reader/ci], verbs: [drain], on: ["shop/cart"]} to the grants of a Rights resource',
   );
@@ -65,7 +68,7 @@ test("a permission error names the caller, the missing right and the grant that 
 });
 
 test("only an operator can change a Rights resource, even in permissive mode", async () => {
-  const { apply } = aSecuredPlane("permissive");
+  const { apply } = aSecuredControlPlane("permissive");
   await apply({ grants: [{ to: ["reader/*"], verbs: ["policy", "admin"], on: ["*"] }] });
   for (const by of ["anonymous", "reader/a", "default/orders"])
     await expect(apply({}, { by, kind: "rights" })).rejects.toThrow("only the role operator");
@@ -82,7 +85,7 @@ test("before `weir init`, any caller may do anything except manage identities an
 });
 
 test("a service cannot list the Rights resources of its own namespace", async () => {
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   await apply({});
   const list = (name: string) =>
     plane.access.resources.list(aCaller(name), "", "default", ALL_ITEMS_PAGE);
@@ -91,7 +94,7 @@ test("a service cannot list the Rights resources of its own namespace", async ()
 });
 
 test("a caller cannot replace, renew or deregister an instance that another identity registered", async () => {
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   const { registry } = plane.access;
   await apply({ grants: [{ to: ["reader/m"], verbs: ["register", "deregister"], on: ["*"] }] });
   expect(register(plane, "shop/cart,default/orders").instance.registeredBy).toBe(ORDERS);
@@ -128,7 +131,7 @@ test("a peer replica counts an instance against the quota of the identity that r
 });
 
 test("a service's identity can take over an instance that was registered without an identity", () => {
-  const { plane } = aSecuredPlane("permissive");
+  const { plane } = aSecuredControlPlane("permissive");
   expect(register(plane, "anonymous").instance.registeredBy).toBeUndefined();
   expect(register(plane, "default/orders").instance.registeredBy).toBe(ORDERS);
   expect(plane.rights.usage.instancesOf(ORDERS)).toBe(1);
@@ -136,7 +139,7 @@ test("a service's identity can take over an instance that was registered without
 
 test("the identity that registered an instance is saved and replicated, but cannot be set by a client", () => {
   const { instance, state, service, id } = register(
-    aSecuredPlane("strict").plane,
+    aSecuredControlPlane("strict").plane,
     "default/orders",
   );
   const saved = { instance, firstRegisteredHlc: 1, operatorRevision: 0, isDraining: false };
@@ -157,15 +160,18 @@ test.each([
   ["0x7f000001", "192.0.2.7", false],
   ["169.254.0.1", "127.0.0.1", false],
   ["fe80::1", "127.0.0.1", false],
-])("the default address check judges the host %s registered by a caller at %s (allowed: %s)", (host, peer, is) => {
-  expect(isHostAllowedByDefault(host, peer)).toBe(is);
-});
+])(
+  "the default address check judges the host %s registered by a caller at %s (allowed: %s)",
+  (host, peer, is) => {
+    expect(isHostAllowedByDefault(host, peer)).toBe(is);
+  },
+);
 
 test("address rules replace the default address restrictions", async () => {
-  const allows = hostTestOf(["10.1.0.0/16", "*.db.test", "peer"]);
+  const allows = compileHostPatterns(["10.1.0.0/16", "*.db.test", "peer"]);
   const hosts = ["10.1.0.9", "a.db.test", "192.0.2.7", "10.2.0.9", "adb.test", "unix"];
   expect(hosts.filter((host) => allows(host, "192.0.2.7"))).toEqual(hosts.slice(0, 3));
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   await apply({ addresses: [{ for: ["service/default/*"], allow: ["10.1.0.0/16"] }] });
   expect(() => register(plane, "default/orders")).toThrow(
     "may not register 127.0.0.1: its address rules allow 10.1.0.0/16",
@@ -174,7 +180,7 @@ test("address rules replace the default address restrictions", async () => {
 });
 
 test("the instance quota limits each identity separately", async () => {
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   await apply({ quotas: [{ for: ["service/*"], instances: 1 }] });
   register(plane, "default/orders");
   register(plane, "default/orders", { weight: 5 });
@@ -185,7 +191,7 @@ test("the instance quota limits each identity separately", async () => {
 });
 
 test("the request quota allows a burst, and then enforces its rate", async () => {
-  const { plane, apply, clock } = aSecuredPlane("strict");
+  const { plane, apply, clock } = aSecuredControlPlane("strict");
   await apply({ quotas: [{ for: ["reader/*"], requestsPerSecond: 2 }] });
   const list = (name: string) =>
     plane.access.registry.listServices(aCaller(name), "", ALL_ITEMS_PAGE);
@@ -198,7 +204,7 @@ test("the request quota allows a burst, and then enforces its rate", async () =>
 });
 
 test("the audit log records allowed changes and denied requests", async () => {
-  const { plane, apply, audit, clock } = aSecuredPlane("strict");
+  const { plane, apply, audit, clock } = aSecuredControlPlane("strict");
   await apply({ grants: [{ to: ["caller/a-secret-name"], verbs: ["list"], on: ["*"] }] });
   register(plane, "default/orders");
   for (let i = 0; i < 3; i++) expect(() => register(plane, "default/cart")).toThrow();

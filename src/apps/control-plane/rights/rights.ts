@@ -3,18 +3,18 @@ import { hostOf } from "../../../shared/core/host-port.ts";
 import type { Address } from "../../../shared/core/instance.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
-import { serviceId } from "../../../shared/core/spiffe-id.ts";
-import type { Trust } from "../../../shared/core/trust.ts";
-import type { Principal, Verb } from "../../../shared/listener/authorizer.ts";
+import { serviceSpiffeId } from "../../../shared/core/spiffe-id.ts";
+import type { ClusterTrust } from "../../../shared/core/trust.ts";
+import type { PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import { isHostAllowedByDefault } from "./addresses.ts";
 import { AuditLog } from "./audit-log.ts";
 import {
+  formatGrantTarget,
   NOT_INITIALISED,
   refusalText,
-  targetOf,
   unidentifiedCallerText,
 } from "./core/refusal-text.ts";
 import type { PermissionRequest, RightsSpec } from "./core/rulebook.ts";
@@ -36,7 +36,7 @@ export interface RightsOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Returns `undefined` in an uninitialised cluster, where every verb except `identity` is allowed. */
-  readonly trust?: () => Trust | undefined;
+  readonly trust?: () => ClusterTrust | undefined;
   readonly controllers?: readonly string[];
 }
 
@@ -90,7 +90,7 @@ export class Rights {
   /** @returns a function that stops the periodic review of open streams */
   start(): () => void {
     if (this.#options.trust === undefined) return () => undefined;
-    return repeat(this.#options.clock, REVIEW_MS, () => {
+    return repeatEvery(this.#options.clock, REVIEW_MS, () => {
       this.audit.flush();
       if (this.rules !== this.#reviewed) this.#review();
     });
@@ -143,7 +143,7 @@ export class Rights {
   }
 
   /** Checks that the caller registered the instance, or has an `admin` right or a `drain` grant that covers it. */
-  checkOwner(caller: Principal, verb: Verb, { instance, service }: InstanceRecord): void {
+  checkOwner(caller: Principal, verb: PermissionVerb, { instance, service }: InstanceRecord): void {
     const { rules } = this;
     const owner = instance.registeredBy;
     if (rules === undefined || owner === undefined) return;
@@ -290,7 +290,7 @@ export class Rights {
     { id, services }: CallerProfile,
     key: ServiceKey,
   ): string {
-    return services.includes(key) ? serviceId(trustDomain, key) : id;
+    return services.includes(key) ? serviceSpiffeId(trustDomain, key) : id;
   }
 
   #chargeOnce(caller: Principal): void {
@@ -307,7 +307,7 @@ export class Rights {
     };
     const lastAtMs = this.#options.clock.wallMs();
     this.#unidentified.add(
-      { ...call, target: targetOf(request), lastAtMs },
+      { ...call, target: formatGrantTarget(request), lastAtMs },
       this.#isReviewing ? 0 : 1,
     );
   }
@@ -315,7 +315,7 @@ export class Rights {
   #entry(caller: Principal, request: PermissionRequest) {
     const { name, holder, peer } = caller;
     const identity = this.rules?.profileOf(caller).id ?? name;
-    return { identity, holder, peer, verb: request.verb, target: targetOf(request) };
+    return { identity, holder, peer, verb: request.verb, target: formatGrantTarget(request) };
   }
 
   #refusal(caller: Principal, request: PermissionRequest, why: string): MeshError {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
 import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { XdsTestClient } from "../../../../test/support/control-plane/xds-client.ts";
-import { aCaller, aSecuredPlane } from "../../../../test/support/identity/rights.ts";
+import { aCaller, aSecuredControlPlane } from "../../../../test/support/identity/rights.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { newestVersion } from "../../../discovery/change-waits.ts";
 import { NO_LOCALITY } from "../../../shared/core/instance.ts";
@@ -57,7 +57,7 @@ const unidentified = (plane: ControlPlane) =>
     .calls.map(({ caller, host, verb, target }) => `${caller} ${host} ${verb} ${target}`);
 
 test("permissive mode lists the recent calls and open streams that strict mode would reject", async () => {
-  const { plane, clock, apply } = aSecuredPlane("permissive");
+  const { plane, clock, apply } = aSecuredControlPlane("permissive");
   const agent = watch(plane, "anonymous", ORDERS);
   watch(plane, "default/cart", ORDERS);
   plane.access.admin.status(aCaller("prometheus", "192.0.2.7:1"));
@@ -75,7 +75,7 @@ test("permissive mode lists the recent calls and open streams that strict mode w
 });
 
 test("strict mode ends the streams of callers without an identity, and no others", () => {
-  const { plane, setMode } = aSecuredPlane("permissive");
+  const { plane, setMode } = aSecuredControlPlane("permissive");
   const agents = [watch(plane, "anonymous", ORDERS), watch(plane, "default/cart", ORDERS)];
   const sessions = [attach(plane, "anonymous"), attach(plane, ORDERS)];
   const proxy = new XdsTestClient(plane).ask("endpoints", ORDERS);
@@ -88,7 +88,7 @@ test("strict mode ends the streams of callers without an identity, and no others
 });
 
 test("a watch stream ends when its caller gains or loses the right to watch a service", async () => {
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   const [near, far] = [watch(plane, "default/web", ORDERS), watch(plane, "shop/cart", ORDERS)];
   await apply({ discovery: "namespace" });
   expect([near.end, far.end]).toEqual([undefined, "ok"]);
@@ -100,7 +100,7 @@ test("a watch stream ends when its caller gains or loses the right to watch a se
 });
 
 test("a registration session ends when its grant is revoked or its address is no longer allowed", async () => {
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   await apply({ grants: [{ to: ["reader/m"], verbs: ["register"], on: ["*"] }] });
   const [granted, own] = [attach(plane, "reader/m"), attach(plane, ORDERS)];
   await apply({});
@@ -110,7 +110,7 @@ test("a registration session ends when its grant is revoked or its address is no
 });
 
 test("a blocking query fails if its caller loses the right while it waits", async () => {
-  const { plane, setMode, clock } = aSecuredPlane("permissive");
+  const { plane, setMode, clock } = aSecuredControlPlane("permissive");
   plane.replica.register(aRegisterInput());
   clock.advance(10);
   const known = newestVersion(plane.replica.resolve(ORDERS));
@@ -123,7 +123,7 @@ test("a blocking query fails if its caller loses the right while it waits", asyn
 });
 
 test("the stream quota counts the open streams of all protocols", async () => {
-  const { plane, apply } = aSecuredPlane("strict");
+  const { plane, apply } = aSecuredControlPlane("strict");
   await apply({ quotas: [{ for: [`service/${ORDERS}`], streams: 2 }] });
   attach(plane, ORDERS);
   const proxy = new XdsTestClient(plane, { name: aCaller(ORDERS).name });
@@ -133,7 +133,7 @@ test("the stream quota counts the open streams of all protocols", async () => {
 });
 
 test("a disconnected agent counts as reconnected only if it reconnects with the same identity", () => {
-  const { plane, clock } = aSecuredPlane("strict");
+  const { plane, clock } = aSecuredControlPlane("strict");
   plane.replica.register(aRegisterInput());
   clock.advance(10);
   const lostCount = () => plane.watches.agentStates().get("disconnected");
@@ -145,7 +145,7 @@ test("a disconnected agent counts as reconnected only if it reconnects with the 
 });
 
 test("an agent cannot report traffic on behalf of another service", () => {
-  const { plane, clock } = aSecuredPlane("strict");
+  const { plane, clock } = aSecuredControlPlane("strict");
   plane.replica.register(aRegisterInput());
   clock.advance(10);
   const sums: string[] = [];
@@ -170,7 +170,7 @@ test("an agent cannot report traffic on behalf of another service", () => {
 const REGISTER = "/v1/agent/service/register";
 
 test("a Consul client cannot register a health check for another host, or change another client's service", async () => {
-  const { plane, clock } = aSecuredPlane("strict");
+  const { plane, clock } = aSecuredControlPlane("strict");
   const consul = new TestConsul(plane, clock);
   const service = (host: string) => ({
     ID: "a",
@@ -194,7 +194,7 @@ test("a Consul client cannot register a health check for another host, or change
 });
 
 test("in strict mode, a Consul client's instance expires if it was registered without an identity", async () => {
-  const { plane, clock, setMode } = aSecuredPlane("permissive");
+  const { plane, clock, setMode } = aSecuredControlPlane("permissive");
   const consul = new TestConsul(plane, clock);
   await consul.put(REGISTER, { ID: "old", Name: "orders", Port: 80 });
   consul.caller = aCaller(`default/cart,${ORDERS}`);

@@ -3,7 +3,7 @@ import type { RegistryObserver } from "../../../registry/core/registry-listener.
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { TokenBucket } from "../../../shared/core/token-bucket.ts";
 import type { Quotas } from "./core/rulebook.ts";
-import type { Subject } from "./core/subject.ts";
+import type { RightsSubject } from "./core/subject.ts";
 
 /** Limits the token buckets of the request quota. An evicted bucket restarts full, which is harmless. */
 const MAX_BUCKETS = 50_000;
@@ -59,7 +59,7 @@ export class QuotaUsage implements RegistryObserver {
 }
 
 export function quotaExceededError(
-  { id, names }: Subject,
+  { id, names }: RightsSubject,
   name: keyof Quotas,
   limit: number,
   retryAfterMs = 2_000,

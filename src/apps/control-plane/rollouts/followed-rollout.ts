@@ -2,7 +2,7 @@ import type { Labels } from "../../../routing/core/route-spec.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { type InstanceSamples, OutageFilter } from "./core/outage-filter.ts";
-import { RecentUse } from "./core/recent-use.ts";
+import { RecentInstanceTraffic } from "./core/recent-use.ts";
 import { compareStepTraffic, type VersionDowntimes } from "./core/rollout.ts";
 import { isRolloutFinished, type RolloutSpec } from "./core/rollout-spec.ts";
 import { samplesByInstance } from "./core/samples.ts";
@@ -27,7 +27,7 @@ const LATE_REPORTS_MS = 5_000;
 export class FollowedRollout {
   spec: RolloutSpec;
   traffic: StepTraffic;
-  use: RecentUse;
+  use: RecentInstanceTraffic;
   seen: readonly Labels[] = [];
   /** Leader only: the revision that every agent has applied. `isAsking` is true while agents are being queried. */
   deliveredRevision = 0;
@@ -46,7 +46,7 @@ export class FollowedRollout {
   constructor(spec: RolloutSpec, nowMs: number) {
     this.spec = spec;
     this.traffic = new StepTraffic(spec.stepTimeMs, nowMs);
-    this.use = new RecentUse(nowMs + LATE_REPORTS_MS);
+    this.use = new RecentInstanceTraffic(nowMs + LATE_REPORTS_MS);
     this.#sinceMs = { neverMs: nowMs, freshGoneMs: nowMs, oldGoneMs: nowMs };
   }
 
@@ -58,7 +58,7 @@ export class FollowedRollout {
       this.#countsFromMs = nowMs + LATE_REPORTS_MS;
     } else if (isBegun || spec.step > this.spec.step) this.#countInto(this.traffic.next(nowMs));
     if (isRolloutFinished(spec) && spec.state !== this.spec.state)
-      this.use = new RecentUse(nowMs + LATE_REPORTS_MS);
+      this.use = new RecentInstanceTraffic(nowMs + LATE_REPORTS_MS);
     if (spec.step !== this.spec.step) this.#roles = new Map();
     this.spec = spec;
   }

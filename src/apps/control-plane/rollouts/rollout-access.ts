@@ -12,13 +12,17 @@ import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import { applyRolloutCommand } from "./core/commands.ts";
-import { isRolloutFinished, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
+import { isRolloutFinished, type RolloutSpec, withDefaultSettings } from "./core/rollout-spec.ts";
 import { type RolloutContext, toStartedRollout } from "./core/transitions.ts";
 import { instancesInRole, versionsOf } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
 import type { RolloutService } from "./rollout-service.ts";
-import { statusOf, statusWithAgents, truncateStatusLines } from "./rollout-status.ts";
+import {
+  buildRolloutStatus,
+  statusWithPendingAgents,
+  truncateStatusLines,
+} from "./rollout-status.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 interface Parts {
@@ -39,7 +43,7 @@ export function rolloutAccess(parts: Parts): RolloutService {
       return write(parts, { caller, service, requestId }, (former, context) => {
         if (former !== undefined && !isRolloutFinished(former)) throw underWay(service, former);
         checkPlan(parts, service, to);
-        const plan = { to, ...settingsOf(given, rollouts.policies.get(service)) };
+        const plan = { to, ...withDefaultSettings(given, rollouts.policies.get(service)) };
         const next = toStartedRollout(plan, former, context);
         const hasOld = instancesInRole(next, "old", context.members).length > 0;
         if (!hasOld && Object.keys(to).length > 0) throw onlyRetired(service);
@@ -69,14 +73,14 @@ export function rolloutAccess(parts: Parts): RolloutService {
       const rollout = rollouts.followed.get(service);
       if (rollout === undefined) throw noRollout(resources, service);
       const exceptions = exceptionsOf(parts, caller, service, rollout.spec);
-      return { ...(await statusWithAgents(service, rollout, rollouts)), exceptions };
+      return { ...(await statusWithPendingAgents(service, rollout, rollouts)), exceptions };
     },
     list(caller, namespace) {
       guard.allowAll(caller, "list", namespace);
       return [...rollouts.followed]
         .filter(([key]) => namespace === "" || key.startsWith(serviceKey(namespace, "")))
         .sort(([a], [b]) => (a < b ? -1 : 1))
-        .map(([key, rollout]) => statusOf(key, rollout, rollouts));
+        .map(([key, rollout]) => buildRolloutStatus(key, rollout, rollouts));
     },
   };
 }
@@ -96,7 +100,7 @@ async function write(
   const { revision } = await resources.update(ROLLOUT, service, changed, request);
   const rollout = new FollowedRollout(JSON.parse(revision.spec ?? ""), rollouts.clock.nowMs());
   const exceptions = exceptionsOf(parts, caller, service, rollout.spec);
-  return { ...statusOf(service, rollout, rollouts), exceptions };
+  return { ...buildRolloutStatus(service, rollout, rollouts), exceptions };
 }
 
 /** Lists versions that await a rollout, and rules that bypass its traffic split, in Routes visible to the caller. */

@@ -1,7 +1,7 @@
 import { labelsText } from "../../../routing/core/label-subset.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { Verdict } from "./core/analysis.ts";
+import type { RolloutVerdict } from "./core/analysis.ts";
 import { isLongLived } from "./core/recent-use.ts";
 import { isRolloutFinished } from "./core/rollout-spec.ts";
 import { hasHealthyInstance, instancesWithLabels, isHealthy } from "./core/versions.ts";
@@ -10,7 +10,7 @@ import type { FollowedRollout } from "./followed-rollout.ts";
 export interface ProgressFacts {
   readonly service: ServiceKey;
   readonly rollout: FollowedRollout;
-  readonly verdict: Verdict;
+  readonly verdict: RolloutVerdict;
   readonly members: readonly Endpoint[];
   readonly nowMs: number;
 }
@@ -54,7 +54,11 @@ function missingEvidenceOf({ service, rollout, verdict, members, nowMs }: Progre
 }
 
 /** Returns one sentence for each retired version that is still in use. */
-export function retiredInUse({ rollout: { spec, use }, members, nowMs }: ProgressFacts): string[] {
+export function describeRetiredInUse({
+  rollout: { spec, use },
+  members,
+  nowMs,
+}: ProgressFacts): string[] {
   const versions = (spec.retired ?? []).map((labels) => ({
     labels,
     own: instancesWithLabels(labels, members),

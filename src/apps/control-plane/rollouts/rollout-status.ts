@@ -7,11 +7,17 @@ import { labelsText } from "../../../routing/core/label-subset.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { compareStepTraffic, lacksEvidence } from "./core/rollout.ts";
 import { isPromotedOrAdopted, isRolloutFinished } from "./core/rollout-spec.ts";
-import { NO_SAMPLE, quantileMs, type Sample, successesOf, totalOf } from "./core/sample.ts";
-import type { Comparison } from "./core/step-traffic.ts";
+import {
+  countSuccesses,
+  NO_SAMPLE,
+  quantileMs,
+  type RequestSample,
+  sumSamples,
+} from "./core/sample.ts";
+import type { VersionComparison } from "./core/step-traffic.ts";
 import { hasHealthyInstance, instancesInRole } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
-import { describeProgress, type ProgressFacts, retiredInUse } from "./rollout-detail.ts";
+import { describeProgress, describeRetiredInUse, type ProgressFacts } from "./rollout-detail.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 const MAX_NAMED = 5;
@@ -19,7 +25,7 @@ const MAX_NAMED = 5;
 const MAX_OPERATIONS = 10;
 
 /** Builds a rollout's status from local state, leaving `waitsFor` and `exceptions` empty. */
-export function statusOf(
+export function buildRolloutStatus(
   service: ServiceKey,
   rollout: FollowedRollout,
   rollouts: Pick<Rollouts, "clock" | "endpointsOf" | "whyOverruled">,
@@ -49,7 +55,7 @@ export function statusOf(
     state,
     detail: [
       overruled ?? describeProgress(facts),
-      ...truncateStatusLines(retiredInUse(facts)),
+      ...truncateStatusLines(describeRetiredInUse(facts)),
     ].join("; "),
     steps: [...spec.steps],
     step: spec.step,
@@ -59,20 +65,20 @@ export function statusOf(
     isStalled: isHeld || (isLate && (isStuck || state === "delivering" || overruled !== undefined)),
     startedAtMs: spec.startedAtMs,
     changedAtMs: spec.changedAtMs,
-    newVersion: statsOf(totalOf(comparison.fresh)),
-    oldVersion: statsOf(totalOf(comparison.old)),
+    newVersion: statsOf(sumSamples(comparison.fresh)),
+    oldVersion: statsOf(sumSamples(comparison.old)),
     operations: operationsOf(comparison),
     waitsFor: [],
     exceptions: [],
   };
 }
 
-export async function statusWithAgents(
+export async function statusWithPendingAgents(
   service: ServiceKey,
   rollout: FollowedRollout,
   rollouts: Rollouts,
 ): Promise<RolloutStatus> {
-  const status = statusOf(service, rollout, rollouts);
+  const status = buildRolloutStatus(service, rollout, rollouts);
   const stored = rollouts.storedOf(service);
   if (stored === undefined) return status;
   const lacking = await rollouts.waitForAgentsToApply(service, stored, 0);
@@ -99,9 +105,9 @@ function servedPercentOf(
 }
 
 /** Lists the operation that the verdict names first, then the busiest. Unnamed operations are omitted. */
-function operationsOf({ fresh, old, verdict }: Comparison): OperationComparison[] {
+function operationsOf({ fresh, old, verdict }: VersionComparison): OperationComparison[] {
   const first = verdict.kind === "pass" ? undefined : verdict.operation;
-  const rank = ([name, { requests }]: [string, Sample]): number =>
+  const rank = ([name, { requests }]: [string, RequestSample]): number =>
     name === first ? Number.MAX_SAFE_INTEGER : requests;
   return [...fresh]
     .filter(([operation]) => operation !== "")
@@ -114,9 +120,9 @@ function operationsOf({ fresh, old, verdict }: Comparison): OperationComparison[
     }));
 }
 
-function statsOf(sample: Sample): VersionFigures {
+function statsOf(sample: RequestSample): VersionFigures {
   const { requests, failed } = sample;
   const ms = (quantile: number): number => Number(quantileMs(sample, quantile).toPrecision(3));
-  const clientErrors = Math.max(0, requests - failed - successesOf(sample));
+  const clientErrors = Math.max(0, requests - failed - countSuccesses(sample));
   return { requests, failed, clientErrors, p50Ms: ms(0.5), p90Ms: ms(0.9) };
 }

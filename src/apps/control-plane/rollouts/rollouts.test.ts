@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import {
-  ANN_PRINCIPAL,
   aRolloutService,
   EQUAL_TRAFFIC,
+  TEST_PRINCIPAL,
 } from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 test.each([false, true])(
@@ -188,11 +188,11 @@ test("a Rollout resource cannot be changed by `weir apply` or by a rollback", as
   const name = { kind: "Rollout", namespace: "default", name: "orders" };
   const change = { etag: "", isValidateOnly: false, requestId: "" };
   const { resources } = service.plane.access;
-  await expect(resources.rollback(ANN_PRINCIPAL, name, 1, change)).rejects.toThrow(
+  await expect(resources.rollback(TEST_PRINCIPAL, name, 1, change)).rejects.toThrow(
     "only `weir rollout`",
   );
   expect(service.spec()?.state).toBe("aborted");
-  await resources.delete(ANN_PRINCIPAL, name, change);
+  await resources.delete(TEST_PRINCIPAL, name, change);
   await service.apply("Rollout", saved);
   expect(service.spec()).toBeUndefined();
 });

@@ -1,30 +1,30 @@
 import type { PendingAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { compiledRulesOf } from "../../../discovery/view-rules.ts";
-import type { DrainWaits } from "../../../drains/drain-waits.ts";
+import type { DrainWaiter } from "../../../drains/drain-waits.ts";
 import { labelsText } from "../../../routing/core/label-subset.ts";
 import { explainRolloutOverride } from "../../../routing/core/pinned-versions.ts";
 import type { Labels } from "../../../routing/core/route-spec.ts";
 import { parseDuration } from "../../../shared/core/duration-text.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
-import { ETAG_OF_NONE, resourceKey } from "../../../shared/core/resource.ts";
+import { MISSING_RESOURCE_ETAG, resourceKey } from "../../../shared/core/resource.ts";
 import type { Log } from "../../../shared/log/log.ts";
-import type { Leadership } from "../../../shared/nats/leadership.ts";
+import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import { POLICY, type PolicySpec } from "../policies/policy-kind.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
-import type { Traffic } from "../traffic/traffic.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
 import {
   isWaitingForRollout,
   nextRolloutUnderPolicy,
   type RolloutPolicy,
 } from "./core/automatic.ts";
 import { advanceRollout } from "./core/rollout.ts";
-import { isRolloutFinished, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
+import { isRolloutFinished, type RolloutSpec, withDefaultSettings } from "./core/rollout-spec.ts";
 import { versionsOf } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
@@ -42,10 +42,10 @@ export interface RolloutsOptions {
   readonly discovery: Discovery;
   readonly delivery: ResourceDelivery;
   readonly resources: Resources;
-  readonly drains: DrainWaits;
-  readonly traffic: Traffic;
+  readonly drains: DrainWaiter;
+  readonly traffic: MeshTraffic;
   /** Omitted for a standalone replica. */
-  readonly cluster?: { readonly leadership?: Leadership } | undefined;
+  readonly cluster?: { readonly leadership?: LeaderElection } | undefined;
 }
 
 /**
@@ -79,7 +79,7 @@ export class Rollouts {
 
   /** @returns a function that stops the polling */
   start(): () => void {
-    const end = repeat(this.clock, POLL_MS, () => {
+    const end = repeatEvery(this.clock, POLL_MS, () => {
       const open = [...this.followed].filter(
         ([, { spec }]) => !isRolloutFinished(spec) || spec.from,
       );
@@ -185,7 +185,7 @@ export class Rollouts {
   ): Promise<void> {
     const { resources, log } = this.#options;
     const { state, percent, reason } = next;
-    const etag = stored?.etag ?? ETAG_OF_NONE;
+    const etag = stored?.etag ?? MISSING_RESOURCE_ETAG;
     this.#writing.add(service);
     try {
       const request = { etag, isValidateOnly: false, requestId: "", changedBy: "rollout" };
@@ -211,5 +211,5 @@ function policyOf({
   const [stepTimeMs, stepTimeoutMs] = [stepTime, stepTimeout].map((text) =>
     parseDuration(text ?? ""),
   );
-  return { ...settingsOf({ ...given, stepTimeMs, stepTimeoutMs }), label: given.label };
+  return { ...withDefaultSettings({ ...given, stepTimeMs, stepTimeoutMs }), label: given.label };
 }

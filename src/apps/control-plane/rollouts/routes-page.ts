@@ -3,7 +3,7 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
-import type { Traffic } from "../traffic/traffic.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
 import type { RolloutService } from "./rollout-service.ts";
 
 /** About one or two screens of output. */
@@ -12,7 +12,7 @@ const MAX_ROWS = 50;
 /** Serves `/routes?service=NAME`: the service's rollout and busiest rules. `rollouts` checks the caller's right. */
 export async function routesPage(
   rollouts: RolloutService,
-  traffic: Traffic,
+  traffic: MeshTraffic,
   caller: Principal,
   service: ServiceKey,
 ): Promise<HttpAnswer<AdminPages["routes?"]>> {

@@ -6,7 +6,7 @@ import {
   arbitraryLocations,
   arbitraryMatches,
   compileRouteSpec,
-  decisionFor,
+  routeDecisionFor,
   SAMPLE_REQUESTS,
   type SampleRequest,
 } from "../../../../test/support/mesh/generated-routes.ts";
@@ -14,7 +14,7 @@ import { hasFilterFields, hasGuardFields } from "../../../routing/core/guarded-r
 import type { MatchSpec, RouteSpec } from "../../../routing/core/route-spec.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
-import { bypassedGuards } from "./core/bypassed-guards.ts";
+import { guardBypassWarnings } from "./core/bypassed-guards.ts";
 import { ROUTE } from "./route-kind.ts";
 
 const SEEDED = { seed: 1, numRuns: 150 };
@@ -24,11 +24,13 @@ const ADMIN = { path: { prefix: "/admin" } };
 
 function requestsOf(matches: readonly MatchSpec[]): SampleRequest[] {
   const alone = compileRouteSpec({ rules: [{ matches }] });
-  return SAMPLE_REQUESTS.filter((request) => decisionFor(alone, request).rule !== alone.fallback);
+  return SAMPLE_REQUESTS.filter(
+    (request) => routeDecisionFor(alone, request).rule !== alone.fallback,
+  );
 }
 
 function guardsFor(rules: ServiceRules, request: SampleRequest): string[] {
-  return decisionFor(rules, request).handling.filters?.map(({ rule }) => rule) ?? [];
+  return routeDecisionFor(rules, request).handling.filters?.map(({ rule }) => rule) ?? [];
 }
 
 function formOf(kind: string, route: RouteSpec): RouteSpec {
@@ -51,7 +53,7 @@ test("`weir apply` warns about every rule that lets requests bypass another rule
     );
     for (const { name, spec } of rules.rules.filter(({ isGuarded }) => isGuarded)) {
       const served = requestsOf(spec.matches ?? [])
-        .map((one) => decisionFor(rules, one))
+        .map((one) => routeDecisionFor(rules, one))
         .filter(({ backend }) => backend.status === undefined);
       for (const taker of new Set(served.map((decision) => decision.rule))) {
         if (JSON.stringify(taker.spec.networks) === JSON.stringify(spec.networks)) continue;
@@ -80,7 +82,9 @@ test("a Route's guard protects every request that it matches, whichever rule rou
       requests: SampleRequest[],
       appliesFilters = true,
     ): SampleRequest[] =>
-      requests.filter((one) => decisionFor(form, one, appliesFilters).backend.status === undefined);
+      requests.filter(
+        (one) => routeDecisionFor(form, one, appliesFilters).backend.status === undefined,
+      );
     const guarded = SAMPLE_REQUESTS.filter((one) => guardsFor(rules, one).length > 0);
     const matching = requestsOf(matches);
     expect(matching.filter((one) => !guarded.includes(one))).toEqual([]);
@@ -139,7 +143,7 @@ test.each<[MatchSpec, string | undefined]>([
       ],
     });
     const warning = `rule shop takes requests from rule office without its networks, for example ${example}`;
-    expect(bypassedGuards(rules)).toEqual(example === undefined ? [] : [warning]);
+    expect(guardBypassWarnings(rules)).toEqual(example === undefined ? [] : [warning]);
   },
 );
 
@@ -150,7 +154,7 @@ test("a Route review gives no bypass warning for rules that cannot serve a restr
     { matches: [{ host }] },
     { response: { status: 404 } },
   ];
-  expect(bypassedGuards(compileRouteSpec({ rules }))).toEqual([]);
+  expect(guardBypassWarnings(compileRouteSpec({ rules }))).toEqual([]);
 });
 
 test("a Route converted for older agents returns 503 only for rules whose restrictions they cannot enforce", () => {
@@ -165,14 +169,14 @@ test("a Route converted for older agents returns 503 only for rules whose restri
     ],
   };
   const earlier = compileRouteSpec(formOf("FilteredRoute", route));
-  const { rule, changes } = decisionFor(earlier, { host: "a", path: "/" });
+  const { rule, changes } = routeDecisionFor(earlier, { host: "a", path: "/" });
   expect([
     hasGuardFields(earlier.spec),
     rule.name,
     rule.spec.jwt,
     changes?.request?.removed,
   ]).toEqual([false, "rule-1", jwt, new Set(["user"])]);
-  expect(decisionFor(earlier, { host: "b", path: "/" }).backend.status).toBe(503);
+  expect(routeDecisionFor(earlier, { host: "b", path: "/" }).backend.status).toBe(503);
 });
 
 test("a Route too large to convert for older agents makes them return 503", () => {
@@ -181,7 +185,7 @@ test("a Route too large to convert for older agents makes them return 503", () =
   expect(formOf("FilteredRoute", { guards: [guard], rules }).rules).toEqual([
     { name: "guard-1", response: { status: 503 } },
   ]);
-  expect(bypassedGuards(compileRouteSpec({ rules: [guard, ...rules] })).at(-1)).toContain(
+  expect(guardBypassWarnings(compileRouteSpec({ rules: [guard, ...rules] })).at(-1)).toContain(
     "too many",
   );
 });
@@ -210,7 +214,7 @@ test.each<[MatchSpec["path"], string]>([
   const specs = [{ matches: [{ path }], networks }];
   const outcomes = [sent, `/open${sent}`].map((one) => [
     guardsFor(compileRouteSpec({ guards: specs }), { host: "a", path: one }),
-    decisionFor(compileRouteSpec({ rules: specs }), { host: "a", path: one }).backend.status,
+    routeDecisionFor(compileRouteSpec({ rules: specs }), { host: "a", path: one }).backend.status,
   ]);
   expect(outcomes).toEqual([
     [["guard-1"], 400],
@@ -224,10 +228,13 @@ test.each([
   ["/caf%c3%a9", "/CAF%C3%A9", true],
   ["/[A-C]\\D", "/a1", false],
   ["/[A-C]\\D", "/dx", false],
-])("a guard with the path regex %s also matches other spellings of a path (path %s, guarded: %s)", (regex, path, isGuarded) => {
-  const rules = compileRouteSpec({ guards: [{ matches: [{ path: { regex } }], networks }] });
-  expect(guardsFor(rules, { host: "a", path })).toEqual(isGuarded ? ["guard-1"] : []);
-});
+])(
+  "a guard with the path regex %s also matches other spellings of a path (path %s, guarded: %s)",
+  (regex, path, isGuarded) => {
+    const rules = compileRouteSpec({ guards: [{ matches: [{ path: { regex } }], networks }] });
+    expect(guardsFor(rules, { host: "a", path })).toEqual(isGuarded ? ["guard-1"] : []);
+  },
+);
 
 test.each<RouteSpec>([
   { guards: [{ jwt: { ...jwt, claimHeaders: { proxy_user: "sub" } } }] },
@@ -237,13 +244,16 @@ test.each<RouteSpec>([
       { matches: [{ path: { regex: "/\\admin|/[[:digit:]]" }, headers: { v: { regex: "\\z" } } }] },
     ],
   },
-])("older agents receive a valid Route that returns 503 if they cannot enforce the Route %j", (route) => {
-  for (const kind of ["FilteredRoute", "Route"]) {
-    const { backend } = decisionFor(compileRouteSpec(formOf(kind, route)), {
-      host: "a",
-      path: "/admin",
-      v: "z",
-    });
-    expect(backend.status).toBe(503);
-  }
-});
+])(
+  "older agents receive a valid Route that returns 503 if they cannot enforce the Route %j",
+  (route) => {
+    for (const kind of ["FilteredRoute", "Route"]) {
+      const { backend } = routeDecisionFor(compileRouteSpec(formOf(kind, route)), {
+        host: "a",
+        path: "/admin",
+        v: "z",
+      });
+      expect(backend.status).toBe(503);
+    }
+  },
+);

@@ -6,41 +6,41 @@ import type {
   ExplainRouteResponse,
   RouteStep,
 } from "../../../gen/weir/v1/route.ts";
-import { type Decision, decideRoute, stickyKeyOf } from "../../../routing/core/decide.ts";
+import { decideRoute, type RoutingDecision, stickyKeyOf } from "../../../routing/core/decide.ts";
 import { describePinnedRules } from "../../../routing/core/pinned-versions.ts";
 import { headerOrCookieValue, type RouteRequest } from "../../../routing/core/request-match.ts";
 import { withoutQuery } from "../../../routing/core/request-target.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
-import { serviceNamed } from "../../../routing/core/split.ts";
+import { resolveServiceKey } from "../../../routing/core/split.ts";
 import { readRules, routingResources } from "../../../routing/schema/route-documents.ts";
-import { SPEC_READERS } from "../../../routing/schema/route-schema.ts";
+import { SPEC_VALUE_PARSERS } from "../../../routing/schema/route-schema.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import { checkSpec } from "../resources/specs.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
-import { bypassedGuards } from "./core/bypassed-guards.ts";
+import { guardBypassWarnings } from "./core/bypassed-guards.ts";
 import {
-  scopesWithSpaces,
-  unknownPlaceholders,
-  unreachablePages,
-  unservedGuardHosts,
+  placeholderWarnings,
+  scopeSyntaxWarnings,
+  shadowedPageWarnings,
+  unservedHostWarnings,
 } from "./core/gateway-review.ts";
 import {
   type EndpointsLookup,
-  emptyBackends,
-  healthyCount,
-  ignoredParts,
-  ineffectiveFields,
+  emptyBackendWarnings,
+  healthyEndpointCount,
   isTcpOnly,
-  missingPorts,
-  mistakenSyntax,
-  overriddenTimeouts,
-  rulesIgnoredForTcp,
-  unreachableRules,
+  missingPortWarnings,
+  regexSyntaxWarnings,
+  shadowedRuleWarnings,
+  tcpOnlyWarnings,
+  timeoutWarnings,
+  unusedFieldWarnings,
   weakGuardWarnings,
+  xdsSupportWarnings,
 } from "./core/review.ts";
 import { ROUTE } from "./route-kind.ts";
 import type { RouteService } from "./route-service.ts";
@@ -89,7 +89,7 @@ export function routeAccess(
         return isJudged && !hasRules ? (view?.endpoints() ?? []) : undefined;
       };
       const warnings = [
-        ...ignoredParts(rules, xds.clientsOf(service)),
+        ...xdsSupportWarnings(rules, xds.clientsOf(service)),
         ...[service, ...rules.others].flatMap((key) => {
           const view = viewOf(key);
           const { rollout } = (view && compiledRulesOf(view).rules) ?? {};
@@ -97,18 +97,18 @@ export function routeAccess(
             ? []
             : describePinnedRules(service, rules.spec, key, rollout);
         }),
-        ...mistakenSyntax(rules),
+        ...regexSyntaxWarnings(rules),
         ...weakGuardWarnings(rules, (key) => viewOf(key)?.endpoints(), endpointsOf),
-        ...ineffectiveFields(rules, (key) => viewOf(key)?.endpoints()),
-        ...unservedGuardHosts(rules, (key) => viewOf(key)?.endpoints()),
-        ...scopesWithSpaces(rules),
-        ...unreachablePages(rules, SPEC_READERS),
-        ...unknownPlaceholders(rules),
-        ...unreachableRules(rules),
-        ...rulesIgnoredForTcp(rules, endpointsOf),
-        ...emptyBackends(rules, endpointsOf),
-        ...missingPorts(rules, (key) => viewOf(key)?.endpoints()),
-        ...overriddenTimeouts(rules, (key) => {
+        ...unusedFieldWarnings(rules, (key) => viewOf(key)?.endpoints()),
+        ...unservedHostWarnings(rules, (key) => viewOf(key)?.endpoints()),
+        ...scopeSyntaxWarnings(rules),
+        ...shadowedPageWarnings(rules, SPEC_VALUE_PARSERS),
+        ...placeholderWarnings(rules),
+        ...shadowedRuleWarnings(rules),
+        ...tcpOnlyWarnings(rules, endpointsOf),
+        ...emptyBackendWarnings(rules, endpointsOf),
+        ...missingPortWarnings(rules, (key) => viewOf(key)?.endpoints()),
+        ...timeoutWarnings(rules, (key) => {
           const view = viewOf(key);
           return view && compiledRulesOf(view).rules;
         }),
@@ -126,7 +126,7 @@ export function routeAccess(
 
 /** These warnings are never truncated, because each may reveal an unprotected path. */
 function bypassWarnings(rules: ServiceRules): string[] {
-  const lines = bypassedGuards(rules);
+  const lines = guardBypassWarnings(rules);
   const advice =
     "to protect a host or path whichever rule routes it, move the filters to `guards`, and list public paths under `except`";
   return lines.length === 0 ? [] : [...lines, advice];
@@ -162,15 +162,15 @@ function explainRouteRequest(
     {
       // Always pick the first available backend, so that the explanation of a random split is deterministic.
       random: () => 1,
-      caller: () => (asked.caller === "" ? "" : serviceNamed(asked.caller, service)),
+      caller: () => (asked.caller === "" ? "" : resolveServiceKey(asked.caller, service)),
       appliesFilters: () => true,
       rulesOf: find,
-      canServe: (backend) => healthyCount(backend, endpointsOf(backend.service)) > 0,
+      canServe: (backend) => healthyEndpointCount(backend, endpointsOf(backend.service)) > 0,
       stickyKey,
     },
   );
   const steps: RouteStep[] = [];
-  for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
+  for (let step: RoutingDecision | undefined = decision; step !== undefined; step = step.earlier) {
     const isSticky = stickyKeyOf(step.rule.split, request, { stickyKey }) !== "";
     steps.unshift(stepOf(step, isSticky, endpointsOf));
   }
@@ -183,7 +183,7 @@ function explainRouteRequest(
 }
 
 function stepOf(
-  { rules, rule, backend: chosen, redirect, handling }: Decision,
+  { rules, rule, backend: chosen, redirect, handling }: RoutingDecision,
   isSticky: boolean,
   endpointsOf: EndpointsLookup,
 ): RouteStep {
@@ -192,7 +192,7 @@ function stepOf(
   const backends = (redirect ? [] : all).map((backend) => ({
     name: backend.name,
     percent: Number(((100 * backend.weight) / total).toPrecision(4)),
-    healthyCount: healthyCount(backend, endpointsOf(backend.service) ?? []),
+    healthyCount: healthyEndpointCount(backend, endpointsOf(backend.service) ?? []),
   }));
   const servingCount = backends.filter((one) => failsWhenEmpty || one.healthyCount > 0).length;
   const isCertain = redirect === undefined && (isSticky || servingCount <= 1);

@@ -9,10 +9,10 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { markedCodeBlocksIn } from "../../../../test/support/docs/text-fences.ts";
 import { sendOtherReleaseHeartbeats } from "../../../../test/support/replication/other-release.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import { filterlessRulesOf } from "../../../discovery/view-rules.ts";
+import { rulesWithoutFilters } from "../../../discovery/view-rules.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { resourceKey } from "../../../shared/core/resource.ts";
-import { DEFAULT_PLAN } from "../rollouts/core/rollout-spec.ts";
+import { DEFAULT_SETTINGS } from "../rollouts/core/rollout-spec.ts";
 import type { ControlPlane } from "../start.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
@@ -87,11 +87,16 @@ test.each([
   [{ headers: { a: { prefix: "1" } } }, { headers: { a: { prefix: "12" } } }, true],
   [{ headers: { a: "1" } }, { headers: { a: { prefix: "1" } } }, false],
   [{ host: "*.example" }, { host: "a.example" }, false],
-])("a Route review detects a rule hidden by an earlier rule (first %j, second %j, hidden: %s)", (first, second, isHidden) => {
-  const rules = [first, second].map((match) => ({ matches: [match] }));
-  const expected = isHidden ? ["rule rule-2 is unreachable: rule-1 takes all of its requests"] : [];
-  expect(withOrders("v1").warnings({ rules })).toEqual(expected);
-});
+])(
+  "a Route review detects a rule hidden by an earlier rule (first %j, second %j, hidden: %s)",
+  (first, second, isHidden) => {
+    const rules = [first, second].map((match) => ({ matches: [match] }));
+    const expected = isHidden
+      ? ["rule rule-2 is unreachable: rule-1 takes all of its requests"]
+      : [];
+    expect(withOrders("v1").warnings({ rules })).toEqual(expected);
+  },
+);
 
 test("a service without instances is discoverable while its Route forwards to another service", async () => {
   const { plane } = withOrders("v1");
@@ -106,7 +111,7 @@ test("a rollout waits for an agent that is too old to apply the traffic split", 
   const { plane } = withOrders("v1", "v2");
   const agent = new TestAgent(plane, "old");
   agent.watch();
-  await plane.access.rollouts.start(ME, ORDERS, { ...DEFAULT_PLAN, to: { version: "v2" } }, "");
+  await plane.access.rollouts.start(ME, ORDERS, { ...DEFAULT_SETTINGS, to: { version: "v2" } }, "");
   const view = plane.replica.resolve(ORDERS);
   agent.session.acknowledge(
     (["service", "endpoints"] as const).map((type) => {
@@ -177,7 +182,7 @@ test("agents too old to enforce a Route's access restrictions receive a rule tha
 test("xDS clients receive a Route's guard as a rule that returns 503", async () => {
   const { plane } = withOrders("v1");
   await apply(plane, { guards: [{ name: "office", networks: { allow: [] } }] });
-  expect(filterlessRulesOf(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
+  expect(rulesWithoutFilters(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
     { name: "office", backends: [{ status: 503 }] },
   ]);
   const asked = { headers: new Map(), caller: "" } as never;

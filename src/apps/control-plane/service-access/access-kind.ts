@@ -4,7 +4,7 @@ import {
   type AccessSpec,
   isCallerPattern,
 } from "../../../identity/core/access-rules.ts";
-import { normalPath } from "../../../shared/core/normal-path.ts";
+import { normalizePath } from "../../../shared/core/normal-path.ts";
 import { SECURITY_MODES } from "../../../shared/core/trust.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
@@ -29,7 +29,7 @@ const method = z.string().regex(/^[A-Z][A-Z-]{0,31}$/, {
 
 const path = z.string().superRefine((pattern, context) => {
   const fixed = pattern.replace(/\*$/, "");
-  const normal = normalPath(fixed);
+  const normal = normalizePath(fixed);
   if (!/^\/[!-~]*$/.test(fixed) || /[*?#]/.test(fixed))
     context.addIssue("is not a path in ASCII without a query, like /orders or /orders/*");
   else if (normal === undefined) context.addIssue("is ambiguous, so no request matches it");

@@ -2,17 +2,17 @@ import type { ServiceCallers } from "../../../api/callers.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
-import type { Traffic } from "../traffic/traffic.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
 import { transportRulesOf } from "./transport-rules.ts";
 
 /** Limits the listed instances, because a service may have thousands of plaintext instances. */
 const MAX_NAMED = 10;
 
 /** Reports a service's callers and plaintext instances, for review before enabling strict mode or access rules. */
-export function serviceCallers(
+export function reportServiceCallers(
   key: ServiceKey,
   discovery: Discovery,
-  { store, clock }: Traffic,
+  { store, clock }: MeshTraffic,
   meshMode: string | undefined,
 ): ServiceCallers {
   const nowMs = clock.nowMs();

@@ -1,6 +1,6 @@
 import type { PeerContact } from "../../../registry/contact.ts";
 import type { AdminRequest } from "../../../shared/http/admin-http.ts";
-import { mergeBatches } from "../../../telemetry/core/tap/merge-batches.ts";
+import { mergeTapBatches } from "../../../telemetry/core/tap/merge-batches.ts";
 import type { TapBatch, TapQuery } from "../../../telemetry/core/tap/tap.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { TopicPeers } from "../topic.ts";
@@ -25,7 +25,7 @@ export const taps = {
     const pollHere = (query: TapQuery): Promise<TapBatch> => pollOwnAgents(parts, query);
     const api = tapAccess(parts, async (query) => {
       const [own, theirs = []] = await Promise.all([pollHere(query), others?.poll(query)]);
-      return mergeBatches([own, ...theirs]);
+      return mergeTapBatches([own, ...theirs]);
     });
     const stop = others?.serve(pollHere);
     const pages = { "/tap": (request: AdminRequest) => tapPage(api, request) };

@@ -4,7 +4,10 @@ import type { Watcher } from "../../../discovery/watch/watcher.ts";
 import type { WatchHello } from "../../../discovery/watch-service.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
-import { mergeBatches, truncateTappedTraffic } from "../../../telemetry/core/tap/merge-batches.ts";
+import {
+  mergeTapBatches,
+  truncateTappedTraffic,
+} from "../../../telemetry/core/tap/merge-batches.ts";
 import {
   MAX_TAP_REQUESTS,
   MAX_TAP_ROWS,
@@ -55,7 +58,7 @@ export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery):
   const unable = concerned.filter((watcher) => !watcher.can("tap"));
   const why =
     "cannot be tapped: it is the library, another proxy, or of an earlier release (try --agent)";
-  const batch = mergeBatches([
+  const batch = mergeTapBatches([
     ...batches,
     ...unable.map(({ hello: { agentId } }) =>
       tapBatchWithGap(replicaId, agentId, `agent ${agentId} ${why}`),

@@ -1,16 +1,16 @@
 import { beforeEach, expect, test } from "vitest";
 import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
-import { aTappedRequest, aTappedService } from "../../../../test/support/telemetry/tapped.ts";
+import { aServiceCounters, aTappedRequest } from "../../../../test/support/telemetry/tapped.ts";
 import type { WatchHello } from "../../../discovery/watch-service.ts";
 import { NO_LOCALITY } from "../../../shared/core/instance.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import {
+  type AgentTapRequest,
+  type AgentTapResponse,
   NOTHING_TAPPED,
-  type TapAnswer,
   type TapBatch,
   type TapQuery,
-  type TapQuestion,
 } from "../../../telemetry/core/tap/tap.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -50,8 +50,8 @@ function agentAt(plane: ControlPlane, agentId: string, hello: Partial<WatchHello
   );
   const agent = {
     session,
-    questions: [] as TapQuestion[],
-    answer: { requests: [aTappedRequest()] } as Partial<TapAnswer> | undefined,
+    questions: [] as AgentTapRequest[],
+    answer: { requests: [aTappedRequest()] } as Partial<AgentTapResponse> | undefined,
     calling() {
       session.subscribe([{ namespace: "default", service: "orders", resume: undefined }]);
       return agent;
@@ -92,8 +92,8 @@ test("a tap collects requests from the agents of all replicas", async () => {
 });
 
 test("a tap sums the request counts of the agents at all replicas", async () => {
-  agentAt(one, "a").calling().answer = { services: [aTappedService({ "o-1": 10 })] };
-  agentAt(two, "b").calling().answer = { services: [aTappedService({ "o-1": 5, "o-2": 1 })] };
+  agentAt(one, "a").calling().answer = { services: [aServiceCounters({ "o-1": 10 })] };
+  agentAt(two, "b").calling().answer = { services: [aServiceCounters({ "o-1": 5, "o-2": 1 })] };
   expect((await poll({ service: "", counts: true })).services).toMatchObject([
     { service: "default/orders", begun: 16, endpoints: [{ begun: 15 }, { begun: 1 }] },
   ]);

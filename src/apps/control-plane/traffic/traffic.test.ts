@@ -3,7 +3,7 @@ import { aRegisterInput, TestAgent } from "../../../../test/support/control-plan
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
-import { AlarmCollector } from "../alarms/alarm-facts.ts";
+import { AlarmFactsCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";
 
 const ORDERS = serviceKey("default", "orders");
@@ -55,7 +55,7 @@ test("calls to unknown services are reported in the alarms of every replica", as
   );
   new TestAgent(one, "web", false).watch().session.reportTraffic(reports);
   await pair.pass(2_000);
-  const unknown = () => new AlarmCollector(two).facts([], []).unknownServices ?? [];
+  const unknown = () => new AlarmFactsCollector(two).facts([], []).unknownServices ?? [];
   expect(unknown()).toHaveLength(21);
   expect(unknown()[0]).toEqual({ name: "orders", count: 5, source: "default/web" });
   expect(unknown()[20]).toMatchObject({ name: "(other)", count: 400 });

@@ -2,8 +2,8 @@ import type { Registry } from "../../../registry/core/registry.ts";
 import { sweepIntervalMs } from "../../../registry/core/retention.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
-import { hasNoInstanceResult } from "../../../telemetry/core/request-rows.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
 import {
   isToUnknownService,
@@ -12,7 +12,7 @@ import {
 } from "../../../telemetry/core/traffic-report.ts";
 import { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 import { TrafficTally } from "../../../telemetry/core/traffic-tally.ts";
-import { UnreportedTraffic } from "../../../telemetry/core/unreported-traffic.ts";
+import { UnreportedTrafficFinder } from "../../../telemetry/core/unreported-traffic.ts";
 import type { TrafficCodec } from "../../../telemetry/wire/traffic-codec.ts";
 import type { TopicPeers } from "../topic.ts";
 
@@ -26,7 +26,7 @@ export interface TrafficPeers extends TopicPeers {
 }
 
 /** The mesh's traffic of the last hour, as reported by agents and instances. Replicas share their totals. */
-export class Traffic {
+export class MeshTraffic {
   readonly store = new TrafficStore();
   readonly clock: Clock;
   readonly startedAtMs: number;
@@ -34,7 +34,7 @@ export class Traffic {
   readonly #registry: Services;
   readonly #peers: TrafficPeers | undefined;
   readonly #own = new TrafficTally();
-  readonly #unreported = new UnreportedTraffic();
+  readonly #unreported = new UnreportedTrafficFinder();
   readonly #listeners: ((sum: ServiceTraffic) => void)[] = [];
 
   /** @param peers `undefined` for a standalone replica */
@@ -54,8 +54,8 @@ export class Traffic {
   /** @returns a function that stops the timers and the subscription */
   start(): () => void {
     const ends = [
-      repeat(this.clock, SHARE_MS, () => this.#share()),
-      repeat(this.clock, sweepIntervalMs(this.#registry.retentionMs), () => this.#forget()),
+      repeatEvery(this.clock, SHARE_MS, () => this.#share()),
+      repeatEvery(this.clock, sweepIntervalMs(this.#registry.retentionMs), () => this.#forget()),
     ];
     if (this.#peers !== undefined) ends.push(this.#hear(this.#peers));
     return () => {
@@ -123,7 +123,7 @@ export class Traffic {
   #noteMissed(sum: OutboundTraffic): void {
     const { namespace, service, hadInstances } = sum;
     const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));
-    if (isKnown && hasNoInstanceResult(sum)) this.#registry.missed(namespace, service);
+    if (isKnown && hasNoInstanceFailure(sum)) this.#registry.missed(namespace, service);
   }
 
   #record(sums: readonly ServiceTraffic[], isOwn: boolean): void {

@@ -15,7 +15,7 @@ const entry = z.object({
   ageMs: z.number().min(0),
 });
 
-export const factorSchema = z.object({
+export const loadFactorSchema = z.object({
   format: z.literal(1),
   replica: z.string(),
   /** The total number of entries in the round, which may span several messages. */
@@ -23,15 +23,15 @@ export const factorSchema = z.object({
   entries: z.array(entry),
 });
 
-export type FactorEntry = z.infer<typeof entry>;
+export type LoadFactorEntry = z.infer<typeof entry>;
 
 /** The load controller's state, which the computing replica sends to the other replicas. */
-export type FactorMessage = z.infer<typeof factorSchema>;
+export type LoadFactorMessage = z.infer<typeof loadFactorSchema>;
 
-export function* factorMessages(
+export function* loadFactorMessages(
   replica: string,
-  all: readonly FactorEntry[],
-): Iterable<FactorMessage> {
+  all: readonly LoadFactorEntry[],
+): Iterable<LoadFactorMessage> {
   for (let i = 0; i < all.length; i += MAX_ENTRIES)
     yield { format: 1, replica, count: all.length, entries: all.slice(i, i + MAX_ENTRIES) };
 }

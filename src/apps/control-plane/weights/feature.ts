@@ -7,10 +7,11 @@ import type { Guard } from "../rights/guard.ts";
 import { followWeightResources } from "./follow-resources.ts";
 import { weightService } from "./io/weight-server.ts";
 import { weightAccess } from "./weight-access.ts";
-import { Weights, type WeightsOptions } from "./weights.ts";
-import { WEIGHTS } from "./weights-kind.ts";
+import { ServiceWeights, type WeightsOptions } from "./weights.ts";
+import { WEIGHTS_KIND } from "./weights-kind.ts";
 
-export interface WeightsParts extends Pick<WeightsOptions, "replicaId" | "discovery" | "traffic"> {
+export interface WeightsDependencies
+  extends Pick<WeightsOptions, "replicaId" | "discovery" | "traffic"> {
   readonly sharedClock: Clock;
   readonly registry: JournaledRegistry;
   readonly delivery: ResourceDelivery;
@@ -18,16 +19,21 @@ export interface WeightsParts extends Pick<WeightsOptions, "replicaId" | "discov
 }
 
 export const weights = {
-  kinds: [WEIGHTS],
-  assemble(parts: WeightsParts) {
+  kinds: [WEIGHTS_KIND],
+  assemble(parts: WeightsDependencies) {
     const { replicaId, sharedClock: clock, discovery, traffic, registry, cluster: peers } = parts;
     const options = { replicaId, clock, discovery, traffic, peers, registry: registry.records };
-    const running = new Weights(options);
+    const running = new ServiceWeights(options);
     registry.observe(running);
     followWeightResources(parts.delivery, running);
     return { weights: running };
   },
-  open(parts: { guard: Guard; resources: Resources; discovery: Discovery; weights: Weights }) {
+  open(parts: {
+    guard: Guard;
+    resources: Resources;
+    discovery: Discovery;
+    weights: ServiceWeights;
+  }) {
     const api = weightAccess(parts.guard, parts.resources, parts.discovery);
     return { api, grpc: () => [weightService(api)], stop: parts.weights.start() };
   },

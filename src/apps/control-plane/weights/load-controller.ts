@@ -4,16 +4,16 @@ import { type InstanceId, type ServiceKey, serviceKey } from "../../../shared/co
 import type { Bus } from "../../../shared/nats/bus.ts";
 import type { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
-import { Topic } from "../topic.ts";
-import { type LoadFactor, nextFactors } from "./core/load-factors.ts";
-import { type RequestCost, RequestCosts, STALE_AFTER_MS } from "./core/request-costs.ts";
+import { BroadcastTopic } from "../topic.ts";
+import { type LoadFactor, nextLoadFactors } from "./core/load-factors.ts";
+import { MAX_COST_AGE_MS, type RequestCost, RequestCosts } from "./core/request-costs.ts";
 import {
-  type FactorEntry,
-  type FactorMessage,
-  factorMessages,
-  factorSchema,
+  type LoadFactorEntry,
+  type LoadFactorMessage,
+  loadFactorMessages,
+  loadFactorSchema,
 } from "./factor-messages.ts";
 
 /** Load reports take up to 2 s to arrive, so a faster controller would not see the effect of its last round. */
@@ -43,7 +43,7 @@ interface StoredLoadFactor extends LoadFactor {
  */
 export class LoadController {
   readonly #options: LoadControllerOptions;
-  readonly #topic: Topic<FactorMessage>;
+  readonly #topic: BroadcastTopic<LoadFactorMessage>;
   readonly #costs = new Map<ServiceKey, RequestCosts>();
   readonly #factors = new Map<ServiceKey, Map<string, StoredLoadFactor>>();
   /** When this replica last accepted a peer's factors. Initially the start time, so a new replica listens first. */
@@ -53,7 +53,7 @@ export class LoadController {
 
   constructor(options: LoadControllerOptions) {
     this.#options = options;
-    this.#topic = new Topic("weights", factorSchema, options);
+    this.#topic = new BroadcastTopic("weights", loadFactorSchema, options);
     this.#yieldedAtMs = options.peers ? options.clock.nowMs() : Number.NEGATIVE_INFINITY;
   }
 
@@ -63,7 +63,7 @@ export class LoadController {
 
   /** @returns a function that stops the controller */
   start(): () => void {
-    const cancel = repeat(this.#options.clock, ROUND_MS, () => this.#round());
+    const cancel = repeatEvery(this.#options.clock, ROUND_MS, () => this.#round());
     const unsubscribe = this.#topic.subscribe((message) => this.#received(message));
     return () => {
       cancel();
@@ -109,7 +109,7 @@ export class LoadController {
       const kept = this.#factors.get(key)?.get(id);
       return kept?.registrationId === processOf(id) ? kept : undefined;
     };
-    for (const [id, next] of nextFactors(costs, present, nowMs))
+    for (const [id, next] of nextLoadFactors(costs, present, nowMs))
       this.#keep(key, id, { ...next, registrationId: processOf(id) ?? "", measuredAtMs: nowMs });
     this.#computedBy = this.#options.replicaId;
   }
@@ -126,7 +126,7 @@ export class LoadController {
     for (const [key, factors] of this.#factors) {
       const { size } = factors;
       for (const [id, { measuredAtMs }] of factors)
-        if (nowMs - measuredAtMs > STALE_AFTER_MS) factors.delete(id);
+        if (nowMs - measuredAtMs > MAX_COST_AGE_MS) factors.delete(id);
       if (factors.size === 0) this.#factors.delete(key);
       if (factors.size < size) this.#options.changed(key);
     }
@@ -136,15 +136,15 @@ export class LoadController {
     const { peers, replicaId } = this.#options;
     if (peers === undefined) return;
     const entries = [...this.#factors].flatMap(([service, factors]) =>
-      Array.from(factors, ([id, { measuredAtMs, ...kept }]): FactorEntry => {
+      Array.from(factors, ([id, { measuredAtMs, ...kept }]): LoadFactorEntry => {
         return { service, id, ...kept, ageMs: Math.max(0, Math.round(nowMs - measuredAtMs)) };
       }),
     );
     this.#sentCount = entries.length;
-    for (const message of factorMessages(replicaId, entries)) this.#topic.publish(message);
+    for (const message of loadFactorMessages(replicaId, entries)) this.#topic.publish(message);
   }
 
-  #received({ replica, count, entries }: FactorMessage): void {
+  #received({ replica, count, entries }: LoadFactorMessage): void {
     // After a failure or partition, two replicas may both compute factors. The replica with more factors continues.
     const isOursBetter =
       this.#sentCount > count || (this.#sentCount === count && this.#options.replicaId < replica);

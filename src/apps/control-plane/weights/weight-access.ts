@@ -10,7 +10,7 @@ import { addViolation, invalidArgument, type Violations } from "../../../shared/
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import { baseWeight, hasLabels } from "./core/effective-weight.ts";
-import { WEIGHTS, type WeightsSpec } from "./weights-kind.ts";
+import { WEIGHTS_KIND, type WeightsSpec } from "./weights-kind.ts";
 
 /** Implements `weir weight`: edits one entry of a `Weights` resource. Requires the `policy` permission. */
 export function weightAccess(
@@ -37,7 +37,7 @@ export function weightAccess(
         return applyWeightChange(spec, change);
       };
       const request = { etag: "", isValidateOnly: false, requestId: "", changedBy: caller.name };
-      const { revision, formerSpec } = await resources.update(WEIGHTS, key, edit, request);
+      const { revision, formerSpec } = await resources.update(WEIGHTS_KIND, key, edit, request);
       const stored: WeightsSpec = JSON.parse(revision.spec ?? "{}");
       const pinned = selected.filter((one) => baseWeight(one, stored).source === "instance");
       const warnings = [

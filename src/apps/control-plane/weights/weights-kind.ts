@@ -43,7 +43,7 @@ const schema = z.strictObject({ instances: instances.optional(), labels: labels.
 
 export type WeightsSpec = z.output<typeof schema>;
 
-export const WEIGHTS: ResourceKind<WeightsSpec> = {
+export const WEIGHTS_KIND: ResourceKind<WeightsSpec> = {
   name: "Weights",
   description:
     "Load balancing weights that override the weights that a service's instances register.",

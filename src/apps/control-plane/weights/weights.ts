@@ -1,4 +1,4 @@
-import { asRegistered } from "../../../discovery/core/weighted-endpoint.ts";
+import { withRegisteredWeight } from "../../../discovery/core/weighted-endpoint.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { hlcWallMs } from "../../../registry/core/hlc.ts";
 import type { InstanceRecord } from "../../../registry/core/record.ts";
@@ -6,18 +6,18 @@ import type { RegistryObserver } from "../../../registry/core/registry-listener.
 import type { Endpoint, EndpointState } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ExplainedWeight } from "../../../shared/core/weight-source.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
-import type { Traffic } from "../traffic/traffic.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import type { MeshTraffic } from "../traffic/traffic.ts";
 import {
   baseWeight,
   effectiveWeightOf,
   explainWeight,
+  slowStartFactor,
   slowStartWeightScale,
-  startFactor,
-  type WeightParts,
+  type WeightInputs,
   type WeightSettings,
 } from "./core/effective-weight.ts";
-import { MIN_REQUESTS, STALE_AFTER_MS } from "./core/request-costs.ts";
+import { MAX_COST_AGE_MS, MIN_REQUESTS_PER_COST } from "./core/request-costs.ts";
 import { LoadController, type LoadControllerOptions } from "./load-controller.ts";
 
 /** The largest clock difference between replicas that counts as normal drift. */
@@ -30,11 +30,11 @@ const PLAIN: WeightSettings = { isAuto: false, slowStartMs: 0 };
 
 export interface WeightsOptions extends Omit<LoadControllerOptions, "isAuto" | "changed"> {
   readonly discovery: Discovery;
-  readonly traffic: Pick<Traffic, "listen">;
+  readonly traffic: Pick<MeshTraffic, "listen">;
 }
 
 /** `clock` must provide the cluster's wall time. */
-export class Weights implements RegistryObserver {
+export class ServiceWeights implements RegistryObserver {
   readonly #options: WeightsOptions;
   readonly #settings = new Map<ServiceKey, WeightSettings>();
   readonly #controller: LoadController;
@@ -60,7 +60,7 @@ export class Weights implements RegistryObserver {
   start(): () => void {
     const ends = [
       this.#controller.start(),
-      repeat(this.#options.clock, UPDATE_MS, () => this.#update()),
+      repeatEvery(this.#options.clock, UPDATE_MS, () => this.#update()),
     ];
     return () => {
       for (const end of ends) end();
@@ -95,7 +95,10 @@ export class Weights implements RegistryObserver {
 
   explain(key: ServiceKey, endpoint: Endpoint): ExplainedWeight {
     const settings = this.#settings.get(key) ?? PLAIN;
-    return explainWeight(this.#partsOf(key, asRegistered(endpoint), settings), settings.isAuto);
+    return explainWeight(
+      this.#partsOf(key, withRegisteredWeight(endpoint), settings),
+      settings.isAuto,
+    );
   }
 
   /** Returns `""` if the service's automatic weights are disabled. */
@@ -108,7 +111,7 @@ export class Weights implements RegistryObserver {
     if (length > 0) {
       return `weights follow the load of ${length} of ${records.length} instances, computed by replica ${this.#controller.computedBy}`;
     }
-    return `weights: auto has no signal, so the static weights hold: it needs ${MIN_REQUESTS} requests within ${STALE_AFTER_MS / 1_000} s at each of two instances, reported by their callers' agents, inbound listeners or reportLoad`;
+    return `weights: auto has no signal, so the static weights hold: it needs ${MIN_REQUESTS_PER_COST} requests within ${MAX_COST_AGE_MS / 1_000} s at each of two instances, reported by their callers' agents, inbound listeners or reportLoad`;
   }
 
   #weigh(key: ServiceKey, endpoint: Endpoint): number {
@@ -119,12 +122,12 @@ export class Weights implements RegistryObserver {
     return effectiveWeightOf(parts);
   }
 
-  #partsOf(key: ServiceKey, endpoint: Endpoint, settings: WeightSettings): WeightParts {
+  #partsOf(key: ServiceKey, endpoint: Endpoint, settings: WeightSettings): WeightInputs {
     const { isAuto, slowStartMs } = settings;
     return {
       ...baseWeight(endpoint, settings),
       loadFactor: isAuto ? this.#controller.factorOf(key, endpoint) : undefined,
-      startFactor: slowStartMs === 0 ? 1 : startFactor(this.#ageMs(key, endpoint), slowStartMs),
+      startFactor: slowStartMs === 0 ? 1 : slowStartFactor(this.#ageMs(key, endpoint), slowStartMs),
       scale: this.#scales.get(key) ?? 1,
     };
   }

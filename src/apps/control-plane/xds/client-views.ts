@@ -1,6 +1,6 @@
 import type { AgentState, AgentView } from "../../../discovery/watch/agent-views.ts";
 import type { XdsSubscription } from "./subscription.ts";
-import type { TypeStream } from "./type-stream.ts";
+import type { ResourceTypeStream } from "./type-stream.ts";
 import type { XdsStream } from "./xds-stream.ts";
 
 /** The most clusters listed per client. A proxy subscribes to every cluster. */
@@ -55,7 +55,7 @@ function isNotable({ topic: { view } }: XdsSubscription): boolean {
   return view?.exists !== true || view.defaults?.policy.includes("?") === true;
 }
 
-function stateOf(types: readonly TypeStream[]): AgentState {
+function stateOf(types: readonly ResourceTypeStream[]): AgentState {
   if (types.some(({ rejection }) => rejection !== "")) return "nacked";
   return types.every(({ isUpToDate }) => isUpToDate) ? "synced" : "stale";
 }

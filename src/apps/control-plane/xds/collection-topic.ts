@@ -5,7 +5,13 @@ import type { GroupMember } from "./core/assignment.ts";
 import { memberName } from "./core/collection-name.ts";
 import { type MemberChanges, MemberLog } from "./core/member-log.ts";
 import type { XdsResource } from "./core/resource.ts";
-import type { Topic, TopicUpdate, TopicUpdateEncoder, XdsAnswer, XdsForm } from "./topic.ts";
+import type {
+  EncodedXdsResponse,
+  TopicUpdate,
+  TopicUpdateEncoder,
+  XdsClientForm,
+  XdsTopic,
+} from "./topic.ts";
 
 export interface CollectionContent {
   readonly members: readonly GroupMember[];
@@ -23,7 +29,7 @@ export interface CollectionTopicOptions {
 }
 
 /** An xDS endpoint collection. Only changed members are sent, so a large collection does not need large updates. */
-export class CollectionTopic<Subscription> implements Topic<Subscription> {
+export class CollectionTopic<Subscription> implements XdsTopic<Subscription> {
   readonly type = "member";
   readonly name: string;
   readonly cluster: string;
@@ -35,7 +41,7 @@ export class CollectionTopic<Subscription> implements Topic<Subscription> {
   #encodedFrom = new Map<string, string>();
   #drains: Omit<CollectionContent, "members"> = { keepsDraining: false, sessionsAt: [] };
   #isMade = false;
-  readonly #answers = new Map<string, XdsAnswer>();
+  readonly #answers = new Map<string, EncodedXdsResponse>();
 
   constructor(options: CollectionTopicOptions) {
     this.name = options.name;
@@ -54,7 +60,7 @@ export class CollectionTopic<Subscription> implements Topic<Subscription> {
     return changes && this.#updateOf(changes);
   }
 
-  answer(form: XdsForm, from: string): XdsAnswer | undefined {
+  answer(form: XdsClientForm, from: string): EncodedXdsResponse | undefined {
     const known = this.#answers.get(from);
     if (known !== undefined) return known;
     const update = this.update(form.kind, from);

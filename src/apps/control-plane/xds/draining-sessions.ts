@@ -1,5 +1,5 @@
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
-import { ReplacedSessions } from "../../../routing/core/replaced-sessions.ts";
+import { RolloutSessionDrain } from "../../../routing/core/replaced-sessions.ts";
 import type { RolloutTraffic } from "../../../routing/core/route-spec.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { RegistrationId, ServiceKey } from "../../../shared/core/names.ts";
@@ -11,7 +11,7 @@ interface Drain {
 }
 
 interface Replacement {
-  readonly sessions: ReplacedSessions;
+  readonly sessions: RolloutSessionDrain;
   readonly cancel: (() => void) | undefined;
 }
 
@@ -49,7 +49,7 @@ export class DrainingSessions {
     rollout: RolloutTraffic | undefined,
     sessionDrainMs: number,
   ): (endpoint: Endpoint) => boolean {
-    const sessions = this.#replacements.get(view.key)?.sessions ?? new ReplacedSessions();
+    const sessions = this.#replacements.get(view.key)?.sessions ?? new RolloutSessionDrain();
     this.#forgetReplacement(view.key);
     if (rollout === undefined || sessionDrainMs === 0) return () => false;
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];

@@ -1,5 +1,5 @@
 import {
-  LOST_AGENT_MS,
+  DISCONNECT_GRACE_MS,
   type ServiceAgent,
 } from "../../../discovery/core/drain-state/drain-barrier.ts";
 import { CALLS_END_WITHIN_MS } from "../../../discovery/core/drain-state/quiet-client.ts";
@@ -15,14 +15,14 @@ interface Lost {
 const MIN_SWEEP = 1_000;
 
 /** Tracks unsubscribed or disconnected clients, which may still have calls in flight to their last endpoints. */
-export class LostClients {
+export class DepartedClients {
   #lost: Lost[] = [];
   #sweepAt = MIN_SWEEP;
 
   /** @param isByClient true if the client left and starts no more calls; false if its connection broke */
   add(subscription: XdsSubscription, isByClient: boolean, nowMs: number): void {
     if (!subscription.mayCall || subscription.topic.view === undefined) return;
-    const countsForMs = isByClient ? CALLS_END_WITHIN_MS : LOST_AGENT_MS;
+    const countsForMs = isByClient ? CALLS_END_WITHIN_MS : DISCONNECT_GRACE_MS;
     this.#lost.push({ subscription, lostAtMs: nowMs, countsForMs });
     if (this.#lost.length < this.#sweepAt) return;
     this.#sweep(nowMs);

@@ -1,7 +1,7 @@
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import type { MovableStream, StreamTurnover } from "../../../shared/streams/stream-turnover.ts";
 
-export interface ConnectionStream {
+export interface ReconnectableStream {
   /** Ends the stream, so that the client reopens it on a new connection. */
   sendAway(): void;
 }
@@ -19,7 +19,7 @@ export class MovableConnections {
   }
 
   /** @returns a function to call when the stream has ended. */
-  add(peer: string, use: "discovery" | "loads", stream: ConnectionStream): () => void {
+  add(peer: string, use: "discovery" | "loads", stream: ReconnectableStream): () => void {
     const connection = this.#byPeer.get(peer) ?? new MovableConnection();
     const { discovery, loads } = connection;
     this.#byPeer.set(peer, connection);
@@ -35,8 +35,8 @@ export class MovableConnections {
 }
 
 class MovableConnection implements MovableStream {
-  readonly discovery = new Set<ConnectionStream>();
-  readonly loads = new Set<ConnectionStream>();
+  readonly discovery = new Set<ReconnectableStream>();
+  readonly loads = new Set<ReconnectableStream>();
 
   /** Ends the streams immediately, because xDS has no drain message and cannot redirect to a replica. */
   drain(): void {

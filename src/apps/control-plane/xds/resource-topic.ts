@@ -2,7 +2,13 @@ import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
 import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { XdsResource, XdsType } from "./core/resource.ts";
-import type { Topic, TopicUpdate, TopicUpdateEncoder, XdsAnswer, XdsForm } from "./topic.ts";
+import type {
+  EncodedXdsResponse,
+  TopicUpdate,
+  TopicUpdateEncoder,
+  XdsClientForm,
+  XdsTopic,
+} from "./topic.ts";
 
 export interface TopicContent {
   readonly resource: XdsResource;
@@ -22,7 +28,7 @@ export interface ResourceTopicOptions {
 }
 
 /** A topic for a single xDS resource, which is always sent in full. */
-export class ResourceTopic<Subscription> implements Topic<Subscription> {
+export class ResourceTopic<Subscription> implements XdsTopic<Subscription> {
   readonly type: XdsType;
   readonly name: string;
   readonly view: ServiceView | undefined;
@@ -30,7 +36,7 @@ export class ResourceTopic<Subscription> implements Topic<Subscription> {
   readonly #options: ResourceTopicOptions;
   /** Caches one update per kind of client. */
   readonly #updates = new Map<XdsClientKind, TopicUpdate>();
-  readonly #answers = new Map<string, XdsAnswer>();
+  readonly #answers = new Map<string, EncodedXdsResponse>();
   #madeFor: string | undefined;
 
   constructor(options: ResourceTopicOptions) {
@@ -50,7 +56,7 @@ export class ResourceTopic<Subscription> implements Topic<Subscription> {
     return update.contentVersion === from ? { ...update, resources: [] } : update;
   }
 
-  answer(form: XdsForm): XdsAnswer {
+  answer(form: XdsClientForm): EncodedXdsResponse {
     const key = `${form.kind} ${form.variant}`;
     const known = this.#answers.get(key);
     if (known !== undefined) return known;

@@ -1,8 +1,8 @@
 import type { XdsResource, XdsType } from "./core/resource.ts";
-import type { XdsAnswer, XdsForm } from "./topic.ts";
+import type { EncodedXdsResponse, XdsClientForm } from "./topic.ts";
 import type { XdsEncoder, XdsVariant } from "./xds-service.ts";
 
-export interface XdsList {
+export interface XdsListResponse {
   readonly type: XdsType;
   /** The subscribed names that the response covers. */
   readonly names: readonly string[];
@@ -17,7 +17,7 @@ const MAX_LISTS = 4;
 export class ListResponseCache {
   readonly #encoder: XdsEncoder;
   readonly #nextNonce: () => string;
-  readonly #answers = new Map<string, XdsAnswer>();
+  readonly #answers = new Map<string, EncodedXdsResponse>();
 
   constructor(encoder: XdsEncoder, nextNonce: () => string) {
     this.#encoder = encoder;
@@ -25,7 +25,11 @@ export class ListResponseCache {
   }
 
   /** @param lastNonce the nonce of the stream's last response, which the next response must not reuse */
-  answer(list: XdsList, { kind, variant }: XdsForm, lastNonce: string): XdsAnswer {
+  answer(
+    list: XdsListResponse,
+    { kind, variant }: XdsClientForm,
+    lastNonce: string,
+  ): EncodedXdsResponse {
     if (list.removed.length > 0) return this.encode(list, variant);
     let sum = 0n;
     for (const { hash } of list.resources) sum += hash;
@@ -40,7 +44,10 @@ export class ListResponseCache {
     return answer;
   }
 
-  encode({ type, names, resources, removed }: XdsList, variant: XdsVariant): XdsAnswer {
+  encode(
+    { type, names, resources, removed }: XdsListResponse,
+    variant: XdsVariant,
+  ): EncodedXdsResponse {
     const nonce = this.#nextNonce();
     const frame = this.#encoder.update({ type, nonce, resources, removed }, variant);
     return { nonce, frame, names };

@@ -5,7 +5,7 @@ import {
   type EarlierCallsState,
 } from "../../../discovery/core/drain-state/quiet-client.ts";
 import type { RegistrationId } from "../../../shared/core/names.ts";
-import type { Topic, TopicUpdate } from "./topic.ts";
+import type { TopicUpdate, XdsTopic } from "./topic.ts";
 
 export interface SubscriptionOwner {
   readonly agentId: string;
@@ -38,7 +38,7 @@ interface Drains {
 /** A stream's subscription to one topic. Keep this object small: each stream has two per service. */
 export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   readonly owner: SubscriptionOwner;
-  readonly topic: Topic<XdsSubscription>;
+  readonly topic: XdsTopic<XdsSubscription>;
   /** The version of the content that the client has or is being sent; `""` for none. */
   contentVersion = "";
   /** The service version that was last sent; -1 before the first response. */
@@ -47,7 +47,7 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   #firstVersion: number | undefined;
   #drains: Drains | undefined;
 
-  constructor(owner: SubscriptionOwner, topic: Topic<XdsSubscription>, isReturning: boolean) {
+  constructor(owner: SubscriptionOwner, topic: XdsTopic<XdsSubscription>, isReturning: boolean) {
     super();
     this.owner = owner;
     this.topic = topic;

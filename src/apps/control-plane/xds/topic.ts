@@ -5,13 +5,13 @@ import type { XdsResource, XdsType } from "./core/resource.ts";
 import type { XdsVariant } from "./xds-service.ts";
 
 /** A client kind and protocol variant. Streams that agree in both receive identical bytes. */
-export interface XdsForm {
+export interface XdsClientForm {
   readonly kind: XdsClientKind;
   readonly variant: XdsVariant;
 }
 
 /** An encoded xDS response, which many streams may share. */
-export interface XdsAnswer {
+export interface EncodedXdsResponse {
   readonly nonce: string;
   readonly frame: Uint8Array;
   /** The subscribed names that the response covers. */
@@ -34,7 +34,7 @@ export interface TopicUpdate {
 }
 
 /** A named xDS resource or collection, with its subscriptions. */
-export interface Topic<Subscription> {
+export interface XdsTopic<Subscription> {
   readonly type: XdsType;
   readonly name: string;
   readonly cluster: string;
@@ -52,13 +52,13 @@ export interface Topic<Subscription> {
     held?: ReadonlyMap<string, string>,
   ): TopicUpdate | undefined;
   /** Returns a response with only this topic's update, shared by all streams of the same form. */
-  answer(form: XdsForm, from: string): XdsAnswer | undefined;
+  answer(form: XdsClientForm, from: string): EncodedXdsResponse | undefined;
   /** Called when the service changes. @returns whether the change may affect this topic */
   changed(): boolean;
 }
 
 export type TopicUpdateEncoder = (
-  topic: Pick<Topic<unknown>, "type" | "name">,
+  topic: Pick<XdsTopic<unknown>, "type" | "name">,
   update: TopicUpdate,
   variant: XdsVariant,
-) => XdsAnswer;
+) => EncodedXdsResponse;

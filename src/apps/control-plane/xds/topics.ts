@@ -1,10 +1,10 @@
 import type { HostAddresses } from "../../../client/host-addresses.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
-import { splitNamed, splitSharesOf } from "../../../discovery/core/split-shares.ts";
-import { balancingFor } from "../../../discovery/core/xds/client-balancing.ts";
+import { splitOfRule, splitSharesOf } from "../../../discovery/core/split-shares.ts";
+import { supportedBalancing } from "../../../discovery/core/xds/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
-import type { FollowedServices } from "../../../discovery/follower.ts";
-import { compiledRulesOf, filterlessRulesOf } from "../../../discovery/view-rules.ts";
+import type { DiscoveryForFollowers } from "../../../discovery/follower.ts";
+import { compiledRulesOf, rulesWithoutFilters } from "../../../discovery/view-rules.ts";
 import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { isSelectedByRoute } from "../../../routing/core/split.ts";
 import {
@@ -15,36 +15,36 @@ import {
 import { hash64 } from "../../../shared/core/hash.ts";
 import type { Address, Protocol } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { Trust } from "../../../shared/core/trust.ts";
+import type { ClusterTrust } from "../../../shared/core/trust.ts";
 import { type CollectionContent, CollectionTopic } from "./collection-topic.ts";
 import {
-  type Assignment,
-  assignmentOf,
+  type EndpointAssignment,
   type EndpointGroup,
+  endpointAssignmentOf,
   type GroupMember,
   hasSpareEndpoint,
   UNREACHABLE_GROUPS,
 } from "./core/assignment.ts";
-import { splitClusters } from "./core/client-routes.ts";
+import { splitClusterNames } from "./core/client-routes.ts";
 import { clusterProtocol } from "./core/cluster-protocol.ts";
 import { clusterTlsOf, reachableEndpoints } from "./core/cluster-tls.ts";
-import { collectionName, groupId, parseCollectionName } from "./core/collection-name.ts";
+import { collectionName, localityHash, parseCollectionName } from "./core/collection-name.ts";
 import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
 import { ResourceTopic, type TopicContent } from "./resource-topic.ts";
 import type { ListResponseCache } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
-import type { Topic, TopicUpdateEncoder } from "./topic.ts";
+import type { TopicUpdateEncoder, XdsTopic } from "./topic.ts";
 import type { XdsEncoder } from "./xds-service.ts";
 
 export interface TopicsOptions {
-  readonly discovery: FollowedServices;
+  readonly discovery: DiscoveryForFollowers;
   readonly encoder: XdsEncoder;
   readonly hosts: HostAddresses;
   readonly sessions: DrainingSessions;
   readonly lists: ListResponseCache;
   /** Omitted for clients without a TLS identity. */
-  readonly trust?: (() => Trust | undefined) | undefined;
+  readonly trust?: (() => ClusterTrust | undefined) | undefined;
 }
 
 /** Returns why a client may not watch a service, or `undefined` if it may. */
@@ -55,16 +55,16 @@ export type WatchRefusalCheck = (key: ServiceKey) => string | undefined;
  * deadline. A name that cannot be served is routed to an empty cluster. That cluster's name gives the reason, because
  * clients quote it in their errors.
  */
-export class Topics {
+export class XdsTopics {
   readonly #options: TopicsOptions;
-  readonly #topics = new Map<string, Topic<XdsSubscription>>();
-  readonly #byService = new Map<ServiceKey, Set<Topic<XdsSubscription>>>();
+  readonly #topics = new Map<string, XdsTopic<XdsSubscription>>();
+  readonly #byService = new Map<ServiceKey, Set<XdsTopic<XdsSubscription>>>();
 
   constructor(options: TopicsOptions) {
     this.#options = options;
   }
 
-  find(type: XdsType, name: string, refusal: WatchRefusalCheck): Topic<XdsSubscription> {
+  find(type: XdsType, name: string, refusal: WatchRefusalCheck): XdsTopic<XdsSubscription> {
     if (type === "member") return this.#collection(name, refusal);
     const parsed = parseResourceName(name);
     if (typeof parsed === "string") return this.#refused(type, name, parsed);
@@ -85,11 +85,11 @@ export class Topics {
       .flatMap(clusterNamesOf);
   }
 
-  of(service: ServiceKey): readonly Topic<XdsSubscription>[] {
+  of(service: ServiceKey): readonly XdsTopic<XdsSubscription>[] {
     return [...(this.#byService.get(service) ?? [])];
   }
 
-  releaseIfUnused(topic: Topic<XdsSubscription>): void {
+  releaseIfUnused(topic: XdsTopic<XdsSubscription>): void {
     const { view } = topic;
     if (view === undefined || topic.subscriptions.size > 0) return;
     this.#topics.delete(`${topic.type} ${topic.name}`);
@@ -107,8 +107,8 @@ export class Topics {
     type: XdsType,
     name: string,
     service: ServiceKey,
-    make: (view: ServiceView) => Topic<XdsSubscription>,
-  ): Topic<XdsSubscription> {
+    make: (view: ServiceView) => XdsTopic<XdsSubscription>,
+  ): XdsTopic<XdsSubscription> {
     const known = this.#topics.get(`${type} ${name}`);
     if (known !== undefined) return known;
     const topic = make(this.#options.discovery.hold(service));
@@ -119,7 +119,7 @@ export class Topics {
     return topic;
   }
 
-  #clusterOf(name: string, view: ServiceView, port: string | undefined): Topic<XdsSubscription> {
+  #clusterOf(name: string, view: ServiceView, port: string | undefined): XdsTopic<XdsSubscription> {
     const type = "cluster";
     const settings = () => {
       const endpoints = reachableEndpoints(view, this.#options.trust?.());
@@ -129,7 +129,7 @@ export class Topics {
     };
     const make = (client: XdsClientKind): TopicContent => {
       const { text, ...more } = settings();
-      const balancing = balancingFor(client, text);
+      const balancing = supportedBalancing(client, text);
       return { resource: this.#encode({ type, name, ...more, balancing, client }) };
     };
     const basis = (): string => JSON.stringify(settings());
@@ -142,11 +142,11 @@ export class Topics {
     name: string,
     view: ServiceView,
     named: XdsResourceName,
-  ): Topic<XdsSubscription> {
+  ): XdsTopic<XdsSubscription> {
     const basis = (): string => `${policyTextOf(view)} ${compiledRulesOf(view).revisions}`;
     const make = (client: XdsClientKind): TopicContent => {
-      const { hashOn, session: field } = balancingFor(client, policyTextOf(view));
-      const rules = filterlessRulesOf(view);
+      const { hashOn, session: field } = supportedBalancing(client, policyTextOf(view));
+      const rules = rulesWithoutFilters(view);
       const hasFaults = rules?.rules.some(({ spec }) => spec.fault !== undefined) === true;
       const session = field === undefined ? undefined : { service: view.key, field };
       const content =
@@ -164,7 +164,7 @@ export class Topics {
     return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
   }
 
-  #endpointsOf(name: string, view: ServiceView, named: XdsResourceName): Topic<XdsSubscription> {
+  #endpointsOf(name: string, view: ServiceView, named: XdsResourceName): XdsTopic<XdsSubscription> {
     const type = "endpoints";
     const make = (client: XdsClientKind): TopicContent => {
       const { groups, ...state } = this.#assign(view, named, client);
@@ -178,13 +178,13 @@ export class Topics {
     return new ResourceTopic({ type, name, view, make, answering: this.#answering });
   }
 
-  #collection(name: string, refusal: WatchRefusalCheck): Topic<XdsSubscription> {
+  #collection(name: string, refusal: WatchRefusalCheck): XdsTopic<XdsSubscription> {
     const parsed = parseCollectionName(name);
     if (parsed === undefined || refusal(parsed.key) !== undefined) return this.#noCollection(name);
     return this.#shared("member", name, parsed.key, (view) => {
       const make = (): CollectionContent => {
         const { groups, keepsDraining, sessionsAt } = this.#assign(view, parsed, "envoy-delta");
-        const group = groups.find((one) => groupId(one) === parsed.groupId);
+        const group = groups.find((one) => localityHash(one) === parsed.groupId);
         return { members: group?.members ?? [], keepsDraining, sessionsAt };
       };
       const encode = (member: string, content: GroupMember): XdsResource =>
@@ -194,7 +194,7 @@ export class Topics {
     });
   }
 
-  #noCollection(name: string): Topic<XdsSubscription> {
+  #noCollection(name: string): XdsTopic<XdsSubscription> {
     const update = { contentVersion: "none", resources: [], removed: [], ...FINAL };
     const subscriptions = new Set<XdsSubscription>();
     const topic = { type: "member", name, cluster: name, view: undefined, subscriptions } as const;
@@ -210,13 +210,13 @@ export class Topics {
     type: Exclude<XdsType, "member">,
     name: string,
     problem: string,
-  ): Topic<XdsSubscription> {
+  ): XdsTopic<XdsSubscription> {
     const contentFor = (client: XdsClientKind): XdsContent => {
       if (type === "route") return { type, name, cluster: sanitizeClusterName(problem) };
       if (type === "endpoints")
         return { type, name, groups: client === "java" ? UNREACHABLE_GROUPS : [] };
       if (type !== "cluster") return { type, name };
-      const balancing = balancingFor(client, "");
+      const balancing = supportedBalancing(client, "");
       return { type, name, protocol: "grpc", balancing, hasSpare: false, client };
     };
     const make = (client: XdsClientKind): TopicContent => ({
@@ -229,7 +229,7 @@ export class Topics {
     view: ServiceView,
     { port, split }: XdsResourceName,
     client: XdsClientKind,
-  ): Assignment & { readonly isProvisional: boolean } {
+  ): EndpointAssignment & { readonly isProvisional: boolean } {
     const isProxy = isEnvoy(client);
     const endpoints = reachableEndpoints(view, this.#options.trust?.());
     const names = endpoints.flatMap(({ address: { kind, value } }) =>
@@ -237,15 +237,15 @@ export class Topics {
     );
     const hosts = this.#options.hosts.use(view.key, names);
     const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
-    const { policy, session, sessionDrainMs = 0 } = balancingFor(client, policyTextOf(view));
-    const rules = filterlessRulesOf(view);
+    const { policy, session, sessionDrainMs = 0 } = supportedBalancing(client, policyTextOf(view));
+    const rules = rulesWithoutFilters(view);
     const { sessions } = this.#options;
     const isReplaced =
       session === undefined
         ? undefined
         : sessions.followRollout(view, rules?.rollout, sessionDrainMs);
-    const backends = rules === undefined ? [] : splitNamed(rules, split).backends;
-    const assignment = assignmentOf(endpoints, {
+    const backends = rules === undefined ? [] : splitOfRule(rules, split).backends;
+    const assignment = endpointAssignmentOf(endpoints, {
       traffic: isProxy ? TRAFFIC[protocol] : "grpc",
       port,
       weighsLocalities: !isProxy && policy !== "source_hash",
@@ -272,8 +272,11 @@ export class Topics {
 
 /** Returns the names of a service's clusters that a proxy receives through a wildcard subscription. */
 export function clusterNamesOf(view: ServiceView): string[] {
-  const rules = filterlessRulesOf(view);
-  return [clusterName({ key: view.key, port: undefined }), ...(rules ? splitClusters(rules) : [])];
+  const rules = rulesWithoutFilters(view);
+  return [
+    clusterName({ key: view.key, port: undefined }),
+    ...(rules ? splitClusterNames(rules) : []),
+  ];
 }
 
 function policyTextOf({ defaults }: ServiceView): string {

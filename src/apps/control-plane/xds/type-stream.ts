@@ -1,4 +1,4 @@
-import type { FollowedServices } from "../../../discovery/follower.ts";
+import type { DiscoveryForFollowers } from "../../../discovery/follower.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
@@ -6,11 +6,11 @@ import type { Clock } from "../../../shared/timing/clock.ts";
 import { groupVersionsByCollection } from "./core/collection-name.ts";
 import type { XdsType } from "./core/resource.ts";
 import type { LoadReports } from "./load-reports.ts";
-import type { LostClients } from "./lost-clients.ts";
+import type { DepartedClients } from "./lost-clients.ts";
 import type { ListResponseCache } from "./shared-lists.ts";
 import { type SubscriptionOwner, XdsSubscription } from "./subscription.ts";
-import type { Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
-import type { Topics, WatchRefusalCheck } from "./topics.ts";
+import type { EncodedXdsResponse, TopicUpdate, XdsClientForm, XdsTopic } from "./topic.ts";
+import type { WatchRefusalCheck, XdsTopics } from "./topics.ts";
 import type { XdsNode, XdsRequest, XdsVariant } from "./xds-service.ts";
 
 /** The limit on subscribed names per type. A proxy that needs more uses a wildcard subscription. */
@@ -26,19 +26,19 @@ const WILDCARD = "*";
 
 export interface XdsContext {
   readonly clock: Clock;
-  readonly discovery: Pick<FollowedServices, "isComplete" | "progressed">;
+  readonly discovery: Pick<DiscoveryForFollowers, "isComplete" | "progressed">;
   readonly lists: ListResponseCache;
-  readonly topics: Topics;
+  readonly topics: XdsTopics;
   readonly loads: LoadReports;
-  readonly lost: LostClients;
+  readonly lost: DepartedClients;
   /** The streams with a wildcard subscription to all clusters, including those of future services. */
-  readonly wildcards: Set<TypeStream>;
+  readonly wildcards: Set<ResourceTypeStream>;
 }
 
 /** The ADS stream that multiplexes the streams of all resource types. */
 export interface ParentXdsStream {
   readonly agentId: string;
-  readonly form: XdsForm;
+  readonly form: XdsClientForm;
   readonly client: XdsClient;
   /** Whether a new client has waited the maximum time for a just-started replica to become complete. */
   readonly hasWaited: boolean;
@@ -60,7 +60,7 @@ export interface XdsClient {
 
 /** The part of a response that updates one xDS resource or collection. */
 interface Part {
-  readonly topic: Topic<XdsSubscription>;
+  readonly topic: XdsTopic<XdsSubscription>;
   /** The client's content version before this update. */
   readonly from: string;
   readonly update: TopicUpdate;
@@ -72,7 +72,7 @@ interface Part {
  * An xDS stream's subscriptions to one resource type. Only one response is in flight at a time. Changes that occur
  * before the client acknowledges it go into the next response.
  */
-export class TypeStream implements SubscriptionOwner {
+export class ResourceTypeStream implements SubscriptionOwner {
   readonly type: XdsType;
   readonly subscriptions = new Map<string, XdsSubscription>();
   /** The client's reason for rejecting the last response; `""` if it was not rejected. */
@@ -95,7 +95,7 @@ export class TypeStream implements SubscriptionOwner {
   #owesList = false;
   /** The subscriptions that may need a response. */
   readonly #due = new Set<XdsSubscription>();
-  #awaiting: XdsAnswer | undefined;
+  #awaiting: EncodedXdsResponse | undefined;
   #lastNonce = "";
 
   /** @param first the client's first request for this type */
@@ -228,7 +228,7 @@ export class TypeStream implements SubscriptionOwner {
   }
 
   /** Returns a response that streams can share if only one resource or collection changed, or else `undefined`. */
-  #topicAnswer([only, ...others]: readonly Part[]): XdsAnswer | undefined {
+  #topicAnswer([only, ...others]: readonly Part[]): EncodedXdsResponse | undefined {
     if (only === undefined || others.length > 0 || this.#listsAll || this.#owesList) {
       return undefined;
     }
@@ -237,7 +237,7 @@ export class TypeStream implements SubscriptionOwner {
     return answer?.nonce === this.#lastNonce ? undefined : answer;
   }
 
-  #listAnswer(parts: readonly Part[]): XdsAnswer {
+  #listAnswer(parts: readonly Part[]): EncodedXdsResponse {
     const { form } = this.#stream;
     const all = [...this.subscriptions.values()].map(({ topic }) => topic);
     const topics = this.#listsAll ? all : parts.map(({ topic }) => topic);
@@ -278,7 +278,7 @@ export class TypeStream implements SubscriptionOwner {
     return !isReturning && (topic.view.size > 0 || this.#stream.hasWaited);
   }
 
-  #answered({ names }: XdsAnswer, rejection: string): void {
+  #answered({ names }: EncodedXdsResponse, rejection: string): void {
     this.#awaiting = undefined;
     this.rejection = rejection;
     const refused = rejection === "" ? [] : names.filter((name) => isNamed(name, rejection));

@@ -4,7 +4,7 @@ import {
   type aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import {
-  aProxy,
+  anEnvoyXdsClient,
   registerOrders,
   XdsTestClient,
 } from "../../../../test/support/control-plane/xds-client.ts";
@@ -42,7 +42,7 @@ function startDrain(): { readonly ends: string[]; readonly result: Promise<Drain
 
 test("a drain waits until a proxy has acknowledged the endpoint's removal", async () => {
   register(1, 2);
-  const proxy = aProxy(plane);
+  const proxy = anEnvoyXdsClient(plane);
   const drain = startDrain();
   await new Promise(setImmediate);
   clock.advance(12_000);

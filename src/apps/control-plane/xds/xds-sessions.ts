@@ -1,29 +1,29 @@
-import { HostAddresses, ONE_ADDRESS } from "../../../client/host-addresses.ts";
+import { HostAddresses, selectOneAddress } from "../../../client/host-addresses.ts";
 import type { ServiceAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
-import type { FollowedServices, Follower } from "../../../discovery/follower.ts";
+import type { DiscoveryForFollowers, Follower } from "../../../discovery/follower.ts";
 import type { AgentView } from "../../../discovery/watch/agent-views.ts";
 import { parseResourceName } from "../../../routing/core/xds-resource-name.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { Trust } from "../../../shared/core/trust.ts";
+import type { ClusterTrust } from "../../../shared/core/trust.ts";
 import type { NameResolver } from "../../../shared/network/name-resolver.ts";
 import type { StreamTurnover } from "../../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { runInSlices } from "../../../shared/timing/in-slices.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import { clientViews } from "./client-views.ts";
-import type { RoutedClient } from "./core/client-routes.ts";
+import type { XdsClientProfile } from "./core/client-routes.ts";
 import type { XdsType } from "./core/resource.ts";
 import { DrainingSessions } from "./draining-sessions.ts";
 import { LoadReports, type ReportedRequests } from "./load-reports.ts";
-import { LostClients } from "./lost-clients.ts";
-import { type ConnectionStream, MovableConnections } from "./movable-connections.ts";
+import { DepartedClients } from "./lost-clients.ts";
+import { MovableConnections, type ReconnectableStream } from "./movable-connections.ts";
 import { ListResponseCache } from "./shared-lists.ts";
 import type { XdsSubscription } from "./subscription.ts";
-import type { Topic } from "./topic.ts";
-import { clusterNamesOf, Topics } from "./topics.ts";
-import type { TypeStream, XdsClient } from "./type-stream.ts";
+import type { XdsTopic } from "./topic.ts";
+import { clusterNamesOf, XdsTopics } from "./topics.ts";
+import type { ResourceTypeStream, XdsClient } from "./type-stream.ts";
 import type { XdsEncoder, XdsLoad, XdsLoadSession, XdsSession, XdsSink } from "./xds-service.ts";
 import { XdsStream, type XdsStreamContext } from "./xds-stream.ts";
 
@@ -35,24 +35,24 @@ const MODE_CHECK_MS = 250;
 
 export interface XdsSessionsOptions {
   readonly clock: Clock;
-  readonly discovery: FollowedServices;
+  readonly discovery: DiscoveryForFollowers;
   readonly encoder: XdsEncoder;
   readonly resolver: NameResolver;
   readonly turnover: StreamTurnover;
-  readonly trust?: (() => Trust | undefined) | undefined;
+  readonly trust?: (() => ClusterTrust | undefined) | undefined;
 }
 
 export class XdsSessions implements Follower {
   readonly #clock: Clock;
-  readonly #discovery: FollowedServices;
+  readonly #discovery: DiscoveryForFollowers;
   readonly #context: XdsStreamContext;
   /** Clients with a TLS identity get different clusters and endpoints under the same names. */
   readonly #contextWithIdentity: XdsStreamContext;
   readonly #stopModeChecks: (() => void) | undefined;
   readonly #lists: ListResponseCache;
   readonly #loads = new LoadReports();
-  readonly #lost = new LostClients();
-  readonly #wildcards = new Set<TypeStream>();
+  readonly #lost = new DepartedClients();
+  readonly #wildcards = new Set<ResourceTypeStream>();
   /** The open streams, each with the function that removes it from its connection. */
   readonly #streams = new Map<XdsStream, () => void>();
   readonly #connections: MovableConnections;
@@ -73,7 +73,7 @@ export class XdsSessions implements Follower {
       discovery,
       encoder,
       lists: this.#lists,
-      hosts: new HostAddresses(clock, resolver, ONE_ADDRESS, refresh),
+      hosts: new HostAddresses(clock, resolver, selectOneAddress, refresh),
       sessions: new DrainingSessions(clock, refresh),
     });
     this.#context = {
@@ -85,7 +85,7 @@ export class XdsSessions implements Follower {
         progressed,
       },
       lists: this.#lists,
-      topics: new Topics(shared()),
+      topics: new XdsTopics(shared()),
       loads: this.#loads,
       lost: this.#lost,
       wildcards: this.#wildcards,
@@ -94,7 +94,7 @@ export class XdsSessions implements Follower {
         this.#streams.delete(stream);
       },
     };
-    this.#contextWithIdentity = { ...this.#context, topics: new Topics({ ...shared(), trust }) };
+    this.#contextWithIdentity = { ...this.#context, topics: new XdsTopics({ ...shared(), trust }) };
     this.#stopModeChecks = trust && this.#followMode(trust);
     discovery.follow(this);
   }
@@ -131,7 +131,7 @@ export class XdsSessions implements Follower {
   openLoads(
     peer: string,
     mayWatch: (key: ServiceKey) => boolean,
-    stream?: ConnectionStream,
+    stream?: ReconnectableStream,
   ): XdsLoadSession {
     const { reported, closed } = this.#loads.open(peer);
     const remove = stream && this.#connections.add(peer, "loads", stream);
@@ -174,7 +174,7 @@ export class XdsSessions implements Follower {
     yield* this.#lost.of(service, this.#clock.nowMs());
   }
 
-  clientsOf(service: ServiceKey): RoutedClient[] {
+  clientsOf(service: ServiceKey): XdsClientProfile[] {
     return [...this.#streams.keys()].flatMap(({ client, form, types }) => {
       const follows = (type: XdsType): boolean =>
         [...(types.get(type)?.subscriptions.values() ?? [])].some(
@@ -197,13 +197,13 @@ export class XdsSessions implements Follower {
     for (const stream of [...this.#streams.keys()]) stream.end();
   }
 
-  #topicsOf(service: ServiceKey): Topic<XdsSubscription>[] {
+  #topicsOf(service: ServiceKey): XdsTopic<XdsSubscription>[] {
     return [...this.#context.topics.of(service), ...this.#contextWithIdentity.topics.of(service)];
   }
 
-  #followMode(trust: () => Trust | undefined): () => void {
+  #followMode(trust: () => ClusterTrust | undefined): () => void {
     let known: string | undefined;
-    return repeat(this.#clock, MODE_CHECK_MS, () => {
+    return repeatEvery(this.#clock, MODE_CHECK_MS, () => {
       const mode = trust()?.mode;
       if (mode === known) return;
       known = mode;
@@ -239,6 +239,6 @@ export class XdsSessions implements Follower {
   }
 }
 
-function offer({ subscriptions }: Topic<XdsSubscription>): void {
+function offer({ subscriptions }: XdsTopic<XdsSubscription>): void {
   for (const subscription of subscriptions) subscription.owner.offer(subscription);
 }

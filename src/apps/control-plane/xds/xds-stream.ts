@@ -1,10 +1,10 @@
-import { agentRun } from "../../../discovery/core/drain-state/agent-run.ts";
+import { agentRunKey } from "../../../discovery/core/drain-state/agent-run.ts";
 import { clientKindOf, isEnvoy } from "../../../discovery/core/xds/client-kind.ts";
 import type { XdsType } from "./core/resource.ts";
-import type { XdsForm } from "./topic.ts";
+import type { XdsClientForm } from "./topic.ts";
 import {
   type ParentXdsStream,
-  TypeStream,
+  ResourceTypeStream,
   type XdsClient,
   type XdsContext,
 } from "./type-stream.ts";
@@ -20,10 +20,10 @@ export interface XdsStreamContext extends XdsContext {
 /** One open ADS stream, which carries resources of all types. */
 export class XdsStream implements XdsSession, ParentXdsStream {
   readonly client: XdsClient;
-  readonly form: XdsForm;
+  readonly form: XdsClientForm;
   readonly agentId: string;
   readonly openedAtMs: number;
-  readonly types = new Map<XdsType, TypeStream>();
+  readonly types = new Map<XdsType, ResourceTypeStream>();
   hasWaited = false;
   isWritable = true;
   readonly #sink: XdsSink;
@@ -39,7 +39,7 @@ export class XdsStream implements XdsSession, ParentXdsStream {
       kind: clientKindOf(client.node.userAgent, client.variant === "delta"),
       variant: client.variant,
     };
-    this.agentId = agentRun(client.node.id.replaceAll("#", "_"), run);
+    this.agentId = agentRunKey(client.node.id.replaceAll("#", "_"), run);
     this.#sink = sink;
     this.#context = context;
     this.openedAtMs = context.clock.nowMs();
@@ -52,7 +52,7 @@ export class XdsStream implements XdsSession, ParentXdsStream {
 
   request(request: XdsRequest): void {
     const known = this.types.get(request.type);
-    const type = known ?? new TypeStream(this, this.#context, request);
+    const type = known ?? new ResourceTypeStream(this, this.#context, request);
     if (known === undefined) this.types.set(request.type, type);
     type.request(request);
     if (request.type !== "route") this.types.get("route")?.pump();

@@ -4,7 +4,7 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import {
-  aProxy,
+  anEnvoyXdsClient,
   registerOrders,
   XdsTestClient,
 } from "../../../../test/support/control-plane/xds-client.ts";
@@ -96,7 +96,7 @@ test("a stream under back-pressure gets one combined response when it becomes wr
 
 test("endpoints are sent again after their xDS cluster's settings change", async () => {
   register(1);
-  const client = aProxy(plane);
+  const client = anEnvoyXdsClient(plane);
   const policy = { namespace: "default", service: "orders", balancing: "random" };
   const change = { etag: "", isValidateOnly: false, requestId: "" };
   await plane.access.policies.apply({ name: "me", peer: "" }, policy, change);
@@ -109,7 +109,7 @@ test("endpoints are sent again after their xDS cluster's settings change", async
 
 test("when one instance changes, a proxy receives only that endpoint instead of the whole list", async () => {
   register(1, 2);
-  const proxy = aProxy(plane);
+  const proxy = anEnvoyXdsClient(plane);
   expect(proxy.resourcesOf("member")).toEqual(["10.0.0.1:8080*100, 10.0.0.2:8080*100"]);
   register(3);
   proxy.ack("member");
@@ -130,7 +130,7 @@ test("when one instance changes, a proxy receives only that endpoint instead of 
 
 test("a reconnecting proxy receives only the changed and the removed endpoints", () => {
   register(1, 2);
-  const before = aProxy(plane);
+  const before = anEnvoyXdsClient(plane);
   const collection = before.collections[0] ?? "";
   const held = new Map(before.answers.findLast(({ type }) => type === "member")?.versions);
   held.set(collection.replace("*", "i1"), "old").set(collection.replace("*", "gone"), "1");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { planChanges } from "./plan-changes.ts";
-import type { HaproxyServer, PresentServer } from "./server.ts";
+import type { HaproxyServer, ObservedServer } from "./server.ts";
 
 /** Parses `NAME[:PORT][*WEIGHT]`. Port 0 stands for an unresolved host name. */
 function wanted(text: string): HaproxyServer {
@@ -11,12 +11,12 @@ function wanted(text: string): HaproxyServer {
 }
 
 /** Parses `NAME[:PORT][*WEIGHT][=STATE[,REQUESTS[,SECONDS]]]`. `down` means ready but failing HAProxy's checks. */
-function present(text: string): PresentServer {
+function present(text: string): ObservedServer {
   const [server = "", how = "ready"] = text.split("=");
   const [state = "", requests = "0", seconds = "0"] = how.split(",");
   return {
     ...wanted(server),
-    state: state === "down" ? "ready" : (state as PresentServer["state"]),
+    state: state === "down" ? "ready" : (state as ObservedServer["state"]),
     isUp: state !== "down",
     requests: Number(requests),
     sinceSeconds: Number(seconds),
@@ -43,7 +43,10 @@ test.each([
   ["a", "old", "add a, ready a", "none leaves before another one takes requests"],
   ["a", "a=down old", "", "nor while HAProxy's checks of it fail"],
   ["", "old", "drain old", "unless none is wanted"],
-])("changing HAProxy to the servers %j from the servers %j takes the steps %j (%s)", (wants, has, changes) => {
-  const plan = planChanges(listOf(wants).map(wanted), listOf(has).map(present));
-  expect(plan.map(({ action, server }) => `${action} ${server.name}`).join(", ")).toBe(changes);
-});
+])(
+  "changing HAProxy to the servers %j from the servers %j takes the steps %j (%s)",
+  (wants, has, changes) => {
+    const plan = planChanges(listOf(wants).map(wanted), listOf(has).map(present));
+    expect(plan.map(({ action, server }) => `${action} ${server.name}`).join(", ")).toBe(changes);
+  },
+);

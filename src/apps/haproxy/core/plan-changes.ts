@@ -1,4 +1,4 @@
-import type { HaproxyServer, PresentServer } from "./server.ts";
+import type { HaproxyServer, ObservedServer } from "./server.ts";
 
 /**
  * - `add`: creates a server, which starts in maintenance.
@@ -21,7 +21,7 @@ const LONGEST_DRAIN_S = 10;
  */
 export function planChanges(
   wanted: readonly HaproxyServer[],
-  present: readonly PresentServer[],
+  present: readonly ObservedServer[],
 ): ServerChange[] {
   const byName = new Map(present.map((server) => [server.name, server]));
   const changes = wanted.flatMap((server) => arrival(server, byName.get(server.name)));
@@ -35,7 +35,7 @@ export function planChanges(
   return [...changes, ...leaving.flatMap(departure)];
 }
 
-function arrival(server: HaproxyServer, present: PresentServer | undefined): ServerChange[] {
+function arrival(server: HaproxyServer, present: ObservedServer | undefined): ServerChange[] {
   const { address, port, weight } = server;
   const changes: ServerChange[] = [];
   if (present === undefined) {
@@ -52,7 +52,7 @@ function arrival(server: HaproxyServer, present: PresentServer | undefined): Ser
   return changes;
 }
 
-function departure(server: PresentServer): ServerChange[] {
+function departure(server: ObservedServer): ServerChange[] {
   const { state, requests, sinceSeconds } = server;
   if (state === "ready") return [{ action: "drain", server }];
   const changes: ServerChange[] = [];

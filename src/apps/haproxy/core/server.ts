@@ -10,7 +10,7 @@ export interface HaproxyServer {
   readonly weight: number;
 }
 
-export interface PresentServer extends HaproxyServer {
+export interface ObservedServer extends HaproxyServer {
   /** The administrative state. `drain` accepts only sticky clients' requests, and `maint` accepts no requests. */
   readonly state: "ready" | "drain" | "maint";
   /** False while the server fails HAProxy's own health checks. */

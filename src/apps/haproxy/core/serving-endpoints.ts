@@ -1,8 +1,8 @@
 import {
-  type EndpointClass,
-  endpointClass,
-  ORDINARY_CLASS,
-  UNUSABLE_CLASS,
+  type EndpointRank,
+  endpointRank,
+  ORDINARY_RANK,
+  UNUSABLE_RANK,
 } from "../../../balancing/core/endpoint-class.ts";
 import { type SplitShare, splitSharesOf } from "../../../discovery/core/split-shares.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
@@ -26,12 +26,12 @@ export function servingEndpoints(
 ): ServingEndpoint[] {
   const shares = rules && splitSharesOf(endpoints, rules, undefined);
   if (shares !== undefined) return byShares(shares);
-  const best = endpoints.reduce<EndpointClass>(
-    (least, endpoint) => Math.min(least, endpointClass(endpoint)),
-    UNUSABLE_CLASS,
+  const best = endpoints.reduce<EndpointRank>(
+    (least, endpoint) => Math.min(least, endpointRank(endpoint)),
+    UNUSABLE_RANK,
   );
-  if (best === UNUSABLE_CLASS) return [];
-  const serving = endpoints.filter((endpoint) => endpointClass(endpoint) === best);
+  if (best === UNUSABLE_RANK) return [];
+  const serving = endpoints.filter((endpoint) => endpointRank(endpoint) === best);
   const largest = serving.reduce((most, { weight }) => Math.max(most, weight), MAX_WEIGHT);
   return serving.map((endpoint) => ({
     endpoint,
@@ -41,7 +41,7 @@ export function servingEndpoints(
 
 /** Converts traffic shares to HAProxy weights. Weights are integers, so a small share may omit some instances. */
 function byShares(shares: ReadonlyMap<Endpoint, SplitShare>): ServingEndpoint[] {
-  const healthy = [...shares].filter(([endpoint]) => endpointClass(endpoint) === ORDINARY_CLASS);
+  const healthy = [...shares].filter(([endpoint]) => endpointRank(endpoint) === ORDINARY_RANK);
   const largest = healthy.reduce((most, [, { weight }]) => Math.max(most, weight), 0);
   const groups = Map.groupBy(healthy, ([, { backend, priority }]) => `${priority} ${backend}`);
   return [...groups.values()].flatMap((group) => {

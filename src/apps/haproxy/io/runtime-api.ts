@@ -2,8 +2,8 @@ import { joinHostPort } from "../../../shared/core/host-port.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServerChange } from "../core/plan-changes.ts";
 import { isBackup } from "../core/server.ts";
-import type { Haproxy } from "../haproxy.ts";
-import { readServers } from "./server-list.ts";
+import type { HaproxyRuntimeApi } from "../haproxy.ts";
+import { parseServerList } from "./server-list.ts";
 import { sendHaproxyCommands } from "./stats-socket.ts";
 
 /** The name of the temporary server that `check` adds. No instance can have this name. */
@@ -18,7 +18,7 @@ const DONE =
  * @param socket the `stats socket`: a path, or `host:port`
  * @param serverOptions `server` line options for each added server; `default-server` options do not apply
  */
-export function createHaproxyClient(socket: string, serverOptions: string): Haproxy {
+export function createHaproxyClient(socket: string, serverOptions: string): HaproxyRuntimeApi {
   const ask = async (commands: string): Promise<string | undefined> => {
     const answer = await sendHaproxyCommands(socket, commands);
     return DONE.test(answer) ? undefined : answer;
@@ -37,7 +37,7 @@ export function createHaproxyClient(socket: string, serverOptions: string): Hapr
         `show servers state ${backend}; show stat ${backend} 4 -1`,
       );
       if (!answer.includes("# be_id")) throw refusal(socket, backend, answer);
-      return readServers(answer);
+      return parseServerList(answer);
     },
     async change(backend, change) {
       const refused = await ask(commandOf(backend, change, serverOptions));

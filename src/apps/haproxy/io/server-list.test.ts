@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readServers } from "./server-list.ts";
+import { parseServerList } from "./server-list.ts";
 
 /** Output of HAProxy 2.6.12, without most statistics columns. */
 const ANSWER = `1
@@ -13,8 +13,8 @@ orders,fixed,0,0,0,0,,0
 orders,weir:a,0,0,0,0,,0
 orders,weir:b,1,0,2,3,,9`;
 
-test("readServers parses HAProxy's server states and statistics", () => {
-  expect(readServers(ANSWER)).toEqual([
+test("parseServerList parses HAProxy's server states and statistics", () => {
+  expect(parseServerList(ANSWER)).toEqual([
     ...[
       { name: "fixed", address: "127.0.0.1", port: 18_999, weight: 1, state: "maint" },
       { name: "weir:a", address: "127.0.0.1", port: 18_082, weight: 256, state: "ready" },

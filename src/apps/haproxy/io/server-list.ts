@@ -1,4 +1,4 @@
-import type { PresentServer } from "../core/server.ts";
+import type { ObservedServer } from "../core/server.ts";
 
 /** The maintenance bits of `srv_admin_state`. Source: HAProxy management guide, "show servers state". */
 const MAINTENANCE = 0x01 | 0x02 | 0x04 | 0x20;
@@ -10,7 +10,7 @@ const STOPPED = 0;
 type Row = (column: string) => string;
 
 /** Parses the output of `show servers state BACKEND; show stat BACKEND 4 -1`. */
-export function readServers(answer: string): PresentServer[] {
+export function parseServerList(answer: string): ObservedServer[] {
   const [states = "", statistics = ""] = answer.split("\n\n");
   const stats = new Map(rowsOf(statistics, ",").map((row) => [row("svname"), row]));
   return rowsOf(states, " ").map((row) => {
@@ -29,7 +29,7 @@ export function readServers(answer: string): PresentServer[] {
   });
 }
 
-function stateOf(admin: number): PresentServer["state"] {
+function stateOf(admin: number): ObservedServer["state"] {
   if ((admin & MAINTENANCE) !== 0) return "maint";
   return (admin & DRAIN) === 0 ? "ready" : "drain";
 }

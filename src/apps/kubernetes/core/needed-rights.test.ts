@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { neededRights } from "./needed-rights.ts";
+import { neededPermissions } from "./needed-rights.ts";
 
 test.each([
   ["kubernetes", "services", "list watch"],
@@ -12,7 +12,10 @@ test.each([
   ["kubernetes --gateway-controller=a/b", "secrets", ""],
   ["server", "tokenreviews", ""],
   ["server --kubernetes-accounts", "tokenreviews", "create"],
-])("the permissions that `weir %s` needs for the Kubernetes resource %s are: %s", (args, on, expected) => {
-  const rights = neededRights(args.split(" ")).filter(({ resource }) => resource === on);
-  expect(rights.map(({ verb }) => verb).join(" ")).toBe(expected);
-});
+])(
+  "the permissions that `weir %s` needs for the Kubernetes resource %s are: %s",
+  (args, on, expected) => {
+    const rights = neededPermissions(args.split(" ")).filter(({ resource }) => resource === on);
+    expect(rights.map(({ verb }) => verb).join(" ")).toBe(expected);
+  },
+);

@@ -77,7 +77,7 @@ const NEEDS: readonly Need[] = [
 ];
 
 /** The distinct Kubernetes permissions that `weir ARGS` needs. Ignores settings from files and the environment. */
-export function neededRights([command, ...args]: readonly string[]): KubernetesRight[] {
+export function neededPermissions([command, ...args]: readonly string[]): KubernetesRight[] {
   const flags = args.map((arg) => arg.split("=")[0]);
   const rights = NEEDS.filter((need) => need.command === command)
     .filter(({ flag }) => flag === undefined || flags.includes(`--${flag}`))

@@ -8,7 +8,7 @@ import { keyOf, type Secret } from "./core/objects.ts";
  * Creates a check that validates a TLS Secret as a gateway does at startup, so that a bad Secret cannot stop a gateway
  * from starting. A valid result is cached until the certificate expires.
  */
-export function certificateCheck(clock: Clock): CertificateCheck {
+export function createCertificateCheck(clock: Clock): CertificateCheck {
   const goodUntilMs = new WeakMap<Secret, number>();
   return (secret) => {
     const wallMs = clock.wallMs();

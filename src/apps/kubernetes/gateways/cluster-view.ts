@@ -7,18 +7,18 @@ import type {
 } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import { WATCHED_KINDS } from "./core/kinds.ts";
 import {
-  type Cluster,
+  type ClusterResources,
   type Gateway,
+  type GatewayApiRoute,
   type GatewayClass,
   type ReferenceGrant,
   ROUTE_KINDS,
-  type Route,
   type Secret,
   type Service,
 } from "./core/objects.ts";
 import { WORKLOAD_LABEL, type WorkloadKind } from "./core/workload.ts";
 
-export interface Snapshot extends Cluster {
+export interface ClusterSnapshot extends ClusterResources {
   /** Objects by kind and `NAMESPACE/NAME`. Includes all objects that were created for Gateways, and maybe others. */
   readonly workloads: Readonly<Record<WorkloadKind, ReadonlyMap<string, KubernetesObject>>>;
 }
@@ -29,7 +29,7 @@ export class ClusterView {
   readonly #changed: () => void;
   readonly #all = new Map<FollowedObjects<unknown>, KubernetesKind>();
   readonly #classes: FollowedObjects<GatewayClass>;
-  #read: (() => Snapshot) | undefined;
+  #read: (() => ClusterSnapshot) | undefined;
 
   constructor(api: KubernetesApi, changed: () => void) {
     this.#api = api;
@@ -52,7 +52,7 @@ export class ClusterView {
   }
 
   /** @returns `undefined` while any kind may be stale, so that a disconnected controller cannot undo another's work */
-  snapshot(): Snapshot | undefined {
+  snapshot(): ClusterSnapshot | undefined {
     const isCurrent = (one: FollowedObjects<unknown>) =>
       one.problem === undefined || (one.isUnknownKind && one.objects.size === 0);
     return [...this.#all.keys()].every(isCurrent) ? this.#read?.() : undefined;
@@ -62,10 +62,10 @@ export class ClusterView {
     for (const one of this.#all.keys()) one.stop();
   }
 
-  #followRest(): () => Snapshot {
+  #followRest(): () => ClusterSnapshot {
     const gateways = this.#follow<Gateway>(WATCHED_KINDS.Gateway);
     const routes = ROUTE_KINDS.map((kind) =>
-      this.#follow<Route>(WATCHED_KINDS[kind], {}, (route) => ({
+      this.#follow<GatewayApiRoute>(WATCHED_KINDS[kind], {}, (route) => ({
         ...withoutManagedFields(route),
         kind,
       })),

@@ -1,11 +1,11 @@
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
-import type { MetricsText } from "../../../shared/core/metrics-text.ts";
+import type { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
-import { ClusterView, type Snapshot } from "./cluster-view.ts";
-import { Reconciler, type ReconcilerSettings } from "./reconciler.ts";
+import { type ClusterSnapshot, ClusterView } from "./cluster-view.ts";
+import { GatewayReconciler, type ReconcilerSettings } from "./reconciler.ts";
 
 /** The debounce delay, so that objects applied together are translated together. */
 const GATHER_MS = 50;
@@ -28,7 +28,7 @@ export class GatewayController implements ControllerPart {
   readonly #settings: GatewayControllerSettings;
   readonly #deps: ControllerDependencies;
   readonly #view: ClusterView;
-  readonly #reconciler: Reconciler;
+  readonly #reconciler: GatewayReconciler;
   /** The time at which a route last referenced each Service. */
   readonly #needed = new Map<string, number>();
   #named: ReadonlySet<string> | undefined;
@@ -50,7 +50,7 @@ export class GatewayController implements ControllerPart {
       this.#need(services);
       if (hasNew) await pause(deps.clock, IMPORT_MS);
     };
-    this.#reconciler = new Reconciler({ ...settings, need }, deps);
+    this.#reconciler = new GatewayReconciler({ ...settings, need }, deps);
     this.#view = new ClusterView(deps.kubernetes, () => this.#within(GATHER_MS));
     this.#within(GATHER_MS);
   }
@@ -59,7 +59,7 @@ export class GatewayController implements ControllerPart {
     return this.#view.whyIncomplete();
   }
 
-  writeMetrics(text: MetricsText): void {
+  writeMetrics(text: MetricsBuilder): void {
     const { gateways, routes, failures } = this.#counts;
     text.gauge(
       "weir_kubernetes_gateways",
@@ -115,7 +115,7 @@ export class GatewayController implements ControllerPart {
     this.#within(Math.min(RESYNC_MS, RETRY_MS * this.#failedTurns || RESYNC_MS));
   }
 
-  async #reconcile(snapshot: Snapshot): Promise<unknown[]> {
+  async #reconcile(snapshot: ClusterSnapshot): Promise<unknown[]> {
     const { controlPlane } = this.#settings;
     try {
       this.#weir ??= this.#deps.openApi(controlPlane[this.#replica % controlPlane.length] ?? "");

@@ -1,20 +1,20 @@
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type KubernetesObject, objectKey } from "../../../shared/kubernetes/core/object.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
-import type { Snapshot } from "./cluster-view.ts";
+import type { ClusterSnapshot } from "./cluster-view.ts";
 import type { GatewayPlan } from "./core/attachment.ts";
 import { WATCHED_KINDS } from "./core/kinds.ts";
 import { workloadName } from "./core/names.ts";
 import { type Deployment, keyOf, type Service } from "./core/objects.ts";
 import type { ProvisionedWorkload } from "./core/status.ts";
 import {
+  buildWorkload,
   containsDeepSubset,
-  ownerOf,
+  owningGateway,
   WORKLOAD_KINDS,
   type WorkloadKind,
   type WorkloadObject,
   type WorkloadSettings,
-  workloadOf,
 } from "./core/workload.ts";
 
 /**
@@ -32,7 +32,7 @@ export interface ProvisionerSettings {
 }
 
 /** Writes the objects that run Gateways. Kubernetes garbage-collects the objects when their Gateway is deleted. */
-export class Provisioner {
+export class GatewayProvisioner {
   readonly #settings: ProvisionerSettings;
   readonly #deps: ControllerDependencies;
   /** The last write of each object, by UID. `content` is the metadata, which has a hash of the other fields. */
@@ -44,7 +44,7 @@ export class Provisioner {
   }
 
   /** Creates or updates a Gateway's objects. An invalid Gateway keeps its Service, and so its address. @throws MeshError */
-  async provision(plan: GatewayPlan, { workloads }: Snapshot): Promise<ProvisionedWorkload> {
+  async provision(plan: GatewayPlan, { workloads }: ClusterSnapshot): Promise<ProvisionedWorkload> {
     const { controllerName, pods } = this.#settings;
     const settings = pods();
     if (settings === undefined)
@@ -52,12 +52,12 @@ export class Provisioner {
         "INVALID_ARGUMENT",
         "the controller has no image for gateways; give it --image",
       );
-    const wanted = workloadOf(plan, { ...settings, controllerName });
+    const wanted = buildWorkload(plan, { ...settings, controllerName });
     const key = objectKey({ ...plan.gateway.metadata, name: workloadName(plan.gateway) });
     const actual: Partial<Record<WorkloadKind, KubernetesObject | undefined>> = {};
     for (const kind of WORKLOAD_KINDS) {
       const found = workloads[kind].get(key);
-      const known = found && ownerOf(found.metadata, controllerName) ? found : undefined;
+      const known = found && owningGateway(found.metadata, controllerName) ? found : undefined;
       const object = wanted[kind];
       actual[kind] = object === undefined ? known : await this.#ensure(kind, object, known);
       if (kind === "Secret" && object === undefined && known !== undefined)
@@ -68,14 +68,14 @@ export class Provisioner {
   }
 
   /** Deletes the objects of Gateways that have moved to the class of another controller. */
-  async removeAbandoned({ workloads, gateways, classes }: Snapshot): Promise<void> {
+  async removeAbandoned({ workloads, gateways, classes }: ClusterSnapshot): Promise<void> {
     const { controllerName } = this.#settings;
     const others = classes.filter(({ spec }) => spec.controllerName !== controllerName).map(keyOf);
     for (const gateway of gateways.filter(({ spec }) => others.includes(spec.gatewayClassName))) {
       const key = objectKey({ ...gateway.metadata, name: workloadName(gateway) });
       for (const kind of WORKLOAD_KINDS) {
         const { metadata } = workloads[kind].get(key) ?? {};
-        if (metadata && ownerOf(metadata, controllerName) && !metadata.deletionTimestamp)
+        if (metadata && owningGateway(metadata, controllerName) && !metadata.deletionTimestamp)
           await this.#deps.kubernetes.remove(WATCHED_KINDS[kind], metadata);
       }
     }
@@ -85,7 +85,10 @@ export class Provisioner {
     if (containsDeepSubset(known, wanted)) return known;
     const { kubernetes, log } = this.#deps;
     const live = await kubernetes.get<Deployment>(WATCHED_KINDS[kind], wanted.metadata);
-    if (live !== undefined && ownerOf(live.metadata, this.#settings.controllerName) === undefined) {
+    if (
+      live !== undefined &&
+      owningGateway(live.metadata, this.#settings.controllerName) === undefined
+    ) {
       const message = `the ${kind} ${keyOf(wanted)} was not made for a Gateway; delete it, or rename the Gateway`;
       throw new MeshError("INVALID_ARGUMENT", message);
     }

@@ -4,14 +4,18 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { KubernetesKind, KubernetesObject } from "../../../shared/kubernetes/core/object.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import { API_SERVER_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
-import type { Snapshot } from "./cluster-view.ts";
+import type { ClusterSnapshot } from "./cluster-view.ts";
 import type { GatewayPlan } from "./core/attachment.ts";
 import { WATCHED_KINDS } from "./core/kinds.ts";
-import { portRoute, workloadName } from "./core/names.ts";
-import { keyOf, type Problem } from "./core/objects.ts";
-import { classStatus, gatewayStatus, routeStatus } from "./core/status.ts";
-import { routeConflictProblem, type Translation, translateCluster } from "./core/translate.ts";
-import { Provisioner, type ProvisionerSettings } from "./provisioner.ts";
+import { portRouteKey, workloadName } from "./core/names.ts";
+import { type ConditionProblem, keyOf } from "./core/objects.ts";
+import { gatewayClassStatus, gatewayStatus, routeStatus } from "./core/status.ts";
+import {
+  type GatewayTranslation,
+  routeConflictProblem,
+  translateCluster,
+} from "./core/translate.ts";
+import { GatewayProvisioner, type ProvisionerSettings } from "./provisioner.ts";
 import { checkRule, readRoutes, writeRoutes } from "./weir-routes.ts";
 
 const PARALLEL_WRITES = 8;
@@ -23,22 +27,22 @@ export interface ReconcilerSettings extends ProvisionerSettings {
 }
 
 /** Reconciles Weir Routes, Gateway workloads and statuses with one cluster snapshot. Writes only the differences. */
-export class Reconciler {
+export class GatewayReconciler {
   readonly #settings: ReconcilerSettings;
   readonly #deps: ControllerDependencies;
-  readonly #provisioner: Provisioner;
+  readonly #provisioner: GatewayProvisioner;
 
   constructor(settings: ReconcilerSettings, deps: ControllerDependencies) {
     this.#settings = settings;
     this.#deps = deps;
-    this.#provisioner = new Provisioner(settings, deps);
+    this.#provisioner = new GatewayProvisioner(settings, deps);
   }
 
   /** @returns the translation, and the non-fatal failures. @throws MeshError if a call to Weir's control plane fails */
   async reconcile(
-    snapshot: Snapshot,
+    snapshot: ClusterSnapshot,
     weir: ControlPlaneApi,
-  ): Promise<{ translation: Translation; failures: unknown[] }> {
+  ): Promise<{ translation: GatewayTranslation; failures: unknown[] }> {
     const { controllerName, clusterName, need } = this.#settings;
     const { checkCertificate } = this.#deps;
     const uid = snapshot.services.get(API_SERVER_SERVICE)?.metadata.uid;
@@ -53,7 +57,7 @@ export class Reconciler {
     });
     await need(translation.services);
     const refused = await writeRoutes(weir, stored, translation.documents, this.#deps.log);
-    const problemOf = (key: string): Problem | undefined => {
+    const problemOf = (key: string): ConditionProblem | undefined => {
       const message = refused.get(key);
       if (message !== undefined) return { reason: "Pending", message };
       return stored.foreign.has(key) ? routeConflictProblem(key) : undefined;
@@ -62,7 +66,7 @@ export class Reconciler {
     const failures: unknown[] = [...refused.values()];
     const tasks = [
       ...translation.classes.map(
-        (one) => () => this.#report(WATCHED_KINDS.GatewayClass, one, classStatus(one, now)),
+        (one) => () => this.#report(WATCHED_KINDS.GatewayClass, one, gatewayClassStatus(one, now)),
       ),
       ...translation.gateways.map((plan) => () => this.#serve(plan, snapshot, problemOf, now)),
       ...[...translation.verdicts].map(([route, verdicts]) => () => {
@@ -86,8 +90,8 @@ export class Reconciler {
 
   async #serve(
     plan: GatewayPlan,
-    snapshot: Snapshot,
-    problemOf: (route: string) => Problem | undefined,
+    snapshot: ClusterSnapshot,
+    problemOf: (route: string) => ConditionProblem | undefined,
     now: string,
   ): Promise<void> {
     const { gateway, documents } = plan;
@@ -97,7 +101,7 @@ export class Reconciler {
       return error;
     });
     const key = `${gateway.metadata.namespace}/${workloadName(gateway)}`;
-    const routes = [...documents.keys()].map((port) => problemOf(portRoute(gateway, port)));
+    const routes = [...documents.keys()].map((port) => problemOf(portRouteKey(gateway, port)));
     const provisioned =
       failure instanceof MeshError
         ? {

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { flagField } from "../../../shared/config/fields.ts";
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
 import { setting } from "../../../shared/config/setting.ts";
-import { wholeNumber } from "../../../shared/config/word-fields.ts";
+import { wholeNumberField } from "../../../shared/config/word-fields.ts";
 
 export const gatewayApiFields = {
   // Off by default, because the Gateway API needs far more permissions than the other features.
@@ -19,7 +19,7 @@ export const gatewayApiFields = {
     "<name> controllerName of the GatewayClasses that this controller manages",
   ),
   gatewayReplicas: setting(
-    wholeNumber(1, 100).default(2),
+    wholeNumberField(1, 100).default(2),
     "<n> number of pods to create for a new Gateway",
   ),
 };

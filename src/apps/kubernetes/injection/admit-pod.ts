@@ -4,9 +4,9 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { ServiceObject } from "../services/core/objects.ts";
-import { type Admission, admit, lacksAgent } from "./core/admission.ts";
+import { type Admission, needsInjection, reviewPod } from "./core/admission.ts";
 import type { InjectionOptions } from "./core/inject.ts";
-import { LIMIT_RANGE, type LimitRange } from "./core/limit-range.ts";
+import { LIMIT_RANGE_KIND, type LimitRange } from "./core/limit-range.ts";
 import type { Pod } from "./core/pod.ts";
 import { isServiceInferred, servicesOfPod } from "./core/selecting-service.ts";
 
@@ -29,7 +29,7 @@ export async function admitPod(
   deps: AdmissionDependencies,
 ): Promise<Admission> {
   const { namespace } = injection;
-  const needsServices = lacksAgent(pod) && isServiceInferred(pod);
+  const needsServices = needsInjection(pod) && isServiceInferred(pod);
   const services = needsServices
     ? await servicesFor(pod, namespace, deps).catch((error: Error) => error)
     : [];
@@ -37,8 +37,8 @@ export async function admitPod(
     const message = `the Services that select this pod cannot be read: ${services.message}`;
     return { allowed: false, status: { code: 503, message } };
   }
-  const limitRanges = lacksAgent(pod) ? await limitRangesOf(namespace, deps) : [];
-  const admission = admit(pod, { ...injection, services, limitRanges });
+  const limitRanges = needsInjection(pod) ? await limitRangesOf(namespace, deps) : [];
+  const admission = reviewPod(pod, { ...injection, services, limitRanges });
   // Log the warnings, because users never see admission warnings sent to a ReplicaSet.
   const { name, generateName } = pod.metadata ?? {};
   for (const warning of admission.warnings ?? [])
@@ -51,10 +51,12 @@ function limitRangesOf(
   namespace: string,
   { kubernetes, log }: AdmissionDependencies,
 ): Promise<LimitRange[]> {
-  return kubernetes.list<LimitRange>(LIMIT_RANGE, { namespace }).catch(({ message }: Error) => {
-    log.warn({ namespace }, `the agent's resources may not fit a LimitRange: ${message}`);
-    return [];
-  });
+  return kubernetes
+    .list<LimitRange>(LIMIT_RANGE_KIND, { namespace })
+    .catch(({ message }: Error) => {
+      log.warn({ namespace }, `the agent's resources may not fit a LimitRange: ${message}`);
+      return [];
+    });
 }
 
 async function servicesFor(

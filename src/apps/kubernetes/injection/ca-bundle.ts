@@ -3,7 +3,7 @@ import type { KubernetesObject } from "../../../shared/kubernetes/core/object.ts
 import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 
 export const WEBHOOK_CONFIGURATION = {
   apiVersion: "admissionregistration.k8s.io/v1",
@@ -29,7 +29,7 @@ interface Dependencies {
  * it. Resolves after the first attempt.
  * @returns a function that stops the periodic check
  */
-export async function keepCaBundle(
+export async function syncCaBundle(
   name: string,
   readCa: () => Promise<string>,
   deps: Dependencies,
@@ -44,7 +44,7 @@ export async function keepCaBundle(
     [problem, isAtWork] = [why, false];
   };
   await check();
-  return repeat(deps.clock, CHECK_MS, () => void check());
+  return repeatEvery(deps.clock, CHECK_MS, () => void check());
 }
 
 async function trust(

@@ -4,7 +4,7 @@ import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-ty
 import { systemClock } from "../../../shared/timing/system-clock.ts";
 import { CertificateFiles } from "../../../shared/tls/server-certificates.ts";
 import { type AdmissionDependencies, admitPod } from "./admit-pod.ts";
-import { keepCaBundle } from "./ca-bundle.ts";
+import { syncCaBundle } from "./ca-bundle.ts";
 import type { Admission } from "./core/admission.ts";
 import type { InjectionOptions } from "./core/inject.ts";
 import type { Pod } from "./core/pod.ts";
@@ -40,7 +40,7 @@ export async function openWebhook(
   const { webhookConfiguration: name, webhookCa = "" } = settings;
   const readCa = () => readFile(webhookCa, "utf8");
   const release = name
-    ? await keepCaBundle(name, readCa, { ...deps, clock: systemClock })
+    ? await syncCaBundle(name, readCa, { ...deps, clock: systemClock })
     : undefined;
   return () => {
     release?.();

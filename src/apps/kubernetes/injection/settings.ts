@@ -2,9 +2,9 @@ import { parseDocument } from "yaml";
 import { z } from "zod";
 import { addressesField, addressField } from "../../../shared/config/fields.ts";
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
-import { filePath } from "../../../shared/config/security-fields.ts";
+import { filePathField } from "../../../shared/config/security-fields.ts";
 import { setting } from "../../../shared/config/setting.ts";
-import { oneOf } from "../../../shared/config/word-fields.ts";
+import { enumField } from "../../../shared/config/word-fields.ts";
 
 const QUANTITY = /^\d+(\.\d+)?([mkMGT]|[KMGT]i|e\d+)?$/;
 
@@ -29,7 +29,7 @@ export const agentFields = {
     { default: "derived from the pod's resources" },
   ),
   agentVolume: setting(
-    oneOf(["disk", "none"] as const).optional(),
+    enumField(["disk", "none"] as const).optional(),
     "<disk|none> where injected agents store their state: `disk` uses an emptyDir volume; `none` uses the container's file system, which does not block `kubectl drain`",
     { default: "disk" },
   ),
@@ -53,16 +53,16 @@ export const injectionFields = {
   ),
   // Replaced files take effect without a restart.
   webhookCert: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> certificate for the --webhook listener (PEM), issued for the DNS name of the webhook's Service",
   ),
-  webhookKey: setting(filePath.optional(), "<file> private key for --webhook-cert"),
+  webhookKey: setting(filePathField.optional(), "<file> private key for --webhook-cert"),
   webhookConfiguration: setting(
     z.string().min(1).optional(),
     "<name> MutatingWebhookConfiguration whose CA bundle the controller keeps in sync with --webhook-ca",
   ),
   webhookCa: setting(
-    filePath.optional(),
+    filePathField.optional(),
     "<file> certificate of the CA that issued --webhook-cert",
   ),
   ...agentFields,

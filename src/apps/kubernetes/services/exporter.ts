@@ -1,5 +1,5 @@
 import type { CachedService } from "../../../client/endpoint-cache.ts";
-import { ALL_ADDRESSES, HostAddresses } from "../../../client/host-addresses.ts";
+import { HostAddresses, selectAllAddresses } from "../../../client/host-addresses.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { exportedSlices, nonKubernetesEndpoints } from "./core/exported-slices.ts";
@@ -8,7 +8,7 @@ import type { ServiceSyncContext, WeirSlice } from "./sides.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
 /** Adds instances that run outside Kubernetes to the endpoints of selected Services. */
-export class Exporter {
+export class ServiceExporter {
   readonly #sides: ServiceSyncContext;
   readonly #services: ServiceWriter;
   readonly #slices = new Map<ServiceKey, SliceWriter>();
@@ -23,7 +23,7 @@ export class Exporter {
     const { cluster, mesh, deps } = sides;
     this.#sides = sides;
     this.#services = new ServiceWriter(sides, patterns, () => this.#mayWrite());
-    this.#hosts = new HostAddresses(deps.clock, deps.nameResolver, ALL_ADDRESSES, (key) =>
+    this.#hosts = new HostAddresses(deps.clock, deps.nameResolver, selectAllAddresses, (key) =>
       this.serviceChanged(key),
     );
     for (const slice of cluster.ownSlices.objects.values()) this.sliceChanged(slice, undefined);

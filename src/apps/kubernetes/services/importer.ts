@@ -1,26 +1,26 @@
-import type { LeaseName } from "../../../client/attach-source.ts";
+import type { LeaseIdentifier } from "../../../client/attach-source.ts";
 import {
-  leaseOf,
+  leaseOfEndpoint,
   registerImportedInstance,
   rethrowUnlessNotFound,
 } from "../../../client/copied-instances.ts";
 import { OneWayMirror } from "../../../client/core/one-way.ts";
 import type { CachedService } from "../../../client/endpoint-cache.ts";
-import { OneWayCopy } from "../../../client/one-way-copy.ts";
-import { changedPart } from "../../../shared/core/changed-part.ts";
+import { MirrorRunner } from "../../../client/one-way-copy.ts";
+import { findChangedRange } from "../../../shared/core/changed-part.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
-import { CLUSTER_KEY } from "../../../shared/core/kubernetes-metadata.ts";
+import { KUBE_CLUSTER_KEY } from "../../../shared/core/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import { ImportPlan, instanceEntryKey } from "./core/import-plan.ts";
+import { ImportPlanner, instanceEntryKey } from "./core/import-plan.ts";
 import { instanceContentHash, isTerminating } from "./core/imported-instance.ts";
-import type { KnownPod, KnownSlice } from "./core/objects.ts";
-import { type ServiceSyncContext, STARTUP_TRUST_MS } from "./sides.ts";
+import type { CachedPod, CachedSlice } from "./core/objects.ts";
+import { FRESH_LISTS_MS, type ServiceSyncContext } from "./sides.ts";
 
 /** Registers the endpoints of selected Services in Weir, and deregisters this cluster's obsolete instances. */
-export class Importer {
-  readonly plan: ImportPlan;
+export class ServiceImporter {
+  readonly plan: ImportPlanner;
   readonly #sides: ServiceSyncContext;
-  readonly #copy: OneWayCopy;
+  readonly #copy: MirrorRunner;
   /** The instances that this cluster's controllers have registered, by service and id. */
   readonly #registered = new Map<ServiceKey, Map<string, Endpoint>>();
   readonly #contents = new Map<string, string>();
@@ -39,9 +39,9 @@ export class Importer {
       write: (entry: string) => this.#register(entry),
       remove: (entry: string) => this.#deregister(entry),
     };
-    const mirror = new OneWayMirror(undefined, this.#nowMs + STARTUP_TRUST_MS);
-    this.#copy = new OneWayCopy(target, mirror, deps.clock, deps.log);
-    this.plan = new ImportPlan({
+    const mirror = new OneWayMirror(undefined, this.#nowMs + FRESH_LISTS_MS);
+    this.#copy = new MirrorRunner(target, mirror, deps.clock, deps.log);
+    this.plan = new ImportPlanner({
       cluster: sides.clusterName,
       services: cluster.services.objects,
       pods: cluster.pods.objects,
@@ -74,12 +74,12 @@ export class Importer {
     void this.#copy.work("known");
   }
 
-  sliceChanged(key: string, slice: KnownSlice | undefined, former: KnownSlice | undefined): void {
+  sliceChanged(key: string, slice: CachedSlice | undefined, former: CachedSlice | undefined): void {
     this.plan.sliceChanged(key, slice, former, this.#nowMs);
     void this.#copy.work("known");
   }
 
-  podChanged(key: string, pod: KnownPod | undefined, former: KnownPod | undefined): void {
+  podChanged(key: string, pod: CachedPod | undefined, former: CachedPod | undefined): void {
     if (pod?.labels === former?.labels && pod?.agentService === former?.agentService) return;
     this.plan.podChanged(key, this.#nowMs);
     void this.#copy.work("known");
@@ -94,7 +94,7 @@ export class Importer {
   }
 
   /** Re-registers an instance that the control plane has lost, even while Kubernetes is unreachable. */
-  restore({ namespace, service, instanceId }: LeaseName): Promise<void> {
+  restore({ namespace, service, instanceId }: LeaseIdentifier): Promise<void> {
     return this.#register(instanceEntryKey(`${namespace}/${service}`, instanceId));
   }
 
@@ -124,13 +124,13 @@ export class Importer {
 
   #note({ key, set }: CachedService): void {
     const [former, endpoints] = [this.#seen.get(key) ?? [], set.endpoints()];
-    const { start, formerEnd, nextEnd } = changedPart(former, endpoints);
+    const { start, formerEnd, nextEnd } = findChangedRange(former, endpoints);
     const present = this.#registered.get(key) ?? new Map<string, Endpoint>();
     const now = new Set(endpoints.slice(start, nextEnd));
     for (const { id } of former.slice(start, formerEnd).filter((one) => !now.has(one)))
       if (present.delete(id)) this.#contents.delete(instanceEntryKey(key, id));
     for (const endpoint of now) {
-      const isOwn = endpoint.metadata.get(CLUSTER_KEY) === this.#sides.clusterName;
+      const isOwn = endpoint.metadata.get(KUBE_CLUSTER_KEY) === this.#sides.clusterName;
       if (!isOwn || present.has(endpoint.id)) continue;
       present.set(endpoint.id, endpoint);
       this.#contents.set(instanceEntryKey(key, endpoint.id), instanceContentHash(endpoint));
@@ -144,11 +144,11 @@ export class Importer {
     }
   }
 
-  #find(entry: string): { endpoint: Endpoint; lease: LeaseName } | undefined {
+  #find(entry: string): { endpoint: Endpoint; lease: LeaseIdentifier } | undefined {
     const slash = entry.lastIndexOf("/");
     const key = entry.slice(0, slash) as ServiceKey;
     const endpoint = this.#registered.get(key)?.get(entry.slice(slash + 1));
-    return endpoint && { endpoint, lease: leaseOf(key, endpoint) };
+    return endpoint && { endpoint, lease: leaseOfEndpoint(key, endpoint) };
   }
 
   async #register(entry: string): Promise<void> {

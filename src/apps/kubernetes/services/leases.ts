@@ -1,35 +1,35 @@
-import type { LeaseName } from "../../../client/attach-source.ts";
-import { leaseOf, renewImportedLeases } from "../../../client/copied-instances.ts";
-import { CLUSTER_KEY } from "../../../shared/core/kubernetes-metadata.ts";
+import type { LeaseIdentifier } from "../../../client/attach-source.ts";
+import { leaseOfEndpoint, renewImportedLeases } from "../../../client/copied-instances.ts";
+import { KUBE_CLUSTER_KEY } from "../../../shared/core/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Log } from "../../../shared/log/log.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import type { MeshCache } from "./sides.ts";
 
 /** The renewal interval: a fifth of the lease duration. */
 const RENEW_MS = 60_000;
 
-export interface LeaseOptions {
+export interface LeaseRenewerOptions {
   readonly mesh: MeshCache;
   /** Returns this cluster's name; `undefined` until the initial lists from Kubernetes have arrived. */
   clusterName(): string | undefined;
   /** Re-registers an instance that the control plane has lost. */
-  restore(lease: LeaseName): Promise<void> | undefined;
+  restore(lease: LeaseIdentifier): Promise<void> | undefined;
 }
 
 /** Renews the leases of instances that any controller imported, even while Kubernetes is unreachable. */
-export class Leases {
-  readonly #options: LeaseOptions;
+export class ImportedLeaseRenewer {
+  readonly #options: LeaseRenewerOptions;
   readonly #log: Log;
   readonly #cancel: () => void;
   readonly #renewed = new Set<ServiceKey>();
   #isAtWork = false;
 
-  constructor(options: LeaseOptions, { clock, log }: ControllerDependencies) {
+  constructor(options: LeaseRenewerOptions, { clock, log }: ControllerDependencies) {
     this.#options = options;
     this.#log = log;
-    this.#cancel = repeat(clock, RENEW_MS, () => this.expire());
+    this.#cancel = repeatEvery(clock, RENEW_MS, () => this.expire());
   }
 
   /** Marks all leases as due for renewal. After a reconnect, the replica may have lost them. */
@@ -47,11 +47,11 @@ export class Leases {
       // If the API server has been down since startup, the cluster name is unknown: renew all clusters' leases.
       const name = this.#options.clusterName();
       const own = set.endpoints().filter(({ metadata }) => {
-        const cluster = metadata.get(CLUSTER_KEY);
+        const cluster = metadata.get(KUBE_CLUSTER_KEY);
         return cluster !== undefined && cluster === (name ?? cluster);
       });
       if (isComplete || own.length > 0) this.#renewed.add(key);
-      const leases = own.map((endpoint) => leaseOf(key, endpoint));
+      const leases = own.map((endpoint) => leaseOfEndpoint(key, endpoint));
       if (!(await renewImportedLeases(mesh.api, leases, restore, this.#log)))
         this.#renewed.delete(key);
     }

@@ -1,15 +1,19 @@
 import { OneWayMirror } from "../../../client/core/one-way.ts";
-import { OneWayCopy } from "../../../client/one-way-copy.ts";
+import { MirrorRunner } from "../../../client/one-way-copy.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { SERVICE_KIND } from "../../../shared/kubernetes/core/service-selector.ts";
-import { createdPorts, createdService, matchesExportPattern } from "./core/created-service.ts";
-import { EXPORT_LABEL, type KnownService, type KubernetesPort } from "./core/objects.ts";
+import {
+  createdService,
+  matchesExportPattern,
+  portsForCreatedService,
+} from "./core/created-service.ts";
+import { type CachedKubeService, EXPORT_LABEL, type KubernetesPort } from "./core/objects.ts";
 import type { ServiceSyncContext } from "./sides.ts";
 
 /** Creates the Services that `exportServices` selects, and deletes created Services that it does not select. */
 export class ServiceWriter {
-  readonly copy: OneWayCopy;
+  readonly copy: MirrorRunner;
   readonly #sides: ServiceSyncContext;
   readonly #patterns: readonly string[];
   readonly #present = new Map<string, string>();
@@ -29,7 +33,7 @@ export class ServiceWriter {
       remove: (key: string) => this.#remove(key as ServiceKey),
     };
     // Always delay a deletion: it loses the Service's cluster IP, and a controller with old settings may still run.
-    this.copy = new OneWayCopy(target, new OneWayMirror(), clock, log);
+    this.copy = new MirrorRunner(target, new OneWayMirror(), clock, log);
   }
 
   selects(key: ServiceKey): boolean {
@@ -44,7 +48,7 @@ export class ServiceWriter {
     const isForeign = service?.isCreated === false;
     if (isForeign && !service.isExported && endpoints.length > 0) this.#taken.add(key);
     else this.#taken.delete(key);
-    const ports = isForeign ? [] : createdPorts(service?.ports ?? [], endpoints);
+    const ports = isForeign ? [] : portsForCreatedService(service?.ports ?? [], endpoints);
     if (ports.length === 0) this.#wanted.delete(key);
     else this.#wanted.set(key, ports);
     this.copy.change(key, ports.length === 0 ? undefined : namesOf(ports));
@@ -56,7 +60,7 @@ export class ServiceWriter {
     for (const key of this.#taken) yield [key, problem];
   }
 
-  #service(key: ServiceKey): KnownService | undefined {
+  #service(key: ServiceKey): CachedKubeService | undefined {
     return this.#sides.cluster.services.objects.get(key);
   }
 

@@ -9,18 +9,18 @@ import { POD_KIND } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import { SERVICE_KIND } from "../../../shared/kubernetes/core/service-selector.ts";
 import type { FollowedObjects } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
-import { sliceContent } from "./core/exported-slices.ts";
+import { serializeSlice } from "./core/exported-slices.ts";
 import {
+  type CachedKubeService,
+  type CachedPod,
+  type CachedSlice,
   ENDPOINT_SLICE,
-  type KnownPod,
-  type KnownService,
-  type KnownSlice,
-  MANAGED_BY,
+  MANAGED_BY_LABEL,
   SERVICE_NAME_LABEL,
   type SliceObject,
-  toKnownPod,
-  toKnownService,
-  toKnownSlice,
+  toCachedKubeService,
+  toCachedPod,
+  toCachedSlice,
 } from "./core/objects.ts";
 
 /** The cached fields of an EndpointSlice that a Weir controller wrote. */
@@ -32,10 +32,10 @@ export interface WeirSlice {
 
 type Change<Kept> = (key: string, kept: Kept | undefined, former: Kept | undefined) => void;
 
-export interface ClusterListener {
-  readonly service: Change<KnownService>;
-  readonly pod: Change<KnownPod>;
-  readonly slice: Change<KnownSlice>;
+export interface ClusterChangeListener {
+  readonly service: Change<CachedKubeService>;
+  readonly pod: Change<CachedPod>;
+  readonly slice: Change<CachedSlice>;
   readonly ownSlice: Change<WeirSlice>;
   /** Called when a resource kind has been listed: at startup, or after a gap in the watch. */
   listed(): void;
@@ -43,35 +43,35 @@ export interface ClusterListener {
 
 /** The controller's cache of Kubernetes Services, pods and EndpointSlices. */
 export class ClusterCache {
-  readonly services: FollowedObjects<KnownService>;
-  readonly pods: FollowedObjects<KnownPod>;
-  readonly slices: FollowedObjects<KnownSlice>;
+  readonly services: FollowedObjects<CachedKubeService>;
+  readonly pods: FollowedObjects<CachedPod>;
+  readonly slices: FollowedObjects<CachedSlice>;
   readonly ownSlices: FollowedObjects<WeirSlice>;
 
-  constructor({ kubernetes }: ControllerDependencies, on: ClusterListener) {
+  constructor({ kubernetes }: ControllerDependencies, on: ClusterChangeListener) {
     const onListed = on.listed;
     this.services = kubernetes.follow(SERVICE_KIND, {
-      keep: toKnownService,
+      keep: toCachedKubeService,
       onChange: on.service,
       onListed,
     });
     this.pods = kubernetes.follow(POD_KIND, {
-      keep: toKnownPod,
+      keep: toCachedPod,
       onChange: on.pod,
       onListed,
       isMetadataOnly: true,
     });
     this.slices = kubernetes.follow(ENDPOINT_SLICE, {
-      keep: toKnownSlice,
+      keep: toCachedSlice,
       onChange: on.slice,
       onListed,
-      labelSelector: `${MANAGED_BY.key}!=${MANAGED_BY.value}`,
+      labelSelector: `${MANAGED_BY_LABEL.key}!=${MANAGED_BY_LABEL.value}`,
     });
     this.ownSlices = kubernetes.follow(ENDPOINT_SLICE, {
       keep: ownSlice,
       onChange: on.ownSlice,
       onListed,
-      labelSelector: `${MANAGED_BY.key}=${MANAGED_BY.value}`,
+      labelSelector: `${MANAGED_BY_LABEL.key}=${MANAGED_BY_LABEL.value}`,
     });
   }
 
@@ -91,7 +91,7 @@ export class ClusterCache {
   }
 }
 
-export interface MeshListener {
+export interface MeshChangeListener {
   service(service: CachedService): void;
   connected(): void;
 }
@@ -102,7 +102,7 @@ export class MeshCache {
   readonly watch: EndpointWatch;
   readonly #replica: WatchedReplica;
 
-  constructor(servers: readonly string[], deps: ControllerDependencies, on: MeshListener) {
+  constructor(servers: readonly string[], deps: ControllerDependencies, on: MeshChangeListener) {
     this.services = new EndpointCache("all", (service) => void on.service(service));
     this.watch = new ControlPlaneClient(servers, deps).watch(
       { agentId: `kubernetes-${deps.newId()}` },
@@ -147,10 +147,10 @@ export interface ServiceSyncContext {
  * For this long after startup, the controller removes leftover objects without delay, because its caches are fresh. The
  * value is below the 25 s that it takes to detect a dead watch.
  */
-export const STARTUP_TRUST_MS = 10_000;
+export const FRESH_LISTS_MS = 10_000;
 
 function ownSlice(slice: SliceObject): WeirSlice {
   const { namespace, name, labels } = slice.metadata;
   const service = `${namespace}/${labels?.[SERVICE_NAME_LABEL]}` as ServiceKey;
-  return { service, name, content: sliceContent(slice) };
+  return { service, name, content: serializeSlice(slice) };
 }

@@ -1,14 +1,14 @@
 import { OneWayMirror } from "../../../client/core/one-way.ts";
-import { OneWayCopy } from "../../../client/one-way-copy.ts";
+import { MirrorRunner } from "../../../client/one-way-copy.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
-import { type ExportedSlices, sliceContent } from "./core/exported-slices.ts";
+import { type ExportedSlices, serializeSlice } from "./core/exported-slices.ts";
 import { ENDPOINT_SLICE } from "./core/objects.ts";
-import { type ServiceSyncContext, STARTUP_TRUST_MS } from "./sides.ts";
+import { FRESH_LISTS_MS, type ServiceSyncContext } from "./sides.ts";
 
 export class SliceWriter {
   /** The contents of the slices that exist, by name. */
   readonly present = new Map<string, string>();
-  readonly copy: OneWayCopy;
+  readonly copy: MirrorRunner;
   #wanted: ExportedSlices | undefined;
 
   /** @param mayWrite whether the caches of Kubernetes and Weir are both current */
@@ -29,8 +29,8 @@ export class SliceWriter {
     };
     const present = () => (this.#wanted !== undefined && mayWrite() ? this.present : undefined);
     const target = { name: `Service ${key}`, noun: "an EndpointSlice", present, write, remove };
-    const mirror = new OneWayMirror(undefined, clock.nowMs() + STARTUP_TRUST_MS);
-    this.copy = new OneWayCopy(target, mirror, clock, log);
+    const mirror = new OneWayMirror(undefined, clock.nowMs() + FRESH_LISTS_MS);
+    this.copy = new MirrorRunner(target, mirror, clock, log);
   }
 
   /** The desired slices, or `undefined` until they are known. Nothing is written or removed before then. */
@@ -41,7 +41,7 @@ export class SliceWriter {
   want(wanted: ExportedSlices): void {
     for (const name of this.#wanted?.slices.keys() ?? [])
       if (!wanted.slices.has(name)) this.copy.change(name, undefined);
-    for (const [name, slice] of wanted.slices) this.copy.change(name, sliceContent(slice));
+    for (const [name, slice] of wanted.slices) this.copy.change(name, serializeSlice(slice));
     this.#wanted = wanted;
     void this.copy.work();
   }

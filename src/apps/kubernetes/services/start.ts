@@ -1,11 +1,11 @@
-import type { MetricsText } from "../../../shared/core/metrics-text.ts";
+import type { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import { repeat } from "../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { API_SERVER_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
-import { Exporter } from "./exporter.ts";
-import { Importer } from "./importer.ts";
-import { Leases } from "./leases.ts";
+import { ServiceExporter } from "./exporter.ts";
+import { ServiceImporter } from "./importer.ts";
+import { ImportedLeaseRenewer } from "./leases.ts";
 import { ClusterCache, MeshCache } from "./sides.ts";
 
 /** How often the controller retries failed writes, and checks for differences that no event reported. */
@@ -17,7 +17,7 @@ export interface ServiceSyncSettings {
   readonly exportServices: readonly string[];
 }
 
-export interface ServiceSyncPart extends ControllerPart {
+export interface ServiceSync extends ControllerPart {
   /** Imports these Services (`NAMESPACE/NAME`) even without the import label. Each call replaces the set. */
   require(services: ReadonlySet<string>): void;
 }
@@ -27,21 +27,21 @@ export function startServiceSync(
   settings: ServiceSyncSettings,
   deps: ControllerDependencies,
   { awaitsRequired = false } = {},
-): ServiceSyncPart {
+): ServiceSync {
   return new Services(settings, deps, awaitsRequired ? undefined : new Set());
 }
 
-class Services implements ServiceSyncPart {
+class Services implements ServiceSync {
   readonly #settings: ServiceSyncSettings;
   readonly #deps: ControllerDependencies;
   readonly #cluster: ClusterCache;
   readonly #mesh: MeshCache;
-  readonly #leases: Leases;
+  readonly #leases: ImportedLeaseRenewer;
   readonly #cancel: () => void;
   #required: ReadonlySet<string> | undefined;
   #clusterName: string | undefined;
-  #importer: Importer | undefined;
-  #exporter: Exporter | undefined;
+  #importer: ServiceImporter | undefined;
+  #exporter: ServiceExporter | undefined;
   #problems: ReadonlySet<string> = new Set();
 
   constructor(
@@ -75,12 +75,12 @@ class Services implements ServiceSyncPart {
       },
     });
     const clusterName = () => this.#clusterName;
-    this.#leases = new Leases(
+    this.#leases = new ImportedLeaseRenewer(
       { mesh: this.#mesh, clusterName, restore: (lease) => this.#importer?.restore(lease) },
       deps,
     );
     this.#mesh.watch.start();
-    this.#cancel = repeat(deps.clock, CHECK_MS, () => this.#work());
+    this.#cancel = repeatEvery(deps.clock, CHECK_MS, () => this.#work());
   }
 
   require(services: ReadonlySet<string>): void {
@@ -98,7 +98,7 @@ class Services implements ServiceSyncPart {
     return [...missing];
   }
 
-  writeMetrics(text: MetricsText): void {
+  writeMetrics(text: MetricsBuilder): void {
     const [importer, exporter] = [this.#importer, this.#exporter];
     const both = (imported = 0, exported = 0) => [
       { labels: { direction: "import" }, value: imported },
@@ -150,8 +150,8 @@ class Services implements ServiceSyncPart {
     const clusterName = clusterNameOf(this.#clusterName, uid);
     const sides = { clusterName, cluster: this.#cluster, mesh: this.#mesh, deps: this.#deps };
     this.#clusterName = clusterName;
-    this.#importer = new Importer(sides, this.#required);
-    this.#exporter = new Exporter(sides, this.#settings.exportServices);
+    this.#importer = new ServiceImporter(sides, this.#required);
+    this.#exporter = new ServiceExporter(sides, this.#settings.exportServices);
     this.#deps.log.info({ cluster: clusterName }, "copying services");
   }
 

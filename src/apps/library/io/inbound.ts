@@ -1,11 +1,11 @@
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
 import type {
   InboundListenerSpec,
-  OpenInboundListeners,
+  RunningInboundListeners,
 } from "../../../proxy/inbound-listener-spec.ts";
 import { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import { openInboundListener } from "../../../proxy/relay/inbound-listener.ts";
-import type { ProgramAdmission } from "../../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import type { OpenListener } from "../../../shared/listener/listener.ts";
 
 /** How long idle connections stay open at shutdown. Short, because callers do not reuse connections after a drain. */
@@ -18,8 +18,8 @@ const IDLE_GRACE_MS = 100;
 export async function openListeners(
   listeners: readonly InboundListenerSpec[],
   identity: MeshIdentity | undefined,
-  admission: ProgramAdmission,
-): Promise<OpenInboundListeners> {
+  admission: AdmissionQueues,
+): Promise<RunningInboundListeners> {
   const pools = new EndpointPools();
   const open: OpenListener[] = [];
   const stop = async (graceMs: number): Promise<void> => {

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
-import type { TlsDial, TlsDialer } from "../../../identity/tls/endpoint-tls.ts";
-import { peerTimeout } from "../../../shared/core/peer-timeout.ts";
+import type { TlsDialer, TlsDialOptions } from "../../../identity/tls/endpoint-tls.ts";
+import { startPeerTimeout } from "../../../shared/core/peer-timeout.ts";
 import { systemClock } from "../../../shared/timing/system-clock.ts";
 
 /** Limits the TLS handshake with an unresponsive peer. The request's own timeout is usually shorter. */
@@ -10,12 +10,12 @@ const HANDSHAKE_TIMEOUT_MS = 4_000;
 export function upgradeSocketToTls(
   socket: Socket,
   dialer: TlsDialer,
-  dial: Pick<TlsDial, "tls" | "address" | "replace">,
+  dial: Pick<TlsDialOptions, "tls" | "address" | "replace">,
   version: "h2" | "http/1.1",
 ): Promise<Socket> {
   const protocols = dial.tls.kind === "mesh" && dial.tls.isTcp ? [] : [version];
   const secure = dialer.connect({ ...dial, protocols, options: { socket } });
-  const cancelTimeout = peerTimeout(systemClock, HANDSHAKE_TIMEOUT_MS, () => {
+  const cancelTimeout = startPeerTimeout(systemClock, HANDSHAKE_TIMEOUT_MS, () => {
     secure.destroy(new Error(`no TLS handshake within ${HANDSHAKE_TIMEOUT_MS} ms`));
   });
   return new Promise<Socket>((resolve, reject) => {

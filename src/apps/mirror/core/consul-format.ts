@@ -6,7 +6,7 @@ import {
   tagsFromMetadata,
   tagsToMetadata,
 } from "../../../shared/core/consul-metadata.ts";
-import { serviceNameOf } from "../../../shared/core/consul-names.ts";
+import { consulNameToServiceName } from "../../../shared/core/consul-names.ts";
 import type { Metadata } from "../../../shared/core/instance.ts";
 import { jsonText } from "../../../shared/core/json-limits.ts";
 import { type EntryFormat, isObject, jsonObject, validHostPort } from "./stored-instance.ts";
@@ -58,7 +58,7 @@ export const CONSUL_FORMAT: EntryFormat = {
       [CONSUL_ID_KEY, jsonText(entry["ID"])],
     ]);
     const name = jsonText(entry["Name"] ?? "");
-    if (serviceNameOf(name) !== name) metadata.set(CONSUL_NAME_KEY, name);
+    if (consulNameToServiceName(name) !== name) metadata.set(CONSUL_NAME_KEY, name);
     const isDown = entry["IsCritical"] === true;
     return { ...place, metadata, isDown, checks: textsIn(entry["Checks"]) };
   },

@@ -4,10 +4,10 @@ import { EUREKA_FORMAT } from "./eureka-format.ts";
 import {
   addressOf,
   type EntryFormat,
-  hostAndPort,
   isObject,
   jsonObject,
-  plainMetadata,
+  parseStoredHostPort,
+  toWeirMetadata,
   validHostPort,
 } from "./stored-instance.ts";
 
@@ -21,8 +21,8 @@ const GRPC_GO: EntryFormat = {
   prefix: "",
   read(value) {
     const entry = jsonObject(value);
-    const place = hostAndPort(entry?.["Addr"]);
-    return place && { ...place, metadata: plainMetadata(entry?.["Metadata"]) };
+    const place = parseStoredHostPort(entry?.["Addr"]);
+    return place && { ...place, metadata: toWeirMetadata(entry?.["Metadata"]) };
   },
   write: ({ host, port }) => JSON.stringify({ Op: 0, Addr: formatAddress(addressOf(host), port) }),
 };
@@ -38,7 +38,7 @@ const CURATOR: EntryFormat = {
   read(value) {
     const entry = jsonObject(value);
     const place = validHostPort(entry?.["address"], entry?.["port"] ?? entry?.["sslPort"]);
-    return place && { ...place, metadata: plainMetadata(entry?.["payload"]) };
+    return place && { ...place, metadata: toWeirMetadata(entry?.["payload"]) };
   },
   write: ({ host, port }, name, service) =>
     JSON.stringify({

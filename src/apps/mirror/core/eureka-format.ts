@@ -1,4 +1,7 @@
-import { joinMetadata, partsOfMetadata } from "../../../shared/core/eureka-metadata.ts";
+import {
+  decodeEurekaMetadata,
+  encodeEurekaMetadata,
+} from "../../../shared/core/eureka-metadata.ts";
 import type { Metadata } from "../../../shared/core/instance.ts";
 import { jsonText } from "../../../shared/core/json-limits.ts";
 import { checkAddress } from "../../../shared/core/validate-address.ts";
@@ -46,11 +49,11 @@ export const EUREKA_FORMAT: EntryFormat = {
     if (place === undefined || (isTls && secure["@enabled"] !== "true")) return undefined;
     const pairs = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
     const texts = Object.fromEntries(pairs.map(([key, one]) => [key, jsonText(one)]));
-    const metadata = joinMetadata(texts, textsIn(fields));
+    const metadata = encodeEurekaMetadata(texts, textsIn(fields));
     return { ...place, isTls, metadata, isDown: fields["status"] !== "UP" };
   },
   write({ host, port, isTls = false, metadata }, name, service) {
-    const { pairs, text } = partsOfMetadata(metadata);
+    const { pairs, text } = decodeEurekaMetadata(metadata);
     const { metadata: others, ...kept } = jsonObject(text) ?? {};
     const all = Object.entries({ ...pairs, ...(isObject(others) ? others : {}) });
     const vip = service.toLowerCase();
@@ -72,7 +75,7 @@ export const EUREKA_FORMAT: EntryFormat = {
 
 /** @param metadata the metadata of any instance of the service */
 export function eurekaNameOf(service: string, metadata: Metadata): string {
-  const app = jsonObject(partsOfMetadata(metadata).text)?.["app"];
+  const app = jsonObject(decodeEurekaMetadata(metadata).text)?.["app"];
   return typeof app === "string" ? app : service.toUpperCase();
 }
 

@@ -4,10 +4,10 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { Instance } from "../../../shared/core/instance.ts";
 import { ENTRY_FORMATS } from "./entry-formats.ts";
 import {
-  endpointsFromStore,
-  entriesForStore,
-  entriesFromWeir,
-  instancesForWeir,
+  entriesToExport,
+  exportedEntries,
+  importedEndpoints,
+  instancesToImport,
   type MirroredService,
   mirrorEntryPrefix,
   mirroredContentKey,
@@ -73,42 +73,45 @@ test.each<{ what: string; endpoints: readonly Endpoint[]; listed: readonly strin
     endpoints: [endpoint("a", { weight: 0 }), endpoint("b")],
     listed: ["b"],
   },
-])("a mirror copies only serving instances to the external registry: $what", ({ endpoints, listed }) => {
-  const entries = entriesForStore(SHOP, endpoints, new Map());
-  const names = [...entries].flatMap(([name, value]) => (value === undefined ? [] : [name]));
-  expect(names).toEqual(listed.map((id) => `weir:default.orders:${id}`));
-});
+])(
+  "a mirror copies only serving instances to the external registry: $what",
+  ({ endpoints, listed }) => {
+    const entries = entriesToExport(SHOP, endpoints, new Map());
+    const names = [...entries].flatMap(([name, value]) => (value === undefined ? [] : [name]));
+    expect(names).toEqual(listed.map((id) => `weir:default.orders:${id}`));
+  },
+);
 
 test("a mirrored entry for gRPC clients contains the instance's gRPC port, not its HTTP port", () => {
   const http = { name: "http", port: 80, protocol: "http1" as const };
   const both = endpoint("a", { ports: [http, ...at(5_000).ports] });
-  expect([...entriesForStore(SHOP, [both], new Map()).values()]).toEqual([entry(5_000)]);
+  expect([...entriesToExport(SHOP, [both], new Map()).values()]).toEqual([entry(5_000)]);
 });
 
 test("an instance imported from an external registry is not copied back to that registry", () => {
   const entries = new Map([["127.0.0.1:5000", entry(5_000)]]);
-  const wanted = instancesForWeir(SHOP, [], entries);
+  const wanted = instancesToImport(SHOP, [], entries);
   const [instance] = [...wanted.values()];
   expect(instance).toMatchObject({ id: "etcd:127.0.0.1:5000", health: "healthy", ...at(5_000) });
   const endpoints = [...wanted.values()].map(registered);
-  expect([...endpointsFromStore(SHOP, endpoints).values()].map(mirroredContentKey)).toEqual(
-    [...instancesForWeir(SHOP, endpoints, entries).values()].map(mirroredContentKey),
+  expect([...importedEndpoints(SHOP, endpoints).values()].map(mirroredContentKey)).toEqual(
+    [...instancesToImport(SHOP, endpoints, entries).values()].map(mirroredContentKey),
   );
-  expect(entriesForStore(SHOP, endpoints, entries).size).toBe(0);
+  expect(entriesToExport(SHOP, endpoints, entries).size).toBe(0);
 });
 
 test("a mirror never imports entries that any mirror wrote", () => {
   const own = new Map([[`${SHOP.mark}a`, entry(80)]]);
   const others = new Map([[`${mirrorEntryPrefix("other", "default", "orders", "")}b`, entry(81)]]);
   const entries = new Map([...own, ...others]);
-  expect(instancesForWeir(SHOP, [], entries).size).toBe(0);
-  expect(entriesFromWeir(SHOP, entries)).toEqual(own);
+  expect(instancesToImport(SHOP, [], entries).size).toBe(0);
+  expect(exportedEntries(SHOP, entries)).toEqual(own);
 });
 
 test("a program that registers with both registries is listed once in each", () => {
   const [native, entries] = [endpoint("a", at(5_000)), new Map([["x", entry(5_000)]])];
-  expect([...entriesForStore(SHOP, [native], entries).values()]).toEqual([undefined]);
-  expect(instancesForWeir(SHOP, [native], entries).size).toBe(0);
+  expect([...entriesToExport(SHOP, [native], entries).values()]).toEqual([undefined]);
+  expect(instancesToImport(SHOP, [native], entries).size).toBe(0);
 });
 
 test("an imported entry whose name is not a valid instance id gets a hash as its id", () => {
@@ -116,7 +119,7 @@ test("an imported entry whose name is not a valid instance id gets a hash as its
     ["a/b", entry(1)],
     ["[::1]:80", entry(2)],
   ]);
-  const ids = [...instancesForWeir(SHOP, [], entries).keys()];
+  const ids = [...instancesToImport(SHOP, [], entries).keys()];
   expect(new Set(ids).size).toBe(2);
   for (const id of ids) expect(id).toMatch(/^etcd:[0-9a-f]+$/);
 });

@@ -19,10 +19,10 @@ import {
 } from "./stored-instance.ts";
 
 /** The metadata key that marks an instance imported from an external registry. Its value names the source. */
-export const ORIGIN_LABEL = "mirrored-from";
+export const MIRRORED_FROM_KEY = "mirrored-from";
 
 /** The name prefix of entries that Weir wrote to an external registry. Mirrors never import such entries. */
-export const MIRROR_ENTRY_MARK = "weir:";
+export const MIRROR_ENTRY_PREFIX = "weir:";
 
 /** The port name for an instance that accepts only TLS. Weir uses the same name for Eureka clients. */
 const SECURE_PORT = "https";
@@ -50,14 +50,14 @@ export function mirrorEntryPrefix(
   prefix: string,
 ): string {
   const source = [mesh, namespace, service].filter((part) => part !== "").join(".");
-  return `${prefix}${MIRROR_ENTRY_MARK}${source}:`;
+  return `${prefix}${MIRROR_ENTRY_PREFIX}${source}:`;
 }
 
 /**
  * Returns the desired entries for Weir's native instances. The value is `undefined` if an instance should not be
  * listed, for example because agents would send it no requests.
  */
-export function entriesForStore(
+export function entriesToExport(
   to: MirroredService,
   endpoints: readonly Endpoint[],
   entries: StoredEntries,
@@ -77,12 +77,12 @@ export function entriesForStore(
 }
 
 /** Returns the folder's entries that were copied from this Weir service. */
-export function entriesFromWeir({ mark }: MirroredService, entries: StoredEntries): StoredEntries {
+export function exportedEntries({ mark }: MirroredService, entries: StoredEntries): StoredEntries {
   return new Map([...entries].filter(([name]) => name.startsWith(mark)));
 }
 
 /** Returns the instances to register in Weir for the folder's entries that no mirror wrote. */
-export function instancesForWeir(
+export function instancesToImport(
   from: MirroredService,
   endpoints: readonly Endpoint[],
   entries: StoredEntries,
@@ -98,7 +98,7 @@ export function instancesForWeir(
 }
 
 /** The instances that mirrors of this folder registered. */
-export function endpointsFromStore(from: MirroredService, endpoints: readonly Endpoint[]) {
+export function importedEndpoints(from: MirroredService, endpoints: readonly Endpoint[]) {
   const mirrored = endpoints.filter((endpoint) => isMirrored(from, endpoint));
   return new Map<string, Endpoint>(mirrored.map((endpoint) => [endpoint.id, endpoint]));
 }
@@ -114,7 +114,7 @@ export function mirroredContentKey({
 }
 
 function isMirrored(from: MirroredService, { metadata }: Pick<Endpoint, "metadata">): boolean {
-  return metadata.get(ORIGIN_LABEL) === originOf(from);
+  return metadata.get(MIRRORED_FROM_KEY) === originOf(from);
 }
 
 function originOf({ registry, path }: MirroredService): string {
@@ -159,7 +159,7 @@ export function foreignEntries(
 ): readonly ForeignEntry[] {
   return [...entries].flatMap(([name, value]) => {
     const isNews =
-      name.startsWith(format.prefix) && !name.startsWith(`${format.prefix}${MIRROR_ENTRY_MARK}`);
+      name.startsWith(format.prefix) && !name.startsWith(`${format.prefix}${MIRROR_ENTRY_PREFIX}`);
     const read = isNews ? format.read(value) : undefined;
     return read === undefined ? [] : [{ name, ...read }];
   });
@@ -188,7 +188,7 @@ export function foreignEntryToInstance(from: MirroredService, entry: ForeignEntr
     weight: DEFAULT_WEIGHT,
     priority: 0,
     locality: NO_LOCALITY,
-    metadata: new Map([...metadata, [ORIGIN_LABEL, originOf(from)]]),
+    metadata: new Map([...metadata, [MIRRORED_FROM_KEY, originOf(from)]]),
     // Liveness is tracked by the program's lease in the external registry.
     health: "healthy",
     // Left empty: the control plane derives both from the other fields, so all mirrors share one registration.

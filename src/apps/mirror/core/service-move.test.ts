@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { anInstance } from "../../../../test/support/registry/builders.ts";
 import { CONSUL_FORMAT, serializeConsulInstance } from "./consul-format.ts";
 import { type MirroredService, mirrorEntryPrefix } from "./mirrored-service.ts";
-import { planServiceMigration, progressText } from "./service-move.ts";
+import { formatMigrationProgress, planServiceMigration } from "./service-move.ts";
 
 const USERS: MirroredService = {
   namespace: "default",
@@ -44,13 +44,16 @@ test.each([
     there: 1,
     note: /than script in Weir/,
   },
-])("a migration plan counts the instances that are only in the source registry: $what", ({ entries, there, note }) => {
-  const ports = [{ name: "http", port: 80, protocol: "http1" as const }];
-  const known = [anInstance({ id: "x", service: "users", ports })];
-  const plan = planServiceMigration(USERS, known, new Map(Object.entries(entries)));
-  expect(plan).toMatchObject({ path: "Users", there, here: 1 });
-  expect(plan.notes.join()).toMatch(note ?? /^$/);
-});
+])(
+  "a migration plan counts the instances that are only in the source registry: $what",
+  ({ entries, there, note }) => {
+    const ports = [{ name: "http", port: 80, protocol: "http1" as const }];
+    const known = [anInstance({ id: "x", service: "users", ports })];
+    const plan = planServiceMigration(USERS, known, new Map(Object.entries(entries)));
+    expect(plan).toMatchObject({ path: "Users", there, here: 1 });
+    expect(plan.notes.join()).toMatch(note ?? /^$/);
+  },
+);
 
 test("a migration plan names an instance that Weir would reject, with the reason", () => {
   const Meta = { long: "x".repeat(300) };
@@ -68,9 +71,13 @@ test("the progress text lists the remaining services, largest first", () => {
     here,
   });
   expect(
-    progressText("Consul", [move("users", 1, 4), move("cart", 2, 5), move("shop", 0, 0)]),
+    formatMigrationProgress("Consul", [
+      move("users", 1, 4),
+      move("cart", 2, 5),
+      move("shop", 0, 0),
+    ]),
   ).toBe("3 of 12 instances still register with Consul: cart (2), users (1)");
-  expect(progressText("Consul", [move("users", 0, 4)])).toBe(
+  expect(formatMigrationProgress("Consul", [move("users", 0, 4)])).toBe(
     "all instances (4) register with Weir, none only with Consul",
   );
 });

@@ -4,7 +4,7 @@ import {
   foreignEntries,
   foreignEntryToInstance,
   instanceAddressKey,
-  MIRROR_ENTRY_MARK,
+  MIRROR_ENTRY_PREFIX,
   type MirroredService,
   nativeInstanceAddresses,
   type StoredEntries,
@@ -21,7 +21,7 @@ export interface ServiceMigrationProgress {
   readonly here: number;
 }
 
-export interface ServicePlan extends ServiceMigrationProgress {
+export interface ServiceMigrationPlan extends ServiceMigrationProgress {
   /** The service's health check types in the source registry, such as `http` or `ttl`. */
   readonly checks: readonly string[];
   /** Human-readable notes on what will not be migrated, or will change. */
@@ -56,7 +56,7 @@ export function planServiceMigration(
   entries: StoredEntries,
 ) {
   const foreign = foreignEntries(mirrored, entries);
-  const others = [...entries.keys()].filter((name) => !name.startsWith(MIRROR_ENTRY_MARK));
+  const others = [...entries.keys()].filter((name) => !name.startsWith(MIRROR_ENTRY_PREFIX));
   const unread = others.length - foreign.length;
   const down = foreign.filter(({ isDown }) => isDown).length;
   const checks = [...new Set(foreign.flatMap((entry) => entry.checks ?? []))].sort();
@@ -76,11 +76,14 @@ export function planServiceMigration(
     ...serviceMigrationProgress(mirrored, known, entries),
     checks,
     notes,
-  } satisfies ServicePlan;
+  } satisfies ServiceMigrationPlan;
 }
 
 /** @param registry the source registry's display name, such as `Consul` */
-export function progressText(registry: string, moves: readonly ServiceMigrationProgress[]): string {
+export function formatMigrationProgress(
+  registry: string,
+  moves: readonly ServiceMigrationProgress[],
+): string {
   const left = moves.filter(({ there }) => there > 0).sort((a, b) => b.there - a.there);
   const there = left.reduce((sum, move) => sum + move.there, 0);
   const all = moves.reduce((sum, { here }) => sum + here, there);

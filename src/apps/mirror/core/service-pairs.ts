@@ -1,4 +1,4 @@
-import { serviceNameOf } from "../../../shared/core/consul-names.ts";
+import { consulNameToServiceName } from "../../../shared/core/consul-names.ts";
 import { isName } from "../../../shared/core/names.ts";
 
 export interface ServicePair {
@@ -7,7 +7,7 @@ export interface ServicePair {
   readonly path: string;
 }
 
-export interface ServiceNames {
+export interface ServiceNameLists {
   readonly theirs: readonly string[];
   /** Weir's services, each paired with the name that the source registry's clients use for the service. */
   readonly ours: readonly ServicePair[];
@@ -21,7 +21,7 @@ export interface ServiceNames {
  * @returns the pairs; `left` maps each source service that cannot be migrated to the reason
  */
 export function pairServices(
-  { theirs, ours, only }: ServiceNames,
+  { theirs, ours, only }: ServiceNameLists,
   known: readonly ServicePair[] = [],
 ): { readonly pairs: readonly ServicePair[]; readonly left: ReadonlyMap<string, string> } {
   const paths = new Map(known.map(({ service, path }) => [service, path]));
@@ -29,7 +29,7 @@ export function pairServices(
   const isWanted = (one: ServicePair) =>
     only.length === 0 || only.includes(one.service) || only.includes(one.path);
   for (const path of theirs.toSorted()) {
-    const service = serviceNameOf(path);
+    const service = consulNameToServiceName(path);
     if (!isWanted({ service, path })) continue;
     const taken = paths.get(service);
     if (!isName(service)) left.set(path, "Weir's names have 1 to 63 of a-z, 0-9 and -");

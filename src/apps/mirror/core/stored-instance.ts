@@ -35,7 +35,7 @@ export interface EntryFormat {
 }
 
 /** Reads `10.0.0.7:80`, `[::1]:80` or `db.local:5432`. */
-export function hostAndPort(text: unknown): InstanceHostPort | undefined {
+export function parseStoredHostPort(text: unknown): InstanceHostPort | undefined {
   const parsed = typeof text === "string" ? parseHostPort(text) : undefined;
   return validHostPort(parsed?.host, parsed?.port);
 }
@@ -68,7 +68,7 @@ const MAX_PAIRS = 16;
 const MAX_VALUE_CHARACTERS = 64;
 
 /** Extracts the entries that fit in Weir's metadata: short strings, numbers and booleans. */
-export function plainMetadata(value: unknown): Metadata {
+export function toWeirMetadata(value: unknown): Metadata {
   if (!isObject(value)) return NO_METADATA;
   const pairs = Object.entries(value)
     .filter(([key, one]) => KEY.test(key) && typeof one !== "object")

@@ -6,11 +6,11 @@ const SEPARATOR = "#";
  * drain must not confuse a connected agent with a disconnected one.
  * @param runId empty if the agent sends none, in which case the agent id is used alone.
  */
-export function agentRun(agentId: string, runId = ""): string {
+export function agentRunKey(agentId: string, runId = ""): string {
   return runId === "" ? agentId : `${agentId}${SEPARATOR}${runId}`;
 }
 
-/** @param run a result of `agentRun` */
+/** @param run a result of `agentRunKey` */
 export function agentIdOf(run: string): string {
   const end = run.indexOf(SEPARATOR);
   return end < 0 ? run : run.slice(0, end);

@@ -2,9 +2,9 @@ import type { RegistrationId } from "../../../shared/core/names.ts";
 import { CALLS_END_WITHIN_MS, type EarlierCallsState } from "./quiet-client.ts";
 
 /** How long a disconnected agent is assumed to keep sending requests to its last known endpoints. */
-export const LOST_AGENT_MS = 30_000;
+export const DISCONNECT_GRACE_MS = 30_000;
 
-export type PendingKind =
+export type DrainBlockReason =
   | "not-acknowledged"
   | "in-flight"
   | "disconnected"
@@ -16,7 +16,7 @@ export type PendingKind =
 
 /** A protocol-independent view of an agent that sends requests to a service. */
 export interface ServiceAgent {
-  /** Identifies the agent, and its run if it reports a run id: see `agentRun`. */
+  /** Identifies the agent, and its run if it reports a run id: see `agentRunKey`. */
   readonly agentId: string;
   /** The endpoints version that the agent has applied; -1 before the first. */
   readonly ackedVersion: number;
@@ -26,7 +26,7 @@ export interface ServiceAgent {
   readonly isWaiting?: boolean;
   /** The time since the agent disconnected; omitted while it is connected. */
   readonly lostForMs?: number;
-  /** How long the agent blocks a drain after disconnecting. Default: `LOST_AGENT_MS`. */
+  /** How long the agent blocks a drain after disconnecting. Default: `DISCONNECT_GRACE_MS`. */
   readonly countsForMs?: number;
   /** Returns the agent's requests in flight to a draining registration; `undefined` if it has not reported yet. */
   inFlightTo(registrationId: RegistrationId): number | undefined;
@@ -40,7 +40,7 @@ export interface ServiceAgent {
 
 export interface PendingAgent {
   readonly agentId: string;
-  readonly kind: PendingKind;
+  readonly kind: DrainBlockReason;
   readonly detail: string;
 }
 
@@ -97,10 +97,10 @@ export function pendingAgents(input: DrainBarrierInput): PendingAgent[] {
       detail: "no other instance can take its requests, so agents still pick it; start one first",
     });
   }
-  return [...pending, ...pendingWhileUnsettled(replicaId, input.settlesInMs)];
+  return [...pending, ...unsettledReplicaBlocker(replicaId, input.settlesInMs)];
 }
 
-export function pendingWhileUnsettled(replicaId: string, settlesInMs: number): PendingAgent[] {
+export function unsettledReplicaBlocker(replicaId: string, settlesInMs: number): PendingAgent[] {
   if (settlesInMs === 0) return [];
   const detail = `the server started a moment ago and may not know all agents; it settles in ${seconds(settlesInMs)}`;
   return [{ agentId: replicaId, kind: "not-settled", detail }];
@@ -120,7 +120,7 @@ function whyPending(
   neededVersion: number,
   { registrationId, hasEnded, outSince }: DrainBarrierInput,
 ): Omit<PendingAgent, "agentId"> | undefined {
-  const { lostForMs, countsForMs = LOST_AGENT_MS, ackedVersion } = agent;
+  const { lostForMs, countsForMs = DISCONNECT_GRACE_MS, ackedVersion } = agent;
   if (agent.hasSessionsAt?.(registrationId) === true) {
     return { kind: "in-flight", detail: "its sessions stay there until sessionDrain is over" };
   }

@@ -3,7 +3,7 @@ import type { ResourceKey } from "../../../shared/core/resource.ts";
 import type { PendingAgent } from "./drain-barrier.ts";
 
 /** The maximum number of agents listed in one request or reply. Each takes up to about 350 bytes. */
-export const MAX_NAMED_AGENTS = 1_000;
+export const MAX_LISTED_AGENTS = 1_000;
 
 /** Asks which of a replica's agents may still use a draining instance. */
 export interface DrainQuestion {
@@ -25,7 +25,7 @@ export type PendingAgentsQuery = (DrainQuestion | DeliveryQuestion) & {
 };
 
 export interface PendingAgentsAnswer {
-  /** At most `MAX_NAMED_AGENTS`. */
+  /** At most `MAX_LISTED_AGENTS`. */
   readonly pending: readonly PendingAgent[];
   /** The number of further pending agents that are not listed. */
   readonly moreCount: number;

@@ -1,4 +1,4 @@
-import { type Balancing, parseBalancing } from "../../../balancing/core/balancing.ts";
+import { type BalancingConfig, parseBalancing } from "../../../balancing/core/balancing.ts";
 import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
 
 interface Unsupported {
@@ -8,7 +8,7 @@ interface Unsupported {
 }
 
 /** A missing or unreadable policy yields the default, as in agents. */
-function balancingOf(text: string): Balancing {
+function balancingOf(text: string): BalancingConfig {
   const read = parseBalancing(text);
   return "policy" in read ? read : { policy: "adaptive" };
 }
@@ -32,7 +32,7 @@ function unsupportedBy(client: XdsClientKind, text: string): Unsupported[] {
 }
 
 /** Returns the part of a service's balancing policy that the client supports. Only this part is sent to the client. */
-export function balancingFor(client: XdsClientKind, text: string): Balancing {
+export function supportedBalancing(client: XdsClientKind, text: string): BalancingConfig {
   const followed = { ...balancingOf(text) };
   for (const { parameter } of unsupportedBy(client, text)) delete followed[parameter];
   if (followed.session === undefined) delete followed.sessionDrainMs;
@@ -40,7 +40,7 @@ export function balancingFor(client: XdsClientKind, text: string): Balancing {
 }
 
 /** Whether to enable outlier detection. With it, grpc-java 1.85 can hang past a deadline when a cluster changes. */
-export function detectsOutliers(client: XdsClientKind): boolean {
+export function allowsOutlierDetection(client: XdsClientKind): boolean {
   return client !== "java";
 }
 
@@ -77,13 +77,16 @@ export function balancingDeviationsOf(
     const holds = "the session holds the instance's address, unsigned, and agents do not honour it";
     departures.push({ text: holds, isIgnored: false });
   }
-  if (!detectsOutliers(client)) {
+  if (!allowsOutlierDetection(client)) {
     departures.push({ text: "an instance that fails its calls is not ejected", isIgnored: false });
   }
   return departures;
 }
 
-function substituteFor(client: XdsClientKind, policy: Balancing["policy"]): string | undefined {
+function substituteFor(
+  client: XdsClientKind,
+  policy: BalancingConfig["policy"],
+): string | undefined {
   if (policy === "source_hash" || policy === "weighted_round_robin") return undefined;
   if (policy === "random" || policy === "round_robin") return "weighted round robin";
   if (client === "node") return "weighted round robin";

@@ -9,6 +9,6 @@ export interface CombinedDemand {
  * plus an equal part of the remainder. Above the rate, shares are proportional to demand.
  * @param own the agent's demand, which is included in `total`
  */
-export function shareOf(own: number, { total, agentCount }: CombinedDemand): number {
+export function agentRateShare(own: number, { total, agentCount }: CombinedDemand): number {
   return Math.min(1, total > 1 ? own / total : own + (1 - total) / agentCount);
 }

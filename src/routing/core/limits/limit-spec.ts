@@ -6,7 +6,7 @@ import type { MatchSpec } from "../route-spec.ts";
 export const LIMITS_KIND = "Limits";
 
 /** Where a limit is enforced: at the calling agents, or at the instances' inbound listeners. */
-export type LimitPlace = "callers" | "instances";
+export type LimitLocation = "callers" | "instances";
 
 export interface RateSpec {
   readonly name: string;
@@ -20,10 +20,10 @@ export interface RateSpec {
   /** Whether the rate applies to all agents combined, rather than to each agent. */
   readonly shared?: boolean | undefined;
   /** Where the limit is enforced. Default: `callers`. */
-  readonly at?: LimitPlace | undefined;
+  readonly at?: LimitLocation | undefined;
 }
 
-export function claimOf({ per }: Pick<RateSpec, "per">): string | undefined {
+export function claimKeyOf({ per }: Pick<RateSpec, "per">): string | undefined {
   return per?.startsWith("claim:") === true ? per.slice("claim:".length) : undefined;
 }
 
@@ -39,7 +39,7 @@ export interface LimitsSpec {
 }
 
 /** Identifies one rate limit of a service, for one value of its `per` key. */
-export interface LimitName {
+export interface RateLimitId {
   readonly service: ServiceKey;
   readonly limit: string;
   /** A hash of the `per` value, because the value may be a secret; `""` if there is no value. */
@@ -47,11 +47,11 @@ export interface LimitName {
 }
 
 /** The rate of requests, both allowed and rejected, that an agent received for a shared limit. */
-export interface LimitDemand extends LimitName {
+export interface LimitDemand extends RateLimitId {
   readonly perSecond: number;
 }
 
-export interface LimitShare extends LimitName {
+export interface LimitShare extends RateLimitId {
   /** The agent's share of the rate, above 0 and up to 1. */
   readonly share: number;
 }

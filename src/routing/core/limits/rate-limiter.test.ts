@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { shareOf } from "./division.ts";
+import { agentRateShare } from "./division.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
 test.each([[[0.1, 0.2, 0.3]], [[1, 1, 0.05]], [[0.5]]])(
@@ -7,7 +7,7 @@ test.each([[[0.1, 0.2, 0.3]], [[1, 1, 0.05]], [[0.5]]])(
   (demands) => {
     const sum = (all: number[]) => all.reduce((a, b) => a + b);
     const shares = demands.map((own) =>
-      shareOf(own, { total: sum(demands), agentCount: demands.length }),
+      agentRateShare(own, { total: sum(demands), agentCount: demands.length }),
     );
     expect(sum(shares)).toBeCloseTo(1);
     expect(shares.every((share, i) => share >= (demands[i] ?? 0))).toBe(sum(demands) <= 1);

@@ -14,7 +14,7 @@ const LEAST_DEMAND = 0.01;
 /** Longer keys are replaced by their hash. */
 const MAX_KEY_LENGTH = 64;
 
-export class KeyAllowance {
+export class KeyRateBudget {
   readonly bucket = new TokenBucket();
   /** This agent's share of a shared rate; 1 until the control plane assigns a share. */
   share = 1;
@@ -26,20 +26,20 @@ export class KeyAllowance {
 export class RateLimiter {
   readonly spec: RateSpec;
   refusedCount = 0;
-  #recent = new Map<string, KeyAllowance>();
-  #older = new Map<string, KeyAllowance>();
+  #recent = new Map<string, KeyRateBudget>();
+  #older = new Map<string, KeyRateBudget>();
   /** The allowances in the last demand report, by hashed key. */
-  #reported = new Map<string, KeyAllowance>();
+  #reported = new Map<string, KeyRateBudget>();
 
   constructor(spec: RateSpec) {
     this.spec = spec;
   }
 
-  allowanceOf(value: string): KeyAllowance {
+  allowanceOf(value: string): KeyRateBudget {
     const key = value.length > MAX_KEY_LENGTH ? hashOf(value) : value;
     const known = this.#recent.get(key);
     if (known !== undefined) return known;
-    const allowance = this.#older.get(key) ?? new KeyAllowance();
+    const allowance = this.#older.get(key) ?? new KeyRateBudget();
     this.#older.delete(key);
     if (this.#recent.size >= MAX_KEYS) [this.#older, this.#recent] = [this.#recent, new Map()];
     // Copy the key, because a sliced string would keep the request's whole header block in memory.
@@ -48,17 +48,17 @@ export class RateLimiter {
   }
 
   /** @returns 0 if a request may pass now, otherwise the milliseconds to wait */
-  waitMs({ bucket, share }: KeyAllowance, nowMs: number): number {
+  waitMs({ bucket, share }: KeyRateBudget, nowMs: number): number {
     return bucket.waitMs(this.spec.perSecond * share, this.#burst(share), nowMs);
   }
 
-  take({ bucket, share }: KeyAllowance, nowMs: number): void {
+  take({ bucket, share }: KeyRateBudget, nowMs: number): void {
     bucket.take(this.spec.perSecond * share, this.#burst(share), nowMs);
   }
 
   /** Returns the demand of the busiest keys since the last call. Resets the share of idle keys. */
   takeDemand(elapsedMs: number, most: number): { key: string; perSecond: number }[] {
-    const busy: [string, KeyAllowance][] = [];
+    const busy: [string, KeyRateBudget][] = [];
     for (const entry of [...this.#older, ...this.#recent]) {
       const [, one] = entry;
       const perSecond = (1_000 * one.count) / Math.max(1, elapsedMs);

@@ -2,10 +2,10 @@
  * The kind of control plane client. `verb`: a `weir` command. `mirror`: a mirror's connection to the other registry.
  * `member`: any client that has an identity.
  */
-export type ClientProgram = "verb" | "agent" | "library" | "mirror" | "member";
+export type ControlPlaneClientKind = "verb" | "agent" | "library" | "mirror" | "member";
 
 /** The flag or option names of the access settings in one program, for use in error messages. */
-export interface AccessNames {
+export interface AccessOptionNames {
   readonly ca: string;
   readonly systemCa: string;
   readonly pair: string;
@@ -13,7 +13,7 @@ export interface AccessNames {
   readonly insecure: string;
 }
 
-export const ACCESS_NAMES: Readonly<Record<ClientProgram, AccessNames>> = {
+export const ACCESS_OPTION_NAMES: Readonly<Record<ControlPlaneClientKind, AccessOptionNames>> = {
   verb: {
     ca: "--ca FILE",
     systemCa: "--ca system",

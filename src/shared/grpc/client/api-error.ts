@@ -1,4 +1,4 @@
-import { conditionDetail } from "../../core/error-condition.ts";
+import { errorDetailFor } from "../../core/error-condition.ts";
 import { MeshError } from "../../core/mesh-error.ts";
 import { fromServiceError } from "../status.ts";
 import type { ChannelAccess } from "./channel-access.ts";
@@ -25,13 +25,17 @@ export async function apiError(
   const known = fromServiceError(error);
   const why =
     known.code === "UNREACHABLE" ? await access.explain(address, known.message) : undefined;
-  return withAdvice(known, address, why);
+  return withConnectionAdvice(known, address, why);
 }
 
-export function withAdvice(error: MeshError, address: string, why?: ConnectFailure): MeshError {
+export function withConnectionAdvice(
+  error: MeshError,
+  address: string,
+  why?: ConnectFailure,
+): MeshError {
   const sentence = why?.message ?? sentenceFor(error, address);
   if (sentence === undefined) return error;
-  const info = { address, ...conditionDetail(why?.condition).info };
+  const info = { address, ...errorDetailFor(why?.condition).info };
   return new MeshError(error.code, sentence, { cause: error, info });
 }
 
@@ -39,7 +43,7 @@ function sentenceFor({ code, message }: MeshError, address: string): string | un
   switch (code) {
     case "UNREACHABLE":
       return (
-        `cannot reach the control plane at ${address} (${causeInWords(message)}); ` +
+        `cannot reach the control plane at ${address} (${describeNetworkError(message)}); ` +
         "start one with `weir server` or name it with --server"
       );
     case "TIMEOUT":
@@ -54,6 +58,6 @@ function sentenceFor({ code, message }: MeshError, address: string): string | un
   }
 }
 
-export function causeInWords(message: string): string {
+export function describeNetworkError(message: string): string {
   return CAUSES.find(([pattern]) => pattern.test(message))?.[1] ?? message;
 }

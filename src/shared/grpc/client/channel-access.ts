@@ -1,10 +1,10 @@
 import { type ChannelCredentials, credentials, Metadata } from "@grpc/grpc-js";
 import { isLoopback } from "../../core/loopback.ts";
 import { MeshError } from "../../core/mesh-error.ts";
-import type { TokenSource } from "../../tls/bearer-tokens.ts";
+import type { TokenGetter } from "../../tls/bearer-tokens.ts";
 import type { ClientCertificates } from "../../tls/certificates.ts";
-import type { ClientProgram } from "./access-names.ts";
-import { ACCESS_NAMES, type AccessNames } from "./access-names.ts";
+import type { ControlPlaneClientKind } from "./access-names.ts";
+import { ACCESS_OPTION_NAMES, type AccessOptionNames } from "./access-names.ts";
 import { type ConnectFailure, diagnoseConnectFailure } from "./connect-diagnosis.ts";
 import { TlsCredentials } from "./tls-credentials.ts";
 
@@ -18,24 +18,24 @@ export interface ChannelAccess {
   explain(address: string, grpcDetails: string): Promise<ConnectFailure | undefined>;
 }
 
-export interface ChannelAccessParts {
+export interface ChannelAccessOptions {
   /** `undefined` selects plaintext. */
   readonly certificates?: ClientCertificates | undefined;
   /** The name in the server's certificate, where it differs from the address. */
   readonly serverName?: string | undefined;
-  readonly token?: TokenSource;
+  readonly token?: TokenGetter;
   /** Allows sending the token in plaintext, for trusted networks. */
   readonly allowsPlaintextToken?: boolean;
   /** Selects which program's setting names appear in error messages. Default: `verb`. */
-  readonly program?: ClientProgram;
+  readonly program?: ControlPlaneClientKind;
 }
 
 /** Plaintext without a token, for loopback and networks that are protected by other means. */
 export const PLAIN_ACCESS: ChannelAccess = channelAccess({});
 
-export function channelAccess(parts: ChannelAccessParts): ChannelAccess {
+export function channelAccess(parts: ChannelAccessOptions): ChannelAccess {
   const { certificates, serverName, token = () => undefined, program = "verb" } = parts;
-  const names = ACCESS_NAMES[program];
+  const names = ACCESS_OPTION_NAMES[program];
   return {
     credentials: credentialsFrom(certificates, serverName),
     metadata(address) {
@@ -68,7 +68,7 @@ function credentialsFrom(
   };
 }
 
-function exposedToken(address: string, { ca, insecure }: AccessNames): MeshError {
+function exposedToken(address: string, { ca, insecure }: AccessOptionNames): MeshError {
   return new MeshError(
     "INVALID_ARGUMENT",
     `the token was not sent: ${address} is beyond this machine and the connection is plaintext; ` +

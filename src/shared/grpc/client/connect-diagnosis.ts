@@ -3,9 +3,9 @@ import type { ErrorCondition } from "../../core/error-condition.ts";
 import { hostOf } from "../../core/host-port.ts";
 import { CONTROL_PLANE_NAME } from "../../core/trust.ts";
 import { dial } from "../../listener/dial.ts";
-import { clientTlsOptions, serverIdentity } from "../../listener/tls-options.ts";
+import { clientTlsOptions, tlsServerNameOptions } from "../../listener/tls-options.ts";
 import type { ClientCertificates } from "../../tls/certificates.ts";
-import type { AccessNames } from "./access-names.ts";
+import type { AccessOptionNames } from "./access-names.ts";
 
 /** The timeout of the whole diagnosis, which delays the report of a stream's failure. */
 const DIAGNOSIS_MS = 2_000;
@@ -36,7 +36,7 @@ export interface FailedConnect {
   readonly grpcDetails: string;
   readonly certificates: ClientCertificates | undefined;
   readonly serverName: string | undefined;
-  readonly names: AccessNames;
+  readonly names: AccessOptionNames;
 }
 
 interface HandshakeResult {
@@ -123,7 +123,7 @@ interface Distrusted {
   readonly serverName: string | undefined;
   readonly caName: string;
   readonly certificate: PeerCertificate | undefined;
-  readonly names: AccessNames;
+  readonly names: AccessOptionNames;
 }
 
 function distrustFailure(
@@ -161,7 +161,7 @@ async function handshake({
   const plain = dial(address);
   // With a socket given, `host` is only the name to check the certificate for.
   const socket = connect({
-    ...serverIdentity(serverName ?? hostOf(address)),
+    ...tlsServerNameOptions(serverName ?? hostOf(address)),
     socket: plain,
     ALPNProtocols: ["h2"],
     // Report an untrusted certificate instead of closing the connection. No data is sent over this connection.

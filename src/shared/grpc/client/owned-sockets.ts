@@ -10,7 +10,7 @@ type CreateArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
  * agent would leak one for each attempt until it runs out of file descriptors.
  * Source: grpc-js 1.14, subchannel.ts: only a subchannel that is ready shuts its transport down.
  */
-export class OwnedSockets extends ChannelCredentials {
+export class SocketTrackingCredentials extends ChannelCredentials {
   readonly #inner: ChannelCredentials;
   readonly #sockets = new Set<Socket>();
   #isClosed = false;

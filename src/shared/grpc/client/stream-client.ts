@@ -11,11 +11,11 @@ import { MeshError } from "../../core/mesh-error.ts";
 import { decodeErrorDetails } from "../error-details.ts";
 import { DETAILS_KEY, fromServiceError, grpcCode } from "../status.ts";
 import type { StreamEnd } from "../stream-end.ts";
-import { withAdvice } from "./api-error.ts";
+import { withConnectionAdvice } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 import type { ConnectFailure } from "./connect-diagnosis.ts";
 import type { Destination } from "./destination.ts";
-import { OwnedSockets } from "./owned-sockets.ts";
+import { SocketTrackingCredentials } from "./owned-sockets.ts";
 
 /** The most messages buffered for a peer that does not read. At about 20 per second, almost a minute's worth. */
 const MAX_UNWRITTEN = 1_024;
@@ -50,7 +50,7 @@ export const STREAM_CHANNEL_OPTIONS: ChannelOptions = {
 export class StreamClient<Request> {
   readonly #call: ClientDuplexStream<Request, unknown>;
   readonly #client: Client;
-  readonly #sockets: OwnedSockets;
+  readonly #sockets: SocketTrackingCredentials;
   readonly #ended: (end: StreamEnd) => void;
   readonly #explain: Explain;
   readonly #name: string;
@@ -112,7 +112,7 @@ export class StreamClient<Request> {
     if (this.#isOver) return;
     this.#release();
     const notify = (why?: ConnectFailure): void => {
-      const error = withAdvice(
+      const error = withConnectionAdvice(
         end.error ?? new MeshError("UNREACHABLE", end.message || "it ended the stream"),
         this.#name,
         why,
@@ -138,7 +138,7 @@ export interface StreamSetup {
   /** The destination's address for grpc-js. */
   readonly target: string;
   readonly channel: ChannelOptions;
-  readonly sockets: OwnedSockets;
+  readonly sockets: SocketTrackingCredentials;
   readonly metadata: Metadata;
   readonly explain: Explain;
 }
@@ -159,7 +159,7 @@ export function prepareStream(
           ? STREAM_CHANNEL_OPTIONS
           : { ...STREAM_CHANNEL_OPTIONS, "grpc.default_authority": name },
       metadata: access.metadata(name),
-      sockets: new OwnedSockets(access.credentials()),
+      sockets: new SocketTrackingCredentials(access.credentials()),
       explain: (details) => access.explain(name, details),
     };
   } catch (error) {

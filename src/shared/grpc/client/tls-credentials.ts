@@ -1,7 +1,7 @@
 import { connect, createSecureContext, type SecureContext } from "node:tls";
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
 import { hostOf } from "../../core/host-port.ts";
-import { clientTlsOptions, serverIdentity } from "../../listener/tls-options.ts";
+import { clientTlsOptions, tlsServerNameOptions } from "../../listener/tls-options.ts";
 import type { ClientCertificate } from "../../tls/certificates.ts";
 
 type CreateArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
@@ -58,7 +58,7 @@ export class TlsCredentials extends ChannelCredentials {
     const options = {
       rejectUnauthorized: this.#isChecked,
       ALPNProtocols: ["h2"],
-      ...serverIdentity(this.#serverName ?? hostOf(name)),
+      ...tlsServerNameOptions(this.#serverName ?? hostOf(name)),
     };
     return {
       connect: (socket) =>

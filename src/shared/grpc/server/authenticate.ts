@@ -9,13 +9,18 @@ import { MeshError } from "../../core/mesh-error.ts";
 import {
   ANONYMOUS,
   Authenticator,
-  type Identity,
+  type CallerIdentity,
   type RevocableActivity,
 } from "../../listener/authenticator.ts";
-import { bearerToken, nameInCertificate, type Peer, peerOf } from "../../listener/credentials.ts";
+import {
+  bearerToken,
+  type ConnectionPeer,
+  identifyPeer,
+  nameInCertificate,
+} from "../../listener/credentials.ts";
 import type { ListenerSecurity } from "../../listener/listener-security.ts";
 import { toServiceError } from "../status.ts";
-import type { FinishedCalls } from "./finished-calls.ts";
+import type { FinishedCallCounter } from "./finished-calls.ts";
 import { http2StreamOf } from "./unread-answers.ts";
 
 /** Health checks need no token: orchestrators have none for their probes, and learn only whether the server is up. */
@@ -29,7 +34,7 @@ const ENROLMENT =
 const grants = new WeakMap<Metadata, RevocableActivity>();
 
 /** Returns the caller's identity, which is `anonymous` on a port without client certificates and tokens. */
-export function identityOf(metadata: Metadata): Identity {
+export function callerIdentityOf(metadata: Metadata): CallerIdentity {
   return grants.get(metadata)?.identity ?? ANONYMOUS;
 }
 
@@ -47,7 +52,7 @@ export function onRevoked(metadata: Metadata, end: (error: MeshError) => void): 
  */
 export function authInterceptors(
   security: ListenerSecurity,
-  finished: FinishedCalls,
+  finished: FinishedCallCounter,
 ): ServerInterceptor[] {
   const { certificates, tokens, mesh } = security;
   const knowsCertificates = certificates?.current().clientCa !== undefined;
@@ -112,14 +117,17 @@ function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefi
 
 /** Finds a call's peer. Certificates are slow to read, so they are cached per connection, or skipped if tokens apply. */
 function peersOfCalls(security: ListenerSecurity) {
-  const peers = new WeakMap<Http2Session, { readonly peer: Peer; readonly staleAtMs: number }>();
-  return (call: ServerInterceptingCallInterface): Omit<Peer, "address"> => {
+  const peers = new WeakMap<
+    Http2Session,
+    { readonly peer: ConnectionPeer; readonly staleAtMs: number }
+  >();
+  return (call: ServerInterceptingCallInterface): Omit<ConnectionPeer, "address"> => {
     const session = security.mesh && sessionOf(call);
     if (session === undefined) {
       const certificate = security.tokens ? undefined : call.getAuthContext().sslPeerCertificate;
       return { certificateName: security.mesh ? undefined : nameInCertificate(certificate) };
     }
-    const known = peers.get(session) ?? withStaleTime(peerOf(session.socket, security));
+    const known = peers.get(session) ?? withStaleTime(identifyPeer(session.socket, security));
     peers.set(session, known);
     // Closes the connection gracefully before the client's certificate expires, so that the client reconnects.
     if (known.staleAtMs < Date.now()) session.close();
@@ -127,12 +135,15 @@ function peersOfCalls(security: ListenerSecurity) {
   };
 }
 
-function withStaleTime(peer: Peer): { readonly peer: Peer; readonly staleAtMs: number } {
+function withStaleTime(peer: ConnectionPeer): {
+  readonly peer: ConnectionPeer;
+  readonly staleAtMs: number;
+} {
   const endMs = typeof peer.member === "object" ? peer.member.expiresAtMs : Number.MAX_VALUE;
   return { peer, staleAtMs: endMs - (endMs - Date.now()) / 4 };
 }
 
-function revoked({ member }: Identity): MeshError {
+function revoked({ member }: CallerIdentity): MeshError {
   return unauthenticated(member?.whyRefused() ?? REVOKED);
 }
 

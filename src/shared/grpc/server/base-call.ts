@@ -12,7 +12,7 @@ interface BaseCall {
 const framed = new WeakMap<Uint8Array, Buffer>();
 
 /** Returns the grpc-js call beneath all interceptors. Source: grpc-js 1.14, server-call.ts and server-interceptors.ts. */
-export function baseCallOf(call: object): BaseCall | undefined {
+export function baseGrpcCallOf(call: object): BaseCall | undefined {
   let layer: unknown = Reflect.get(call, "call");
   while (typeof layer === "object" && layer !== null) {
     if (Reflect.get(layer, "stream") !== undefined) return layer as BaseCall;
@@ -26,7 +26,7 @@ export function baseCallOf(call: object): BaseCall | undefined {
  * stream, which costs hundreds of megabytes when thousands of clients connect at once.
  */
 export function shareLargeMessages(call: object): void {
-  const base = baseCallOf(call);
+  const base = baseGrpcCallOf(call);
   if (base !== undefined) base.serializeMessage = serializeOnce;
 }
 

@@ -9,7 +9,7 @@ export const MAX_CLEANUPS_PER_TURN = 32;
  * silent.
  * TLS connections are still cleaned up at once, because Node destroys the TLS socket, not the accepted socket.
  */
-export class BrokenConnections {
+export class BrokenSocketCleaner {
   readonly #noticed: () => void;
   readonly #cleanUps: (() => void)[] = [];
 

@@ -2,18 +2,18 @@ import { setImmediate as turn } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { expect, test, vi } from "vitest";
 import { RegistryServiceService } from "../../../gen/weir/v1/registry.ts";
-import { ProgramAdmission } from "../../listener/admission.ts";
+import { AdmissionQueues } from "../../listener/admission.ts";
 import { fromServiceError } from "../status.ts";
-import { callAdmission } from "./call-admission.ts";
+import { callAdmissionWrapper } from "./call-admission.ts";
 
 function aBusyServer() {
   const handlers = { register: vi.fn(), renew: vi.fn(), attach: vi.fn() };
-  const { calls } = new ProgramAdmission();
+  const { calls } = new AdmissionQueues();
   while (calls.tryStart());
   return {
     calls,
     handlers,
-    service: callAdmission(calls)(RegistryServiceService, handlers) as typeof handlers,
+    service: callAdmissionWrapper(calls)(RegistryServiceService, handlers) as typeof handlers,
   };
 }
 

@@ -22,7 +22,7 @@ type Handle = (
 ) => void;
 
 /** Makes the unary calls of one server wait until the queue admits them. Streams and urgent calls never wait. */
-export function callAdmission(
+export function callAdmissionWrapper(
   queue: AdmissionQueue,
 ): (definition: ServiceDefinition, handlers: object) => object {
   const suspended = new SuspendedConnections(queue);

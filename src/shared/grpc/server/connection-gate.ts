@@ -1,11 +1,11 @@
 import type { Socket } from "node:net";
 import {
-  type AdmissionLoop,
+  type AdmissionHooks,
   type AdmissionPolicy,
   AdmissionQueue,
 } from "../../core/admission-queue.ts";
 import { admitConnection } from "../../listener/admission.ts";
-import { BrokenConnections } from "./broken-connections.ts";
+import { BrokenSocketCleaner } from "./broken-connections.ts";
 import type { PendingHandshakes } from "./pending-handshakes.ts";
 
 /**
@@ -24,7 +24,7 @@ export const MAX_QUEUE_WAIT_MS = 4_000;
 export const MAX_QUEUED_CONNECTIONS = 8_192;
 
 export interface ConnectionGateOptions
-  extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded" | "yieldsTo"> {
+  extends Pick<AdmissionHooks, "nowMs" | "nextTurn" | "overloaded" | "yieldsTo"> {
   readonly open: (socket: Socket) => void;
   /** While the pending handshakes are at their limit, few connections are admitted. */
   readonly handshakes: PendingHandshakes;
@@ -50,7 +50,7 @@ const POLICY: AdmissionPolicy = {
 export class ConnectionGate {
   readonly #options: ConnectionGateOptions;
   readonly #queue: AdmissionQueue;
-  readonly #broken = new BrokenConnections(() => this.#queue.awaitTurn());
+  readonly #broken = new BrokenSocketCleaner(() => this.#queue.awaitTurn());
   #spareCount = 0;
   #isClosed = false;
 

@@ -1,11 +1,11 @@
 import { status as Code } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { FinishedCalls } from "./finished-calls.ts";
+import { FinishedCallCounter } from "./finished-calls.ts";
 
 const REGISTER = "/weir.v1.RegistryService/Register";
 
 test("finished calls are counted by method and status, and zero counts are not listed", () => {
-  const finished = new FinishedCalls();
+  const finished = new FinishedCallCounter();
   const registered = finished.of(REGISTER);
   finished.of("/weir.v1.RegistryService/Renew");
   registered(Code.OK);
@@ -19,7 +19,7 @@ test("finished calls are counted by method and status, and zero counts are not l
 });
 
 test("finished calls of the same method and status are counted together", () => {
-  const finished = new FinishedCalls();
+  const finished = new FinishedCallCounter();
   finished.of(REGISTER)(Code.ABORTED);
   finished.of(REGISTER)(Code.ABORTED);
   expect(finished.list()).toMatchObject([{ code: "ABORTED", count: 2 }]);

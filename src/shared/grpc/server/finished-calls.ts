@@ -15,7 +15,7 @@ export type CountFinishedCall = (code: Code) => void;
 const CODE_COUNT = 17;
 
 /** Counts finished calls by method and status. Only served methods count, so arbitrary paths cannot add rows. */
-export class FinishedCalls {
+export class FinishedCallCounter {
   readonly #methods = new Map<string, Float64Array>();
 
   /** Returns the counter of a method. @param path the request path, such as `/weir.v1.RegistryService/Register` */

@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { joinHostPort, splitHostPort } from "../../core/host-port.ts";
-import type { ProgramAdmission } from "../../listener/admission.ts";
+import type { AdmissionQueues } from "../../listener/admission.ts";
 import { type Listener, type ListenOptions, listen, listenError } from "../../listener/listen.ts";
 import { ConnectionGate, type ConnectionGateOptions } from "./connection-gate.ts";
 
@@ -15,10 +15,10 @@ const SOCKET_COUNT = 8;
 const PAUSE_MS = 10;
 
 /** Listens on all addresses of a host name, on one port. @throws MeshError LISTEN_FAILED when none can be bound */
-export async function listenGated(
+export async function listenWithAdmission(
   address: string,
   options: ListenOptions,
-  admission: ProgramAdmission,
+  admission: AdmissionQueues,
   connections: Pick<ConnectionGateOptions, "open" | "handshakes">,
 ): Promise<Pick<Listener, "address" | "stop">> {
   let { host, port } = splitHostPort(address);

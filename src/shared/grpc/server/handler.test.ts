@@ -1,8 +1,8 @@
 import { Duplex } from "node:stream";
 import { Metadata, type ServerDuplexStream } from "@grpc/grpc-js";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { duplex, type OutgoingStream, type StreamListener } from "./handler.ts";
-import { UNREAD_TIMEOUT_MS } from "./unread-answers.ts";
+import { duplexHandler, type OutgoingStream, type StreamListener } from "./handler.ts";
+import { CLIENT_READ_TIMEOUT_MS } from "./unread-answers.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] }));
 afterEach(() => void vi.useRealTimers());
@@ -53,7 +53,7 @@ function serve(
   listener: (stream: OutgoingStream<unknown>) => StreamListener<unknown>,
 ): FakeCall {
   const call = new FakeCall(messageCount);
-  const handle = duplex(listener);
+  const handle = duplexHandler(listener);
   handle(call as unknown as ServerDuplexStream<unknown, unknown>);
   return call;
 }
@@ -104,20 +104,17 @@ test.each([
   { what: "that reads nothing", reads: 0, isReset: true },
   { what: "that reads slowly", reads: 1, isReset: false },
   { what: "that has read everything", reads: 100, isReset: false },
-])(
-  "the server resets the stream of a client $what: $isReset",
-  async ({ reads, isReset }) => {
-    const call = serve(0, (stream) => {
-      for (let i = 0; i < 20; i++) stream.write("answer");
-      stream.end();
-      return { message: () => undefined };
-    });
-    vi.advanceTimersByTime(UNREAD_TIMEOUT_MS);
-    for (let i = 0; i < reads; i++) {
-      call.readOne();
-      await turn();
-    }
-    vi.advanceTimersByTime(UNREAD_TIMEOUT_MS);
-    expect(call.call.nextCall.stream.close).toHaveBeenCalledTimes(isReset ? 1 : 0);
-  },
-);
+])("the server resets the stream of a client $what: $isReset", async ({ reads, isReset }) => {
+  const call = serve(0, (stream) => {
+    for (let i = 0; i < 20; i++) stream.write("answer");
+    stream.end();
+    return { message: () => undefined };
+  });
+  vi.advanceTimersByTime(CLIENT_READ_TIMEOUT_MS);
+  for (let i = 0; i < reads; i++) {
+    call.readOne();
+    await turn();
+  }
+  vi.advanceTimersByTime(CLIENT_READ_TIMEOUT_MS);
+  expect(call.call.nextCall.stream.close).toHaveBeenCalledTimes(isReset ? 1 : 0);
+});

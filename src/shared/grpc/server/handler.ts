@@ -12,11 +12,11 @@ import { MeshError } from "../../core/mesh-error.ts";
 import type { ServiceKey } from "../../core/names.ts";
 import type { Principal } from "../../listener/authorizer.ts";
 import { toServiceError } from "../status.ts";
-import { identityOf, onRevoked } from "./authenticate.ts";
+import { callerIdentityOf, onRevoked } from "./authenticate.ts";
 import { shareLargeMessages } from "./base-call.ts";
 import type { CountFinishedCall } from "./finished-calls.ts";
-import { afterQueuedFrames, type PeerEnd, peerEndOf } from "./peer-end.ts";
-import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
+import { afterQueuedFrames, type PeerEnd, watchPeerEnd } from "./peer-end.ts";
+import { http2StreamOf, resetIfPeerNotReading } from "./unread-answers.ts";
 
 /**
  * Wrappers that make handlers safe. An unhandled rejection in a handler, or a lone surrogate in an error's text, would
@@ -61,7 +61,7 @@ class Caller implements Principal {
   #peer: string | undefined;
 
   constructor(call: AnyCall) {
-    const { name, member } = identityOf(call.metadata);
+    const { name, member } = callerIdentityOf(call.metadata);
     this.name = name;
     this.#call = call;
     if (member === undefined) return;
@@ -92,7 +92,7 @@ class Context implements CallContext {
   }
 
   peerEnd(): PeerEnd {
-    return peerEndOf(this.#call);
+    return watchPeerEnd(this.#call);
   }
 
   goAway(): void {
@@ -108,7 +108,7 @@ class Context implements CallContext {
 }
 
 /** Wraps a unary handler, which may throw or reject. */
-export function unary<Request, Response>(
+export function unaryHandler<Request, Response>(
   handle: (request: Request, context: CallContext) => Response | Promise<Response>,
   unexpected: UnexpectedErrorHandler = warn,
 ): handleUnaryCall<Request, Response> {
@@ -167,7 +167,7 @@ export interface StreamListener<Request> {
 }
 
 /** Wraps a bidirectional stream handler. `open` may write, end or fail synchronously. */
-export function duplex<Request, Response>(
+export function duplexHandler<Request, Response>(
   open: (stream: OutgoingStream<Response>, context: CallContext) => StreamListener<Request>,
   unexpected: UnexpectedErrorHandler = warn,
 ): handleBidiStreamingCall<Request, Response> {
@@ -179,7 +179,7 @@ export function duplex<Request, Response>(
 }
 
 /** A handler of one request and a stream of responses. The listener receives the request as its only message. */
-export function serverStream<Request, Response>(
+export function serverStreamHandler<Request, Response>(
   open: (stream: OutgoingStream<Response>, context: CallContext) => StreamListener<Request>,
   unexpected: UnexpectedErrorHandler = warn,
 ): handleServerStreamingCall<Request, Response> {
@@ -279,7 +279,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
     if (!this.#isOpen) return false;
     const isWritable = this.#call.write(message);
     if (!isWritable && this.#stopWatch === undefined) {
-      this.#stopWatch = resetWhenUnread(this.#call);
+      this.#stopWatch = resetIfPeerNotReading(this.#call);
       this.#pace();
     }
     return isWritable;
@@ -288,7 +288,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
   end(): void {
     if (!this.#isOpen) return;
     this.#call.end();
-    this.#stopWatch ??= resetWhenUnread(this.#call);
+    this.#stopWatch ??= resetIfPeerNotReading(this.#call);
     this.#close(Code.OK);
   }
 
@@ -297,7 +297,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
     report(error, this.#call.getPath(), this.#unexpected);
     const failure = toServiceError(error);
     this.#call.emit("error", failure);
-    this.#stopWatch ??= resetWhenUnread(this.#call);
+    this.#stopWatch ??= resetIfPeerNotReading(this.#call);
     this.#close(failure.code);
   }
 

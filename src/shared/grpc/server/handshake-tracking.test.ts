@@ -2,7 +2,7 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { beforeEach, expect, test } from "vitest";
 import { RegistryServiceService } from "../../../gen/weir/v1/registry.ts";
-import { FinishedCalls } from "./finished-calls.ts";
+import { FinishedCallCounter } from "./finished-calls.ts";
 import { PendingHandshakes, withHandshakeTracking } from "./pending-handshakes.ts";
 
 class FakeCall extends EventEmitter {
@@ -41,7 +41,7 @@ function serve(method: "attach" | "register", call: FakeCall): void {
     RegistryServiceService,
     handlers,
     handshakes,
-    new FinishedCalls(),
+    new FinishedCallCounter(),
   );
   (service[method] as unknown as (each: FakeCall) => void)(call);
 }

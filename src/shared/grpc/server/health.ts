@@ -10,7 +10,7 @@ import {
 import { MeshError } from "../../core/mesh-error.ts";
 import { quoteUntrusted } from "../../core/text.ts";
 import { toServiceError } from "../status.ts";
-import { unary } from "./handler.ts";
+import { unaryHandler } from "./handler.ts";
 import type { GrpcService } from "./server.ts";
 
 /** The limit on gRPC health Watch streams. Only probes use them, so a higher number means that a client leaks them. */
@@ -55,11 +55,11 @@ export class HealthRegistry {
 
   service(): GrpcService {
     const handlers: HealthServer = {
-      check: unary(({ service }) => {
+      check: unaryHandler(({ service }) => {
         if (!NAMES.has(service)) throw unknownService(service);
         return this.#response();
       }),
-      list: unary((): HealthListResponse => {
+      list: unaryHandler((): HealthListResponse => {
         return { statuses: new Map([...NAMES].map((name) => [name, this.#response()])) };
       }),
       watch: (call) => this.#watch(call),

@@ -9,7 +9,7 @@ export interface PeerEnd {
 /** Whether the peer has closed each connection. A connection's streams share the entry, to limit socket listeners. */
 const connections = new WeakMap<Http2Session, { isClosedByPeer: boolean }>();
 
-export function peerEndOf(call: object): PeerEnd {
+export function watchPeerEnd(call: object): PeerEnd {
   const session = http2StreamOf(call)?.session;
   if (session === undefined) return { isDeliberate: false };
   const known = connections.get(session);

@@ -4,7 +4,7 @@ import type {
   ServiceDefinition,
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import type { CountFinishedCall, FinishedCalls } from "./finished-calls.ts";
+import type { CountFinishedCall, FinishedCallCounter } from "./finished-calls.ts";
 
 /**
  * The limit on concurrent handshakes. Clients behind a slow network respond in bursts, and the event loop handles a
@@ -76,7 +76,7 @@ export function withHandshakeTracking(
   definition: ServiceDefinition,
   handlers: object,
   handshakes: PendingHandshakes,
-  calls: FinishedCalls,
+  calls: FinishedCallCounter,
 ): UntypedServiceImplementation {
   const entries = Object.entries(handlers as Record<string, Handle>);
   return Object.fromEntries(

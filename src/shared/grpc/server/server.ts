@@ -1,14 +1,14 @@
 import type { Socket } from "node:net";
 import { Server, type ServiceDefinition } from "@grpc/grpc-js";
-import type { ProgramAdmission } from "../../listener/admission.ts";
-import { newServer } from "../../listener/listen.ts";
+import type { AdmissionQueues } from "../../listener/admission.ts";
+import { createPortServer } from "../../listener/listen.ts";
 import type { ListenerSecurity } from "../../listener/listener-security.ts";
-import { portSecurity } from "../../listener/port-security.ts";
+import { portTlsOptions } from "../../listener/port-security.ts";
 import { authInterceptors } from "./authenticate.ts";
-import { callAdmission } from "./call-admission.ts";
+import { callAdmissionWrapper } from "./call-admission.ts";
 import { withFieldLimit } from "./field-limit.ts";
-import { FinishedCalls } from "./finished-calls.ts";
-import { listenGated } from "./gated-listener.ts";
+import { FinishedCallCounter } from "./finished-calls.ts";
+import { listenWithAdmission } from "./gated-listener.ts";
 import { PendingHandshakes, withHandshakeTracking } from "./pending-handshakes.ts";
 import { serverCredentials } from "./server-credentials.ts";
 import { smallCallLimiter } from "./small-calls.ts";
@@ -48,10 +48,10 @@ const SERVER_OPTIONS = {
 };
 
 export interface GrpcServerOptions {
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   /** Certificates and tokens. Without them, the port uses plaintext and is open to all clients. */
   readonly security?: ListenerSecurity | undefined;
-  readonly finished?: FinishedCalls;
+  readonly finished?: FinishedCallCounter;
   /** The flag that sets the address. Default: `--listen`. */
   readonly flag?: string;
 }
@@ -63,14 +63,14 @@ export async function startGrpcServer(
   {
     admission,
     security = {},
-    finished = new FinishedCalls(),
+    finished = new FinishedCallCounter(),
     flag = "--listen",
   }: GrpcServerOptions,
 ): Promise<RunningGrpcServer> {
   const interceptors = [smallCallLimiter(finished), ...authInterceptors(security, finished)];
   const server = new Server({ ...SERVER_OPTIONS, interceptors });
   const handshakes = new PendingHandshakes(() => performance.now());
-  const withAdmission = callAdmission(admission.calls);
+  const withAdmission = callAdmissionWrapper(admission.calls);
   for (const { definition, handlers } of services) {
     server.addService(
       withFieldLimit(definition),
@@ -84,9 +84,10 @@ export async function startGrpcServer(
   const port = { name: "gRPC", flag };
   // grpc-js can neither accept TLS and plaintext on one port, nor choose a certificate by server name.
   const secured =
-    security.mesh && newServer({ ...port, ...portSecurity(security), protocols: ["h2"] }, inject);
+    security.mesh &&
+    createPortServer({ ...port, ...portTlsOptions(security), protocols: ["h2"] }, inject);
   const open = secured ? (socket: Socket) => void secured.emit("connection", socket) : inject;
-  const listener = await listenGated(address, port, admission, { open, handshakes }).catch(
+  const listener = await listenWithAdmission(address, port, admission, { open, handshakes }).catch(
     (error: unknown) => {
       injector.destroy();
       throw error;

@@ -4,10 +4,10 @@ import {
   type ServerInterceptor,
 } from "@grpc/grpc-js";
 import { MeshError } from "../../core/mesh-error.ts";
-import { peerTimeout } from "../../core/peer-timeout.ts";
+import { startPeerTimeout } from "../../core/peer-timeout.ts";
 import { systemClock } from "../../timing/system-clock.ts";
 import { toServiceError } from "../status.ts";
-import type { FinishedCalls } from "./finished-calls.ts";
+import type { FinishedCallCounter } from "./finished-calls.ts";
 
 /** Matches health and reflection calls. Health never needs a token; reflection needs one if the port has tokens. */
 const SMALL = /^\/grpc\.(health|reflection)\./;
@@ -22,14 +22,14 @@ export const SMALL_CALL_TIMEOUT_MS = 5_000;
  * Limits the size and duration of health and reflection requests. With the general limits, an unauthenticated caller
  * could exhaust memory with large messages that never finish.
  */
-export function smallCallLimiter(finished: FinishedCalls): ServerInterceptor {
+export function smallCallLimiter(finished: FinishedCallCounter): ServerInterceptor {
   return ({ path, requestStream }, call) => {
     // Other calls are not wrapped, to avoid overhead. The cast is safe, because both types have the same methods.
     if (!SMALL.test(path)) return call as unknown as ServerInterceptingCall;
     limitMessages(call);
     // Streaming handlers run from the start of the call, and enforce their own timeout.
     if (requestStream) return call as unknown as ServerInterceptingCall;
-    const cancelTimeout = peerTimeout(systemClock, SMALL_CALL_TIMEOUT_MS, () => {
+    const cancelTimeout = startPeerTimeout(systemClock, SMALL_CALL_TIMEOUT_MS, () => {
       const failure = toServiceError(requestTooSlowError());
       finished.of(path)(failure.code);
       call.sendStatus(failure);

@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   ClusterSubjects,
+  hashToSubjectToken,
   isSubject,
   isSubjectPattern,
   matchesSubject,
-  originToken,
 } from "./subjects.ts";
 
 test("a cluster's NATS subjects follow the layout weir.CLUSTER.v1.SHARD.KIND.ORIGIN", () => {
@@ -19,9 +19,9 @@ test("a cluster's NATS subjects follow the layout weir.CLUSTER.v1.SHARD.KIND.ORI
 
 test("any replica identifier is hashed to a valid token for a NATS subject", () => {
   const texts = fc.oneof(fc.string(), fc.constantFrom("", "a.b", "*", ">", "a b", "a\r\nPUB x 0"));
-  fc.assert(fc.property(texts, (origin) => isSubject(originToken(origin))));
-  expect(originToken("a@1")).not.toBe(originToken("a@2"));
-  expect(originToken("a@1")).toBe(originToken("a@1"));
+  fc.assert(fc.property(texts, (origin) => isSubject(hashToSubjectToken(origin))));
+  expect(hashToSubjectToken("a@1")).not.toBe(hashToSubjectToken("a@2"));
+  expect(hashToSubjectToken("a@1")).toBe(hashToSubjectToken("a@1"));
 });
 
 test.each(["", "a.b", "Prod", "*", ">", "a b", "-a", "a".repeat(64)])(

@@ -11,7 +11,7 @@ import { isName } from "../../core/names.ts";
 const VERSION = "v1";
 
 /** The only shard in use. Subjects include a shard, so that a replica could later hold a subset of the records. */
-export const ONLY_SHARD = "0";
+export const DEFAULT_SHARD = "0";
 
 /**
  * The kinds of bus message:
@@ -67,7 +67,7 @@ export function matchesSubject(pattern: string, subject: string): boolean {
  * Hashes a replica's name to a valid subject token; two names collide with a probability of 2^-64. Receivers read the
  * sender from the message, never from the subject.
  */
-export function originToken(origin: string): string {
+export function hashToSubjectToken(origin: string): string {
   return hash64(origin).toString(32).padStart(13, "0");
 }
 
@@ -88,14 +88,14 @@ export class ClusterSubjects {
       );
     }
     this.cluster = cluster;
-    this.#prefix = `weir.${cluster}.${VERSION}.${ONLY_SHARD}`;
+    this.#prefix = `weir.${cluster}.${VERSION}.${DEFAULT_SHARD}`;
     this.inboxPrefix = `weir.${cluster}.inbox`;
     this.everything = `weir.${cluster}.>`;
   }
 
   /** The subject to which the replica `origin` publishes. For `pull` and `call`, the replica subscribes to it instead. */
   of(kind: SubjectKind, origin: string): string {
-    return `${this.#prefix}.${kind}.${originToken(origin)}`;
+    return `${this.#prefix}.${kind}.${hashToSubjectToken(origin)}`;
   }
 
   all(kind: SubjectKind): string {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import {
-  isUneven,
+  clientsMissingAtPeers,
+  isClientLoadUneven,
   planShutdownMoves,
   planSurplusMoves,
-  totalPeerDeficit,
 } from "./stream-shares.ts";
 
 const takers = (counts: readonly number[]) =>
@@ -19,8 +19,8 @@ test.each([
 ])(
   "with $own clients on this replica and $others on its peers, the load counts as uneven: $uneven",
   ({ own, others, uneven, lacking }) => {
-    expect(isUneven(own, takers(others))).toBe(uneven);
-    expect(totalPeerDeficit(own, takers(others))).toBeCloseTo(lacking);
+    expect(isClientLoadUneven(own, takers(others))).toBe(uneven);
+    expect(clientsMissingAtPeers(own, takers(others))).toBeCloseTo(lacking);
   },
 );
 

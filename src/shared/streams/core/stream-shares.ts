@@ -15,14 +15,14 @@ export interface PeerClientCount {
 const ENOUGH_SHARE = 0.9;
 
 /** Whether some replica has so few clients that rebalancing is worth the reconnects. */
-export function isUneven(own: number, others: readonly PeerClientCount[]): boolean {
+export function isClientLoadUneven(own: number, others: readonly PeerClientCount[]): boolean {
   const counts = [own, ...others.map(({ count }) => count)];
   const least = Math.min(...counts);
   return least < ENOUGH_SHARE * meanClientCount(own, others) && Math.max(...counts) - least > 1;
 }
 
 /** Returns the total number of clients that the peers need to reach an even share. */
-export function totalPeerDeficit(own: number, others: readonly PeerClientCount[]): number {
+export function clientsMissingAtPeers(own: number, others: readonly PeerClientCount[]): number {
   const mean = meanClientCount(own, others);
   return others.reduce((sum, { count }) => sum + Math.max(0, mean - count), 0);
 }

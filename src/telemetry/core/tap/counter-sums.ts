@@ -8,10 +8,7 @@ import type {
 } from "./traffic-counters.ts";
 
 /** Subtracts two readings of one agent process. `begun` becomes a rate, so that it can be summed over agents. */
-export function countersBetween(
-  before: TrafficCounters,
-  after: TrafficCounters,
-): ServiceCounters[] {
+export function counterDeltas(before: TrafficCounters, after: TrafficCounters): ServiceCounters[] {
   const seconds = (after.atMs - before.atMs) / 1_000;
   const former = new Map(before.services.map((service) => [service.service, service]));
   return after.services.map((service) => {
@@ -58,7 +55,7 @@ export function addToKnownCounters(
   return sumServiceCounters([...base, ...more]);
 }
 
-/** Merges consecutive results of `countersBetween`, oldest first. Rates are averaged; state is from the last. */
+/** Merges consecutive results of `counterDeltas`, oldest first. Rates are averaged; state is from the last. */
 export function averageOverSeconds(
   seconds: readonly (readonly ServiceCounters[])[],
 ): ServiceCounters[] {

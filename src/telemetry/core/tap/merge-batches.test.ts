@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aTappedRequest, aTappedService } from "../../../../test/support/telemetry/tapped.ts";
+import { aServiceCounters, aTappedRequest } from "../../../../test/support/telemetry/tapped.ts";
 import { averageOverSeconds } from "./counter-sums.ts";
-import { mergeBatches, truncateTappedTraffic } from "./merge-batches.ts";
+import { mergeTapBatches, truncateTappedTraffic } from "./merge-batches.ts";
 import { NOTHING_TAPPED, type TapBatch, tapBatchWithGap } from "./tap.ts";
 
 function batchOf(agentId: string, seen: Partial<TapBatch>): TapBatch {
@@ -9,7 +9,7 @@ function batchOf(agentId: string, seen: Partial<TapBatch>): TapBatch {
 }
 
 test("merging tap results from several agents orders the requests by time", () => {
-  const batch = mergeBatches([
+  const batch = mergeTapBatches([
     batchOf("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
     batchOf("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
     tapBatchWithGap("r1", "b", "b is lost"),
@@ -24,17 +24,20 @@ test.each([
   ["FFFFFFFFF.", "FFF.", 6],
   ["FFFFF.....", "FF..", 6],
   ["F.F", "F.F", 0],
-])("truncating the tapped requests %s to four keeps %s (F is a failed request)", (all, kept, leftOut) => {
-  const requests = [...all].map((kind) => aTappedRequest({ isFailed: kind === "F" }));
-  const result = truncateTappedTraffic({ ...NOTHING_TAPPED, requests }, 4);
-  expect(result.requests.map(({ isFailed }) => (isFailed ? "F" : ".")).join("")).toBe(kept);
-  expect(result.leftOut).toBe(leftOut);
-});
+])(
+  "truncating the tapped requests %s to four keeps %s (F is a failed request)",
+  (all, kept, leftOut) => {
+    const requests = [...all].map((kind) => aTappedRequest({ isFailed: kind === "F" }));
+    const result = truncateTappedTraffic({ ...NOTHING_TAPPED, requests }, 4);
+    expect(result.requests.map(({ isFailed }) => (isFailed ? "F" : ".")).join("")).toBe(kept);
+    expect(result.leftOut).toBe(leftOut);
+  },
+);
 
 test("merging tap results sums the agents' counts by service and by instance process", () => {
-  const { services } = mergeBatches([
-    batchOf("a", { services: [aTappedService({ "o-1": 10, "o-2": 5 })] }),
-    batchOf("b", { services: [aTappedService({ "o-2": 2 })] }),
+  const { services } = mergeTapBatches([
+    batchOf("a", { services: [aServiceCounters({ "o-1": 10, "o-2": 5 })] }),
+    batchOf("b", { services: [aServiceCounters({ "o-2": 2 })] }),
   ]);
   expect(services).toMatchObject([
     { begun: 17, inFlight: 2, latencyCounts: [17], endpoints: [{ begun: 10 }, { begun: 7 }] },
@@ -42,7 +45,7 @@ test("merging tap results sums the agents' counts by service and by instance pro
 });
 
 test("truncating tapped traffic keeps the busiest endpoints", () => {
-  const services = [aTappedService({ idle: 0, slow: 1, busy: 9 })];
+  const services = [aServiceCounters({ idle: 0, slow: 1, busy: 9 })];
   const result = truncateTappedTraffic({ ...NOTHING_TAPPED, services }, 2);
   expect(result).toMatchObject({
     services: [{ begun: 10, endpoints: [{ id: "busy" }] }],
@@ -51,7 +54,7 @@ test("truncating tapped traffic keeps the busiest endpoints", () => {
 });
 
 test("averaging tapped counters over several seconds keeps only the endpoints of the last second", () => {
-  const seconds = [[aTappedService({ gone: 2, "o-1": 10 })], [aTappedService({ "o-1": 20 })]];
+  const seconds = [[aServiceCounters({ gone: 2, "o-1": 10 })], [aServiceCounters({ "o-1": 20 })]];
   expect(averageOverSeconds(seconds)).toMatchObject([
     { begun: 16, succeeded: 32, inFlight: 1, endpoints: [{ id: "o-1", begun: 15 }] },
   ]);

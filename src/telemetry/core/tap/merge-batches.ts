@@ -3,7 +3,7 @@ import { MAX_TAP_REQUESTS, MAX_TAP_ROWS, type TapBatch, type TappedTraffic } fro
 import type { TappedRequest } from "./tapped-requests.ts";
 
 /** Merges the batches of several agents or replicas, and truncates the result to the batch limits. */
-export function mergeBatches(batches: readonly TapBatch[]): TapBatch {
+export function mergeTapBatches(batches: readonly TapBatch[]): TapBatch {
   const agentIds = batches.flatMap((batch) => batch.agentIds);
   const answered = new Set(agentIds);
   const all = {

@@ -33,14 +33,14 @@ export interface TappedTraffic {
 
 export const NOTHING_TAPPED: TappedTraffic = { requests: [], services: [], leftOut: 0 };
 
-export interface TapQuestion {
+export interface AgentTapRequest {
   readonly number: number;
   readonly query: TapQuery;
   /** The maximum number of requests or rows in the answer. */
   readonly limit: number;
 }
 
-export interface TapAnswer extends TappedTraffic {
+export interface AgentTapResponse extends TappedTraffic {
   /** The number of the tap request that this response answers. */
   readonly number: number;
   /** The reason why the agent rejected the request; `""` on success. */

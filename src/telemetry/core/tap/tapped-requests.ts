@@ -8,7 +8,7 @@ export type TappedDetails = {
 /** Limits the length of a detail, because clients or operators may control its text. */
 const MAX_DETAIL_LENGTH = 200;
 
-export function detailsOf(source: TappedDetails): TappedDetails {
+export function tappedDetailsOf(source: TappedDetails): TappedDetails {
   const details: Record<string, string> = {};
   for (const name of TAPPED_DETAILS) {
     const text = source[name];
@@ -38,7 +38,7 @@ export interface TappedRequest extends TappedDetails {
   readonly agent?: string;
 }
 
-export interface TappedRequests {
+export interface AgentTapPage {
   /** The cursor to pass to the next poll. */
   readonly sequence: number;
   /** The number of requests that were dropped from `requests` because of the limit. */

@@ -1,17 +1,17 @@
 /** `npm run e2e -- gateway-conformance`: runs the Gateway API conformance suite against Weir's Helm chart. */
 import { dirname, join } from "node:path";
-import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
-import { runToEnd } from "../../suite.ts";
+import { runUntilExit } from "../../suite.ts";
 import { runInNamespaces } from "../inside.ts";
 import {
+  createOperatorCli,
+  fetchGatewayApiFiles,
   type GatewayApiFiles,
-  gatewayApiFiles,
   installCrds,
   installWeir,
-  operatorCli,
   runGo,
-  startCluster,
+  startKubernetes,
 } from "./installation.ts";
 
 const CORE_FEATURES = "Gateway,HTTPRoute,GRPCRoute,ReferenceGrant";
@@ -31,23 +31,23 @@ interface Options extends GatewayApiFiles {
 export async function runGatewayConformance(
   only: string | undefined,
   say: (line: string) => void,
-): Promise<Run> {
+): Promise<RunOutcome> {
   say("building the suite; the first time takes some minutes");
-  const files = await gatewayApiFiles();
+  const files = await fetchGatewayApiFiles();
   const suite = join(dirname(files.echo), "gateway-conformance");
   await runGo("test", "-c", "-o", suite, ".");
-  return runInNamespaces<Run>(import.meta.url, "scenario", { ...files, suite, only }, say);
+  return runInNamespaces<RunOutcome>(import.meta.url, "scenario", { ...files, suite, only }, say);
 }
 
 /** Runs inside the cluster's namespaces. */
-export function scenario(options: Options, say: (line: string) => void): Promise<Run> {
+export function scenario(options: Options, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const cluster = await startCluster(stage, options);
+    const cluster = await startKubernetes(stage, options);
     await installCrds(cluster, options);
     // One replica per Gateway, because the suite creates about twenty Gateways.
     await installWeir(cluster, "gatewayApi.replicas=1");
     // Permissive mode, because the suite's backends have no agents.
-    await (await operatorCli(cluster))(["security", "permissive"]);
+    await (await createOperatorCli(cluster))(["security", "permissive"]);
     stage.note(`Weir is installed; the suite writes ${join(stage.directory, "suite.log")}`);
     const { only = "" } = options;
     const isOne = only !== "" && only !== "declared";
@@ -63,7 +63,7 @@ export function scenario(options: Options, say: (line: string) => void): Promise
       "--cleanup-base-resources=false",
       ...(isOne ? [`--run-test=${only}`] : []),
     ];
-    const { exit, output } = await runToEnd(stage, "suite", command, SUITE_TIMEOUT_MS);
+    const { exit, output } = await runUntilExit(stage, "suite", command, SUITE_TIMEOUT_MS);
     const results = [...output.matchAll(/^ +--- (PASS|FAIL): TestConformance\/(\w+) /gm)];
     const failures = results.filter(([, result]) => result === "FAIL");
     const shortfalls = failures.map(([, , name]) => `${name} failed`);

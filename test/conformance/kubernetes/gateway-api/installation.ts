@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { buildGo } from "../../../e2e/harness/grpc-programs.ts";
 import type { Stage } from "../../../e2e/harness/stage.ts";
-import { Cluster } from "../cluster.ts";
+import { KubernetesCluster } from "../cluster.ts";
 import { programImage } from "../images.ts";
 
 /** The Go module that pins the versions of the suite, its backend and the CRDs. */
@@ -31,7 +31,7 @@ export async function runGo(...args: string[]): Promise<string> {
 }
 
 /** Downloads the CRDs and builds the echo server. Call it outside the cluster, which cannot reach Go's proxy. */
-export async function gatewayApiFiles(): Promise<GatewayApiFiles> {
+export async function fetchGatewayApiFiles(): Promise<GatewayApiFiles> {
   const { Dir } = JSON.parse(await runGo("mod", "download", "-json", "sigs.k8s.io/gateway-api"));
   const echo = await buildGo(
     MODULE,
@@ -42,17 +42,23 @@ export async function gatewayApiFiles(): Promise<GatewayApiFiles> {
 }
 
 /** Starts a cluster that can run the `echo-basic` image. */
-export function startCluster(stage: Stage, { echo }: GatewayApiFiles): Promise<Cluster> {
-  return Cluster.start(stage, { images: { "echo-basic": programImage(echo) } });
+export function startKubernetes(
+  stage: Stage,
+  { echo }: GatewayApiFiles,
+): Promise<KubernetesCluster> {
+  return KubernetesCluster.start(stage, { images: { "echo-basic": programImage(echo) } });
 }
 
-export async function installCrds(cluster: Cluster, { crds }: GatewayApiFiles): Promise<void> {
+export async function installCrds(
+  cluster: KubernetesCluster,
+  { crds }: GatewayApiFiles,
+): Promise<void> {
   await cluster.kubectl(["apply", "--server-side", "--filename", crds]);
   await cluster.kubectl(["wait", "--for=condition=Established", "--timeout=2m", "crd", "--all"]);
 }
 
 /** Installs or upgrades the chart with the Gateway API enabled. @param values extra values, as `NAME=VALUE` */
-export async function installWeir(cluster: Cluster, ...values: string[]): Promise<void> {
+export async function installWeir(cluster: KubernetesCluster, ...values: string[]): Promise<void> {
   const all = [
     "image=weir",
     "gatewayApi.enabled=true",
@@ -72,7 +78,7 @@ export async function installWeir(cluster: Cluster, ...values: string[]): Promis
 }
 
 /** @returns a function that runs `weir ARGS` as an operator, and resolves with its stdout */
-export async function operatorCli(cluster: Cluster) {
+export async function createOperatorCli(cluster: KubernetesCluster) {
   const script = 'echo "$0" | weir "$@" --identity /var/run/weir';
   const weir = (args: readonly string[], input = "") =>
     cluster.exec(SERVER, ["sh", "-c", script, input, ...args]);

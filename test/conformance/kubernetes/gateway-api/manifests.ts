@@ -5,7 +5,7 @@ import type { KeyPairFiles } from "../../../support/identity/certificates.ts";
 
 const API = "gateway.networking.k8s.io/v1";
 
-export const HOST = "shop.example.com";
+export const GATEWAY_HOST = "shop.example.com";
 
 function object(apiVersion: string, kind: string, name: string, fields: object) {
   return { apiVersion, kind, metadata: { name, namespace: "shop" }, ...fields };
@@ -47,7 +47,9 @@ export function gatewayManifest(hasHttps: boolean): object {
   const tls = { certificateRefs: [{ name: "certificate" }] };
   const listeners = [
     { name: "http", port: 80, protocol: "HTTP" },
-    ...(hasHttps ? [{ name: "https", port: 443, protocol: "HTTPS", hostname: HOST, tls }] : []),
+    ...(hasHttps
+      ? [{ name: "https", port: 443, protocol: "HTTPS", hostname: GATEWAY_HOST, tls }]
+      : []),
   ];
   return object(API, "Gateway", "edge", { spec: { gatewayClassName: "weir", listeners } });
 }

@@ -2,26 +2,26 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
-import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { TestCa } from "../../../support/identity/certificates.ts";
-import type { Cluster } from "../cluster.ts";
+import type { KubernetesCluster } from "../cluster.ts";
 import { runInNamespaces } from "../inside.ts";
 import { restrictedNamespace } from "../mesh/workloads.ts";
 import {
+  createOperatorCli,
+  fetchGatewayApiFiles,
   type GatewayApiFiles,
-  gatewayApiFiles,
   installCrds,
   installWeir,
-  operatorCli,
-  startCluster,
+  startKubernetes,
 } from "./installation.ts";
 import {
   backendManifests,
   certificateSecret,
+  GATEWAY_HOST,
   gatewayManifest,
-  HOST,
   routeManifest,
 } from "./manifests.ts";
 
@@ -42,16 +42,21 @@ const QUIET_MS = 12_000;
 /** The number of load clients. Each sends about 50 requests per second. */
 const CLIENTS = 4;
 
-export async function runGatewayOperation(say: (line: string) => void): Promise<Run> {
-  return runInNamespaces<Run>(import.meta.url, "scenario", await gatewayApiFiles(), say);
+export async function runGatewayApiTest(say: (line: string) => void): Promise<RunOutcome> {
+  return runInNamespaces<RunOutcome>(
+    import.meta.url,
+    "scenario",
+    await fetchGatewayApiFiles(),
+    say,
+  );
 }
 
 /** Runs inside the cluster's namespaces. */
-export function scenario(files: GatewayApiFiles, say: (line: string) => void): Promise<Run> {
+export function scenario(files: GatewayApiFiles, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const cluster = await startCluster(stage, files);
+    const cluster = await startKubernetes(stage, files);
     await installWeir(cluster, VALUES);
-    const weir = await operatorCli(cluster);
+    const weir = await createOperatorCli(cluster);
     stage.note("Weir is ready without the CRDs; installing them, and the chart's class");
     await installCrds(cluster, files);
     await installWeir(cluster, VALUES);
@@ -104,10 +109,10 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
 
 /** Test helpers for the `shop` namespace, which contains the Gateway. */
 class Shop {
-  readonly cluster: Cluster;
+  readonly cluster: KubernetesCluster;
   address = "";
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: KubernetesCluster) {
     this.cluster = cluster;
   }
 
@@ -145,12 +150,17 @@ class Shop {
 async function changeListeners(stage: Stage, shop: Shop): Promise<void> {
   const ca = new TestCa(stage.directory);
   const issued = (commonName: string) =>
-    certificateSecret(ca.issue({ commonName, names: `DNS:${HOST}` }));
+    certificateSecret(ca.issue({ commonName, names: `DNS:${GATEWAY_HOST}` }));
   const shows = (name: string) =>
     waitUntil(
       `the ${name} certificate`,
       async () => {
-        const socket = connect({ host: shop.address, port: 443, servername: HOST, ca: ca.pem });
+        const socket = connect({
+          host: shop.address,
+          port: 443,
+          servername: GATEWAY_HOST,
+          ca: ca.pem,
+        });
         await once(socket, "secureConnect");
         const { CN } = socket.getPeerCertificate().subject;
         socket.destroy();

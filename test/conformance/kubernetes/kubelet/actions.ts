@@ -2,8 +2,8 @@ import { execFile } from "node:child_process";
 import { get as httpGet } from "node:http";
 import { get as httpsGet } from "node:https";
 import { connect } from "node:net";
-import type { Action, ContainerSpec } from "./objects.ts";
-import { log, pause } from "./shared.ts";
+import type { ContainerSpec, ProbeAction } from "./objects.ts";
+import { logToStderr, sleepUnlessAborted } from "./shared.ts";
 
 /** The container that a probe or hook concerns. */
 export interface ProbeTarget {
@@ -14,7 +14,7 @@ export interface ProbeTarget {
 
 /** Runs a probe or a hook once, aborting on `signal`. @returns whether it succeeded */
 export function runProbeOrHook(
-  action: Action,
+  action: ProbeAction,
   target: ProbeTarget,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -27,9 +27,9 @@ export function runProbeOrHook(
       const [program = "", ...args] = [...target.within, ...exec.command];
       execFile(program, args, { signal }, (error) => resolve(error === null));
     } else if (sleep !== undefined) {
-      void pause(sleep.seconds * 1_000, signal).then(() => resolve(true));
+      void sleepUnlessAborted(sleep.seconds * 1_000, signal).then(() => resolve(true));
     } else if (Number.isNaN(address.port)) {
-      log(`cannot perform ${JSON.stringify(action)}`);
+      logToStderr(`cannot perform ${JSON.stringify(action)}`);
       resolve(false);
     } else if (http !== undefined) {
       // Like the kubelet, skip certificate verification for probes.

@@ -1,6 +1,6 @@
 import { existsSync, lstatSync, readlinkSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Image } from "../images.ts";
+import type { FakeImage } from "../images.ts";
 import { NODE_IP } from "../network.ts";
 import type { ContainerSpec, PodObject } from "./objects.ts";
 import type { PodEnvironment } from "./pod-inputs.ts";
@@ -9,10 +9,10 @@ import type { PodEnvironment } from "./pod-inputs.ts";
 const SYSTEM = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc/alternatives", "/etc/ssl"];
 
 /** Returns a shell script that builds the container's root in a new mount namespace, and execs its arguments. */
-export function rootScript(
+export function containerRootScript(
   pod: PodObject,
   spec: ContainerSpec,
-  image: Image,
+  image: FakeImage,
   inputs: PodEnvironment,
 ): string {
   const root = join(inputs.folder, ".root");

@@ -2,14 +2,14 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { constants } from "node:os";
-import type { Image } from "../images.ts";
+import type { FakeImage } from "../images.ts";
 import type { PodNetwork } from "../network.ts";
 import { type ProbeTarget, runProbeOrHook } from "./actions.ts";
-import { rootScript } from "./container-root.ts";
-import { containerFiles, type RunningContainer } from "./files.ts";
-import type { ContainerSpec, PodObject, Probe } from "./objects.ts";
+import { containerRootScript } from "./container-root.ts";
+import { containerFilePaths, type RunningContainer } from "./files.ts";
+import type { ContainerSpec, PodObject, ProbeSpec } from "./objects.ts";
 import { expandVariables, type PodEnvironment } from "./pod-inputs.ts";
-import { log, type Node, pause } from "./shared.ts";
+import { type FakeNodeState, logToStderr, sleepUnlessAborted } from "./shared.ts";
 
 const PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -19,7 +19,7 @@ const MAX_RESTART_DELAY_MS = 10_000;
 
 /** The state that a container shares with its pod. */
 export interface ContainerDependencies {
-  readonly node: Node;
+  readonly node: FakeNodeState;
   readonly pod: PodObject;
   readonly network: PodNetwork;
   readonly inputs: PodEnvironment;
@@ -29,7 +29,7 @@ export interface ContainerDependencies {
 }
 
 /** Runs, probes and restarts one container of a pod. */
-export class Container {
+export class ContainerRunner {
   readonly spec: ContainerSpec;
   /** The exit code of the last run; `undefined` before the first run and while running. */
   exitCode: number | undefined;
@@ -78,7 +78,10 @@ export class Container {
         });
         this.#set(false, false);
         if (policy === "Never" || (policy === "OnFailure" && this.exitCode === 0)) return;
-        await pause(Math.min(RESTART_DELAY_MS * 2 ** runs, MAX_RESTART_DELAY_MS), signal);
+        await sleepUnlessAborted(
+          Math.min(RESTART_DELAY_MS * 2 ** runs, MAX_RESTART_DELAY_MS),
+          signal,
+        );
       }
     })();
     return this.#done;
@@ -119,7 +122,7 @@ export class Container {
     return code ?? 128 + constants.signals[signal];
   }
 
-  #spawn(image: Image) {
+  #spawn(image: FakeImage) {
     const { node, pod, network, inputs } = this.#deps;
     const { spec } = this;
     const own = inputs.environment(spec);
@@ -141,8 +144,8 @@ export class Container {
       ...Object.entries(env).map(([name, value]) => `${name}=${value}`),
     ];
     const { namespace, name } = pod.metadata;
-    const files = containerFiles(node.folder, { namespace, pod: name, container: spec.name });
-    const script = ["sh", "-c", rootScript(pod, spec, image, inputs), "container"];
+    const files = containerFilePaths(node.folder, { namespace, pod: name, container: spec.name });
+    const script = ["sh", "-c", containerRootScript(pod, spec, image, inputs), "container"];
     const [program = "", ...rest] = [...network.within, "unshare", "--mount", "--uts", ...script];
     const output = openSync(files.log, "a");
     const child = spawn(program, [...rest, ...asUser, ...command], {
@@ -195,15 +198,19 @@ export class Container {
 
   #log(line: string): void {
     const { namespace, name } = this.#deps.pod.metadata;
-    log(`${namespace}/${name}/${this.spec.name} ${line}`);
+    logToStderr(`${namespace}/${name}/${this.spec.name} ${line}`);
   }
 }
 
 /** Yields true for each probe success, and false for each failure once the failure threshold is reached. */
-async function* verdicts(probe: Probe | undefined, target: ProbeTarget, ended: AbortSignal) {
+async function* verdicts(probe: ProbeSpec | undefined, target: ProbeTarget, ended: AbortSignal) {
   if (probe === undefined) return;
-  await pause((probe.initialDelaySeconds ?? 0) * 1_000, ended);
-  for (let failures = 0; !ended.aborted; await pause(probe.periodSeconds * 1_000, ended)) {
+  await sleepUnlessAborted((probe.initialDelaySeconds ?? 0) * 1_000, ended);
+  for (
+    let failures = 0;
+    !ended.aborted;
+    await sleepUnlessAborted(probe.periodSeconds * 1_000, ended)
+  ) {
     const isGood = await runProbeOrHook(
       probe,
       target,

@@ -1,13 +1,13 @@
 import { join } from "node:path";
-import type { ApiAccess } from "../api.ts";
-import type { Image } from "../images.ts";
+import type { KubernetesApiAccess } from "../api.ts";
+import type { FakeImage } from "../images.ts";
 
 /** The fake kubelet's startup settings. */
 export interface KubeletSettings {
-  readonly access: ApiAccess;
+  readonly access: KubernetesApiAccess;
   /** The directory for logs, volumes and claims. */
   readonly folder: string;
-  readonly images: Readonly<Record<string, Image>>;
+  readonly images: Readonly<Record<string, FakeImage>>;
 }
 
 /** The record that the fake kubelet writes for a running container. */
@@ -18,7 +18,7 @@ export interface RunningContainer {
 }
 
 /** Returns the paths of a container's log and of its process record. */
-export function containerFiles(
+export function containerFilePaths(
   folder: string,
   name: { readonly namespace: string; readonly pod: string; readonly container: string },
 ): { readonly log: string; readonly running: string } {

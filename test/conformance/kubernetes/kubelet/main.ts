@@ -1,24 +1,24 @@
 /** A fake scheduler, kubelet, kube-proxy and cluster DNS. Usage: `main.ts SETTINGS_FILE`. */
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Api } from "../api.ts";
+import { TestKubernetesApi } from "../api.ts";
 import { NODE_IP } from "../network.ts";
 import type { KubeletSettings } from "./files.ts";
-import type { DataObject, PodObject } from "./objects.ts";
-import { Pod } from "./pod.ts";
-import { serveServices } from "./services.ts";
-import { type Node, retryApiWrite } from "./shared.ts";
+import type { PodObject, SecretOrConfigMap } from "./objects.ts";
+import { PodRunner } from "./pod.ts";
+import { runServiceProxyAndDns } from "./services.ts";
+import { type FakeNodeState, retryApiWrite } from "./shared.ts";
 
 const ZONES = { "node-a": "zone-a", "node-b": "zone-b" };
 const NODES = Object.keys(ZONES);
 
 const settings = JSON.parse(readFileSync(process.argv[2] ?? "", "utf8")) as KubeletSettings;
-const api = new Api(settings.access);
-const pods = new Map<string, Pod>();
+const api = new TestKubernetesApi(settings.access);
+const pods = new Map<string, PodRunner>();
 const scheduled = new Set<string>();
 let lastNumber = 1;
 
-function refreshVolumes({ metadata }: DataObject): void {
+function refreshVolumes({ metadata }: SecretOrConfigMap): void {
   for (const pod of pods.values()) if (pod.namespace === metadata.namespace) pod.refreshVolumes();
 }
 
@@ -38,20 +38,20 @@ function onPod(object: PodObject, isDeleted: boolean): void {
   } else if (object.spec.nodeName === undefined) {
     schedule(object);
   } else if (NODES.includes(object.spec.nodeName)) {
-    const pod = pods.get(uid) ?? new Pod(node, object, ++lastNumber);
+    const pod = pods.get(uid) ?? new PodRunner(node, object, ++lastNumber);
     pods.set(uid, pod);
     if (deletionGracePeriodSeconds !== undefined) pod.terminate(deletionGracePeriodSeconds);
   }
 }
 
 mkdirSync(join(settings.folder, "pods"));
-const node: Node = {
+const node: FakeNodeState = {
   ...settings,
   api,
   secrets: api.follow("/api/v1/secrets", refreshVolumes),
   configMaps: api.follow("/api/v1/configmaps", refreshVolumes),
 };
-serveServices(api);
+runServiceProxyAndDns(api);
 api.follow("/api/v1/pods", onPod);
 for (const [name, zone] of Object.entries(ZONES)) {
   const labels = { "kubernetes.io/hostname": name, "topology.kubernetes.io/zone": zone };

@@ -1,7 +1,7 @@
 /** The fields of Kubernetes objects that the fake kubelet reads. */
-import type { ApiObject } from "../api.ts";
+import type { TestKubernetesObject } from "../api.ts";
 
-export interface Action {
+export interface ProbeAction {
   exec?: { command: string[] };
   httpGet?: { port: number | string; path?: string; scheme?: string };
   tcpSocket?: { port: number | string };
@@ -9,7 +9,7 @@ export interface Action {
 }
 
 /** A container probe, with the defaults that the API server fills in. */
-export interface Probe extends Action {
+export interface ProbeSpec extends ProbeAction {
   initialDelaySeconds?: number;
   periodSeconds: number;
   timeoutSeconds: number;
@@ -24,18 +24,18 @@ export interface SecurityContext {
   sysctls?: { name: string; value: string }[];
 }
 
-export interface Reference {
+export interface ObjectReference {
   name: string;
   optional?: boolean;
 }
 
-export interface Variable {
+export interface EnvVarSpec {
   name: string;
   value?: string;
   valueFrom?: {
     fieldRef?: { fieldPath: string };
-    secretKeyRef?: Reference & { key: string };
-    configMapKeyRef?: Reference & { key: string };
+    secretKeyRef?: ObjectReference & { key: string };
+    configMapKeyRef?: ObjectReference & { key: string };
   };
 }
 
@@ -45,39 +45,39 @@ export interface ContainerSpec {
   command?: string[];
   args?: string[];
   workingDir?: string;
-  env?: Variable[];
-  envFrom?: { secretRef?: Reference; configMapRef?: Reference }[];
+  env?: EnvVarSpec[];
+  envFrom?: { secretRef?: ObjectReference; configMapRef?: ObjectReference }[];
   ports?: { name?: string; containerPort: number }[];
   volumeMounts?: { name: string; mountPath: string; subPath?: string; readOnly?: boolean }[];
   restartPolicy?: "Always";
   securityContext?: SecurityContext;
-  startupProbe?: Probe;
-  readinessProbe?: Probe;
-  livenessProbe?: Probe;
-  lifecycle?: { preStop?: Action };
+  startupProbe?: ProbeSpec;
+  readinessProbe?: ProbeSpec;
+  livenessProbe?: ProbeSpec;
+  lifecycle?: { preStop?: ProbeAction };
 }
 
-export interface KeysSource extends Reference {
+export interface KeyedVolumeSource extends ObjectReference {
   secretName?: string;
   items?: { key: string; path: string }[];
   defaultMode?: number;
 }
 
-export interface FileSource {
-  secret?: KeysSource;
-  configMap?: KeysSource;
+export interface VolumeFileSource {
+  secret?: KeyedVolumeSource;
+  configMap?: KeyedVolumeSource;
   downwardAPI?: { items: { path: string; fieldRef: { fieldPath: string } }[] };
   serviceAccountToken?: { path: string; audience?: string; expirationSeconds: number };
 }
 
-export interface VolumeSpec extends FileSource {
+export interface VolumeSpec extends VolumeFileSource {
   name: string;
   emptyDir?: object;
   persistentVolumeClaim?: { claimName: string };
-  projected?: { sources: FileSource[]; defaultMode?: number };
+  projected?: { sources: VolumeFileSource[]; defaultMode?: number };
 }
 
-export interface PodObject extends ApiObject {
+export interface PodObject extends TestKubernetesObject {
   spec: {
     nodeName?: string;
     hostname?: string;
@@ -91,11 +91,11 @@ export interface PodObject extends ApiObject {
 }
 
 /** A Secret or a ConfigMap. */
-export interface DataObject extends ApiObject {
+export interface SecretOrConfigMap extends TestKubernetesObject {
   data?: Record<string, string>;
 }
 
-export interface ServiceObject extends ApiObject {
+export interface ServiceObject extends TestKubernetesObject {
   spec: {
     type: string;
     clusterIP?: string;
@@ -104,7 +104,7 @@ export interface ServiceObject extends ApiObject {
   status: { loadBalancer?: { ingress?: object[] } };
 }
 
-export interface SliceObject extends ApiObject {
+export interface EndpointSliceObject extends TestKubernetesObject {
   addressType: string;
   ports?: { name?: string; port: number }[] | null;
   endpoints?:

@@ -1,10 +1,16 @@
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import type { ApiObject } from "../api.ts";
+import type { TestKubernetesObject } from "../api.ts";
 import { API_SERVICE_IP, NODE_IP } from "../network.ts";
-import type { ContainerSpec, FileSource, PodObject, Reference, Variable } from "./objects.ts";
-import type { Node } from "./shared.ts";
+import type {
+  ContainerSpec,
+  EnvVarSpec,
+  ObjectReference,
+  PodObject,
+  VolumeFileSource,
+} from "./objects.ts";
+import type { FakeNodeState } from "./shared.ts";
 
 type Entries = [string, string | Buffer][];
 
@@ -15,13 +21,13 @@ const RENEW_AT = 0.8;
 export class PodEnvironment {
   readonly folder: string;
   readonly ip: string;
-  readonly #node: Node;
+  readonly #node: FakeNodeState;
   readonly #pod: PodObject;
   readonly #volumes = new Map<string, string>();
   readonly #written = new Map<string, string>();
   readonly #tokens = new Map<object, { token: string; renewAtMs: number }>();
 
-  constructor(node: Node, pod: PodObject, ip: string) {
+  constructor(node: FakeNodeState, pod: PodObject, ip: string) {
     this.#node = node;
     this.#pod = pod;
     this.ip = ip;
@@ -40,7 +46,7 @@ export class PodEnvironment {
       const { name, persistentVolumeClaim: claim, emptyDir, projected } = volume;
       if (claim !== undefined && !this.#volumes.has(name)) {
         const path = `${this.#namespacePath}/persistentvolumeclaims/${claim.claimName}`;
-        const { metadata } = await this.#node.api.call<ApiObject>("GET", path);
+        const { metadata } = await this.#node.api.call<TestKubernetesObject>("GET", path);
         this.#volumes.set(name, join(this.#node.folder, "claims", metadata.uid));
       }
       const isNew = fs.mkdirSync(this.volume(name), { recursive: true }) !== undefined;
@@ -77,7 +83,7 @@ export class PodEnvironment {
     return `/api/v1/namespaces/${this.#pod.metadata.namespace}`;
   }
 
-  #valueFrom(from: NonNullable<Variable["valueFrom"]>): string | undefined {
+  #valueFrom(from: NonNullable<EnvVarSpec["valueFrom"]>): string | undefined {
     if (from.fieldRef !== undefined) return this.#field(from.fieldRef.fieldPath);
     const reference = from.secretKeyRef ?? from.configMapKeyRef;
     const value = this.#data(from.secretKeyRef, from.configMapKeyRef).get(reference?.key ?? "");
@@ -97,7 +103,10 @@ export class PodEnvironment {
       .join("\n");
   }
 
-  #data(secret: Reference | undefined, configMap: Reference | undefined): Map<string, Buffer> {
+  #data(
+    secret: ObjectReference | undefined,
+    configMap: ObjectReference | undefined,
+  ): Map<string, Buffer> {
     const reference = secret ?? configMap;
     if (reference === undefined) throw new Error("the stand-in lacks this kind of source");
     const all = secret === undefined ? this.#node.configMaps : this.#node.secrets;
@@ -111,7 +120,7 @@ export class PodEnvironment {
     );
   }
 
-  async #files(source: FileSource): Promise<Entries> {
+  async #files(source: VolumeFileSource): Promise<Entries> {
     const { secret, configMap, downwardAPI, serviceAccountToken: token } = source;
     if (token !== undefined) return [[token.path, await this.#token(token)]];
     if (downwardAPI !== undefined) {
@@ -130,7 +139,7 @@ export class PodEnvironment {
     });
   }
 
-  async #token(source: NonNullable<FileSource["serviceAccountToken"]>): Promise<string> {
+  async #token(source: NonNullable<VolumeFileSource["serviceAccountToken"]>): Promise<string> {
     const held = this.#tokens.get(source);
     if (held !== undefined && Date.now() < held.renewAtMs) return held.token;
     const { name, uid } = this.#pod.metadata;

@@ -1,23 +1,23 @@
 import { createPodNetwork, NODE_IP, type PodNetwork } from "../network.ts";
-import { Container } from "./container.ts";
+import { ContainerRunner } from "./container.ts";
 import type { PodObject } from "./objects.ts";
 import { PodEnvironment } from "./pod-inputs.ts";
-import { log, type Node, pause, retryApiWrite } from "./shared.ts";
+import { type FakeNodeState, logToStderr, retryApiWrite, sleepUnlessAborted } from "./shared.ts";
 
 /** The polling interval for missing volume sources. `REFRESH_MS` is the interval for token renewal checks. */
 const WAIT_MS = 500;
 const REFRESH_MS = 30_000;
 
 /** Runs one pod, from creating its volumes to deleting it from the API. */
-export class Pod {
+export class PodRunner {
   readonly namespace: string;
-  readonly #node: Node;
+  readonly #node: FakeNodeState;
   readonly #object: PodObject;
   readonly #network: PodNetwork;
   readonly #inputs: PodEnvironment;
-  readonly #inits: readonly Container[];
-  readonly #sidecars: readonly Container[];
-  readonly #mains: readonly Container[];
+  readonly #inits: readonly ContainerRunner[];
+  readonly #sidecars: readonly ContainerRunner[];
+  readonly #mains: readonly ContainerRunner[];
   readonly #terminating = new AbortController();
   readonly #killed = new AbortController();
   readonly #startTime = new Date();
@@ -28,7 +28,7 @@ export class Pod {
   #reported = "";
 
   /** @param number determines the pod's IP address */
-  constructor(node: Node, pod: PodObject, number: number) {
+  constructor(node: FakeNodeState, pod: PodObject, number: number) {
     this.namespace = pod.metadata.namespace;
     this.#node = node;
     this.#object = pod;
@@ -38,9 +38,9 @@ export class Pod {
     this.#inputs = inputs;
     const onChange = (): void => this.#report();
     const deps = { node, pod, network, inputs, killed: this.#killed.signal, onChange };
-    this.#inits = (pod.spec.initContainers ?? []).map((spec) => new Container(spec, deps));
+    this.#inits = (pod.spec.initContainers ?? []).map((spec) => new ContainerRunner(spec, deps));
     this.#sidecars = this.#inits.filter(({ spec }) => spec.restartPolicy === "Always");
-    this.#mains = pod.spec.containers.map((spec) => new Container(spec, deps));
+    this.#mains = pod.spec.containers.map((spec) => new ContainerRunner(spec, deps));
     this.#ended = this.#run();
   }
 
@@ -84,13 +84,13 @@ export class Pod {
 
   async #awaitInputs(): Promise<void> {
     const { signal } = this.#terminating;
-    for (let said = ""; !signal.aborted; await pause(WAIT_MS, signal)) {
+    for (let said = ""; !signal.aborted; await sleepUnlessAborted(WAIT_MS, signal)) {
       try {
         await this.#inputs.refresh();
         for (const { spec } of [...this.#inits, ...this.#mains]) this.#inputs.environment(spec);
         return;
       } catch (error) {
-        if (said !== String(error)) log(`${this.#path} waits: ${String(error)}`);
+        if (said !== String(error)) logToStderr(`${this.#path} waits: ${String(error)}`);
         said = String(error);
       }
     }

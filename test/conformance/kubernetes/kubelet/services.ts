@@ -1,18 +1,21 @@
 import { createSocket } from "node:dgram";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import dns from "dns-packet";
-import type { Api } from "../api.ts";
+import type { TestKubernetesApi } from "../api.ts";
 import { loadBalancerIp, NODE_IP } from "../network.ts";
-import type { ServiceObject, SliceObject } from "./objects.ts";
-import { log, retryApiWrite } from "./shared.ts";
+import type { EndpointSliceObject, ServiceObject } from "./objects.ts";
+import { logToStderr, retryApiWrite } from "./shared.ts";
 
 const NAME = /^(?:([^.]+)\.)?([^.]+)\.([^.]+)\.svc\.cluster\.local$/;
 const NAME_ERROR = 3;
 
 /** Forwards TCP from cluster IPs and LoadBalancer addresses to endpoints, and serves DNS for Services and pods. */
-export function serveServices(api: Api): void {
+export function runServiceProxyAndDns(api: TestKubernetesApi): void {
   const listeners = new Map<string, Server>();
-  const slices = api.follow<SliceObject>("/apis/discovery.k8s.io/v1/endpointslices", () => {});
+  const slices = api.follow<EndpointSliceObject>(
+    "/apis/discovery.k8s.io/v1/endpointslices",
+    () => {},
+  );
   const services = api.follow<ServiceObject>("/api/v1/services", (service, isDeleted) => {
     updateListeners();
     if (!isDeleted) assignAddress(api, service);
@@ -63,7 +66,7 @@ export function serveServices(api: Api): void {
       if (listeners.has(id)) continue;
       const options = { allowHalfOpen: true, noDelay: true };
       const server = createServer(options, (client) => forward(client, key, port));
-      server.on("error", (error) => log(`${id}: ${error.message}`)).listen(port, host);
+      server.on("error", (error) => logToStderr(`${id}: ${error.message}`)).listen(port, host);
       listeners.set(id, server);
     }
   }
@@ -89,7 +92,7 @@ function addressesOf({ spec }: ServiceObject): { host: string; port: number }[] 
   return hosts.flatMap((host) => tcp.map(({ port }) => ({ host, port })));
 }
 
-function assignAddress(api: Api, { metadata, spec, status }: ServiceObject): void {
+function assignAddress(api: TestKubernetesApi, { metadata, spec, status }: ServiceObject): void {
   if (spec.type !== "LoadBalancer" || status.loadBalancer?.ingress !== undefined) return;
   const path = `/api/v1/namespaces/${metadata.namespace}/services/${metadata.name}/status`;
   const ingress = [{ ip: loadBalancerIp(spec.clusterIP ?? "") }];

@@ -1,19 +1,19 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { type Api, ApiError, RETRY_MS } from "../api.ts";
+import { API_RETRY_MS, KubernetesApiError, type TestKubernetesApi } from "../api.ts";
 import type { KubeletSettings } from "./files.ts";
-import type { DataObject } from "./objects.ts";
+import type { SecretOrConfigMap } from "./objects.ts";
 
 /** The fake kubelet's state that all pods share. */
-export interface Node extends KubeletSettings {
-  readonly api: Api;
-  readonly secrets: ReadonlyMap<string, DataObject>;
-  readonly configMaps: ReadonlyMap<string, DataObject>;
+export interface FakeNodeState extends KubeletSettings {
+  readonly api: TestKubernetesApi;
+  readonly secrets: ReadonlyMap<string, SecretOrConfigMap>;
+  readonly configMaps: ReadonlyMap<string, SecretOrConfigMap>;
 }
 
 /** The HTTP statuses that mean the object was deleted or replaced, so a retry is pointless. */
 const FINAL_STATUSES = [404, 409, 422];
 
-export function log(line: string): void {
+export function logToStderr(line: string): void {
   process.stderr.write(`${new Date().toISOString()} ${line}\n`);
 }
 
@@ -24,14 +24,14 @@ export async function retryApiWrite(write: () => Promise<unknown>): Promise<void
       await write();
       return;
     } catch (error) {
-      log(String(error));
-      if (error instanceof ApiError && FINAL_STATUSES.includes(error.status)) return;
-      await delay(RETRY_MS);
+      logToStderr(String(error));
+      if (error instanceof KubernetesApiError && FINAL_STATUSES.includes(error.status)) return;
+      await delay(API_RETRY_MS);
     }
   }
 }
 
 /** Sleeps for `ms`, or until `signal` aborts. */
-export async function pause(ms: number, signal: AbortSignal): Promise<void> {
+export async function sleepUnlessAborted(ms: number, signal: AbortSignal): Promise<void> {
   await delay(ms, undefined, { signal }).catch(() => undefined);
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
-import type { Cluster, ContainerName } from "../cluster.ts";
+import type { ContainerRef, KubernetesCluster } from "../cluster.ts";
 import { restrictedNamespace } from "./workloads.ts";
 
 const CHART = fileURLToPath(new URL("../../../../packaging/helm/weir", import.meta.url));
@@ -21,13 +21,13 @@ const NEXT_VALUES = `${VALUES},${["server", "nats", "controller"].map((one) => `
 const FIRST_REPLICA = { namespace: "weir", pod: "weir-server-0", container: "server" };
 
 /** Installs and operates Weir's Helm chart in a cluster, following the chart's NOTES.txt. */
-export class Installation {
+export class HelmInstallation {
   /** The control plane's address for machines outside the cluster. */
   address = "";
   readonly #stage: Stage;
-  readonly #cluster: Cluster;
+  readonly #cluster: KubernetesCluster;
 
-  constructor(stage: Stage, cluster: Cluster) {
+  constructor(stage: Stage, cluster: KubernetesCluster) {
     this.#stage = stage;
     this.#cluster = cluster;
   }
@@ -162,7 +162,7 @@ export class Installation {
     this.#stage.note("the first replica lost its volume, and is back");
   }
 
-  async #kill(name: ContainerName): Promise<void> {
+  async #kill(name: ContainerRef): Promise<void> {
     const status = async () =>
       JSON.parse(await this.#get(`pod/${name.pod}`, ".status.containerStatuses[0]")) as {
         ready: boolean;

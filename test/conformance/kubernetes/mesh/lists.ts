@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { ApiObject } from "../api.ts";
-import type { Cluster } from "../cluster.ts";
+import type { TestKubernetesObject } from "../api.ts";
+import type { KubernetesCluster } from "../cluster.ts";
 import { NODE_IP } from "../network.ts";
-import { NAMESPACE, ORDERS_PODS } from "./workloads.ts";
+import { APP_NAMESPACE, ORDERS_PODS } from "./workloads.ts";
 
 const SAMPLE_MS = 50;
 
@@ -13,7 +13,7 @@ interface Endpoint {
   readonly metadata: Readonly<Record<string, string>>;
 }
 
-interface Slice extends ApiObject {
+interface Slice extends TestKubernetesObject {
   readonly endpoints?: readonly { addresses: string[]; targetRef?: object }[] | null;
 }
 
@@ -27,9 +27,9 @@ export class EndpointListChecker {
   readonly #slices: ReadonlyMap<string, Slice>;
   readonly #stopped = new AbortController();
 
-  constructor(cluster: Cluster, agentAdmin: string) {
+  constructor(cluster: KubernetesCluster, agentAdmin: string) {
     this.#agentAdmin = agentAdmin;
-    const path = `/apis/discovery.k8s.io/v1/namespaces/${NAMESPACE}/endpointslices`;
+    const path = `/apis/discovery.k8s.io/v1/namespaces/${APP_NAMESPACE}/endpointslices`;
     this.#slices = cluster.api.follow<Slice>(path, () => undefined, this.#stopped.signal);
   }
 
@@ -75,7 +75,9 @@ export class EndpointListChecker {
   }
 
   async #endpoints(name: string): Promise<Endpoint[]> {
-    const page = await fetch(`http://${this.#agentAdmin}/endpoints?service=${NAMESPACE}/${name}`);
+    const page = await fetch(
+      `http://${this.#agentAdmin}/endpoints?service=${APP_NAMESPACE}/${name}`,
+    );
     const { services } = (await page.json()) as { services: { endpoints: Endpoint[] }[] };
     return services[0]?.endpoints ?? [];
   }

@@ -5,14 +5,14 @@
 import { createSocket } from "node:dgram";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
-import { Cluster } from "../cluster.ts";
+import { KubernetesCluster } from "../cluster.ts";
 import { runInNamespaces } from "../inside.ts";
 import { NODE_IP } from "../network.ts";
 import { fetchContainerRuntime } from "../programs.ts";
-import { Installation, STEP_TIMEOUT_MS } from "./installation.ts";
+import { HelmInstallation, STEP_TIMEOUT_MS } from "./installation.ts";
 import { EndpointListChecker } from "./lists.ts";
 import { PlainApplication } from "./plain-application.ts";
 import type { CallReport } from "./shop.ts";
@@ -30,22 +30,22 @@ const EDGE_CALLS = 5 * shop.ORDERS_PODS + 2;
 
 interface Fixture {
   readonly stage: Stage;
-  readonly cluster: Cluster;
-  readonly weir: Installation;
+  readonly cluster: KubernetesCluster;
+  readonly weir: HelmInstallation;
   readonly lists: EndpointListChecker;
 }
 
-export async function runKubernetesMesh(say: (line: string) => void): Promise<Run> {
+export async function runKubernetesMesh(say: (line: string) => void): Promise<RunOutcome> {
   await fetchContainerRuntime();
-  return runInNamespaces<Run>(import.meta.url, "scenario", {}, say);
+  return runInNamespaces<RunOutcome>(import.meta.url, "scenario", {}, say);
 }
 
 /** The entry point that `runInNamespaces` calls. @public */
-export function scenario(_options: unknown, say: (line: string) => void): Promise<Run> {
+export function scenario(_options: unknown, say: (line: string) => void): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const cluster = await Cluster.start(stage, { hasRealNode: true });
+    const cluster = await KubernetesCluster.start(stage, { hasRealNode: true });
     const edges = edgeCalls(stage);
-    const weir = new Installation(stage, cluster);
+    const weir = new HelmInstallation(stage, cluster);
     await weir.install();
     const credentials = await weir.credentials();
     const lists = new EndpointListChecker(cluster, OUTSIDE.admin);
@@ -95,7 +95,7 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
 async function deploy(fixture: Fixture): Promise<void> {
   const { stage, cluster, weir, lists } = fixture;
   const agent = async (name: "orders" | "web", flags: string) => {
-    const token = await weir.weir("token", "create", "--service", `${shop.NAMESPACE}/${name}`);
+    const token = await weir.weir("token", "create", "--service", `${shop.APP_NAMESPACE}/${name}`);
     const common = `--control-plane ${weir.address} --state-dir ${name} --id machine-${name}`;
     const program = [process.execPath, fileURLToPath(SHOP), name, String(OUTSIDE[name])];
     stage.weir(name, ["agent", "--join", token, ...`${common} ${flags} --`.split(" "), ...program]);
@@ -110,9 +110,9 @@ async function deploy(fixture: Fixture): Promise<void> {
     { timeoutMs: STEP_TIMEOUT_MS },
   );
   await cluster.apply([
-    shop.restrictedNamespace(shop.NAMESPACE),
-    ...shop.ACCOUNTS,
-    ...shop.agentlessWorkload(2),
+    shop.restrictedNamespace(shop.APP_NAMESPACE),
+    ...shop.SERVICE_ACCOUNTS,
+    ...shop.agentlessManifests(2),
   ]);
   await rollOut(fixture, "v1");
   await weir.applyInjected(shop.WEB_POD);
@@ -142,11 +142,11 @@ async function withoutController(fixture: Fixture): Promise<string[]> {
   const { stage, cluster, weir, lists } = fixture;
   await weir.scaleController(0);
   const stayedAway = delay(OUTAGE_MS);
-  const asks = shop.idlePod("asks", { "weir.mesh/agent": "true" });
+  const asks = shop.idlePodManifest("asks", { "weir.mesh/agent": "true" });
   const outcome = await cluster.apply([asks]).then(() => "it was made", String);
-  await cluster.apply([shop.idlePod("plain", {})]);
+  await cluster.apply([shop.idlePodManifest("plain", {})]);
   await runJob(fixture, "without-controller");
-  await cluster.apply(shop.agentlessWorkload(3));
+  await cluster.apply(shop.agentlessManifests(3));
   await stayedAway;
   lists.legacy = [2, 3];
   await weir.scaleController(1);
@@ -176,18 +176,18 @@ function waitForCorrectLists(lists: EndpointListChecker): Promise<boolean> {
   );
 }
 
-function kubectl(cluster: Cluster, ...args: string[]): Promise<string> {
-  return cluster.kubectl([...args, "-n", shop.NAMESPACE, `--timeout=${STEP_TIMEOUT_MS}ms`]);
+function kubectl(cluster: KubernetesCluster, ...args: string[]): Promise<string> {
+  return cluster.kubectl([...args, "-n", shop.APP_NAMESPACE, `--timeout=${STEP_TIMEOUT_MS}ms`]);
 }
 
 /** Stops the callers inside and outside the cluster, and returns their reports. */
-async function callReports(cluster: Cluster): Promise<Record<string, CallReport>> {
-  const path = `/api/v1/namespaces/${shop.NAMESPACE}/pods/web`;
+async function callReports(cluster: KubernetesCluster): Promise<Record<string, CallReport>> {
+  const path = `/api/v1/namespaces/${shop.APP_NAMESPACE}/pods/web`;
   const { status } = await cluster.api.call<{ status: { podIP: string } }>("GET", path);
   const of = async (address: string) =>
     (await (await fetch(`http://${address}/`)).json()) as CallReport;
   return {
-    pod: await of(`${status.podIP}:${shop.PORT}`),
+    pod: await of(`${status.podIP}:${shop.APP_PORT}`),
     machine: await of(`127.0.0.1:${OUTSIDE.web}`),
   };
 }
@@ -221,7 +221,7 @@ interface ScenarioObservations {
 function verdict(
   { reports, edges, lists, plain, isReal }: ScenarioObservations,
   shortfalls: readonly string[],
-): Run {
+): RunOutcome {
   const sides = Object.entries(reports);
   const failures = [
     ...sides.flatMap(([side, { failures }]) => failures.map((one) => `from the ${side}: ${one}`)),

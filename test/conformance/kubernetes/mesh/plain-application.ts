@@ -1,7 +1,7 @@
 import { waitUntil } from "../../../support/harness/wait-until.ts";
-import type { Cluster } from "../cluster.ts";
-import { type Installation, STEP_TIMEOUT_MS } from "./installation.ts";
-import { greenStockPod, NAMESPACE, PORT, storeWorkloads } from "./workloads.ts";
+import type { KubernetesCluster } from "../cluster.ts";
+import { type HelmInstallation, STEP_TIMEOUT_MS } from "./installation.ts";
+import { APP_NAMESPACE, APP_PORT, greenStockPodManifest, storeManifests } from "./workloads.ts";
 
 const CALLS = 100;
 
@@ -12,15 +12,15 @@ const RIGHT = /^(stock-\S+)( spiffe:\/\/weir\/ns\/shop\/svc\/default){2} anonymo
 export class PlainApplication {
   requests = 0;
   readonly failures: string[] = [];
-  readonly #cluster: Cluster;
+  readonly #cluster: KubernetesCluster;
   #url = "";
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: KubernetesCluster) {
     this.#cluster = cluster;
   }
 
   async deploy(): Promise<void> {
-    await this.#cluster.apply(storeWorkloads());
+    await this.#cluster.apply(storeManifests());
     for (const name of ["front", "cart", "stock"])
       await this.#kubectl(
         "rollout",
@@ -29,7 +29,7 @@ export class PlainApplication {
         `--timeout=${STEP_TIMEOUT_MS}ms`,
       );
     const ip = await this.#kubectl("get", "service/front", "-o=jsonpath={.spec.clusterIP}");
-    this.#url = `http://${ip}:${PORT}/`;
+    this.#url = `http://${ip}:${APP_PORT}/`;
   }
 
   /** Waits until calls reach exactly `count` pods of `stock`, then checks one more batch of calls. @returns the pods */
@@ -53,7 +53,7 @@ export class PlainApplication {
   /** Checks that a pod gets no calls while its `exec` readiness probe fails. */
   async followsProbe(): Promise<void> {
     const [pod = ""] = await this.callsReach(2);
-    const name = { namespace: NAMESPACE, pod, container: "app" };
+    const name = { namespace: APP_NAMESPACE, pod, container: "app" };
     await this.#cluster.exec(name, ["touch", "/tmp/unready"]);
     await this.#kubectl(
       "wait",
@@ -76,7 +76,7 @@ export class PlainApplication {
         "-p",
         JSON.stringify({ spec: { selector: { app } } }),
       );
-    await this.#cluster.apply([greenStockPod()]);
+    await this.#cluster.apply([greenStockPodManifest()]);
     await this.#kubectl(
       "wait",
       "--for=condition=Ready",
@@ -100,9 +100,14 @@ export class PlainApplication {
   }
 
   /** Deploys a version that is ready but fails half of its calls, and checks that no call fails after the rollback. */
-  async rollsBack(weir: Installation): Promise<string> {
+  async rollsBack(weir: HelmInstallation): Promise<string> {
     const rollout = { label: "pod-template-hash", steps: [10, 100] };
-    await weir.apply({ kind: "Policy", namespace: NAMESPACE, name: "stock", spec: { rollout } });
+    await weir.apply({
+      kind: "Policy",
+      namespace: APP_NAMESPACE,
+      name: "stock",
+      spec: { rollout },
+    });
     const good = await this.callsReach(2);
     await this.#kubectl("patch", "deployment/stock", "-p", '{"spec":{"minReadySeconds":500}}');
     await this.#kubectl("set", "env", "deployment/stock", "BROKEN=1");
@@ -110,7 +115,7 @@ export class PlainApplication {
       "the bad version is rolled back",
       async () => {
         await this.#round();
-        const json = await weir.weir("rollout", "status", `${NAMESPACE}/stock`, "-o", "json");
+        const json = await weir.weir("rollout", "status", `${APP_NAMESPACE}/stock`, "-o", "json");
         const { state, detail, waitsFor } = JSON.parse(json).rollout;
         if (state !== "rolled-back" || waitsFor.length > 0) throw new Error(`${state}: ${detail}`);
         return detail as string;
@@ -134,6 +139,6 @@ export class PlainApplication {
   }
 
   #kubectl(...args: string[]): Promise<string> {
-    return this.#cluster.kubectl([...args, "-n", NAMESPACE]);
+    return this.#cluster.kubectl([...args, "-n", APP_NAMESPACE]);
   }
 }

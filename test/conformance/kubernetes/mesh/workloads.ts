@@ -1,7 +1,7 @@
 /** The application manifests for `npm run e2e -- kubernetes`. */
 
-export const NAMESPACE = "shop";
-export const PORT = 8080;
+export const APP_NAMESPACE = "shop";
+export const APP_PORT = 8080;
 export const ORDERS_PODS = 2;
 
 const RESTRICTED = {
@@ -13,7 +13,7 @@ const RESTRICTED = {
 };
 
 function object(apiVersion: string, kind: string, name: string, rest = {}, labels = {}) {
-  return { apiVersion, kind, metadata: { name, namespace: NAMESPACE, labels }, ...rest };
+  return { apiVersion, kind, metadata: { name, namespace: APP_NAMESPACE, labels }, ...rest };
 }
 
 function template(
@@ -36,7 +36,7 @@ function deployment(app: string, replicas: number, pod: object) {
 }
 
 function service(app: string, label: string) {
-  const spec = { selector: { app }, ports: [{ name: "http", port: 80, targetPort: PORT }] };
+  const spec = { selector: { app }, ports: [{ name: "http", port: 80, targetPort: APP_PORT }] };
   return object("v1", "Service", app, { spec }, { [label]: "true" });
 }
 
@@ -45,15 +45,15 @@ export function restrictedNamespace(name: string): object {
   return { apiVersion: "v1", kind: "Namespace", metadata: { name, labels } };
 }
 
-export const ACCOUNTS = ["orders", "web", "legacy", "report"].map((name) =>
+export const SERVICE_ACCOUNTS = ["orders", "web", "legacy", "report"].map((name) =>
   object("v1", "ServiceAccount", name),
 );
 
 /** The `orders` Deployment, with a webhook-injected agent, and a Service that also lists the external instance. */
 export function ordersWorkload(version: string): object[] {
   const container = {
-    args: ["orders", String(PORT)],
-    ports: [{ name: "http", containerPort: PORT }],
+    args: ["orders", String(APP_PORT)],
+    ports: [{ name: "http", containerPort: APP_PORT }],
     readinessProbe: { httpGet: { path: "/healthz", port: "http" }, periodSeconds: 1 },
   };
   const labels = { version, "weir.mesh/agent": "true" };
@@ -65,14 +65,14 @@ export function ordersWorkload(version: string): object[] {
 }
 
 /** Pods without an agent, which the controller registers. */
-export function agentlessWorkload(replicas: number): object[] {
+export function agentlessManifests(replicas: number): object[] {
   const pod = template("legacy", { image: "idle:test" });
   return [deployment("legacy", replicas, pod), service("legacy", "weir.mesh/import")];
 }
 
 /** The `web` pod, which gets its agent from `weir inject`. */
 export const WEB_POD = object("v1", "Pod", "web", {
-  spec: template("web", { args: ["web", String(PORT)] }).spec,
+  spec: template("web", { args: ["web", String(APP_PORT)] }).spec,
 });
 
 /** Returns a Job that gets its agent from `weir inject`. */
@@ -82,7 +82,7 @@ export function jobManifest(name: string): object {
   return object("batch/v1", "Job", name, { spec: { backoffLimit: 0, template: pod } });
 }
 
-export function idlePod(name: string, labels: object): object {
+export function idlePodManifest(name: string, labels: object): object {
   return object(
     "v1",
     "Pod",
@@ -93,14 +93,14 @@ export function idlePod(name: string, labels: object): object {
 }
 
 /** Three ordinary services on the `default` service account. Their only mesh setting is the agent label. */
-export function storeWorkloads(): object[] {
+export function storeManifests(): object[] {
   const env = [{ name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }];
-  const httpGet = { path: "/healthz", port: PORT };
+  const httpGet = { path: "/healthz", port: APP_PORT };
   const one = (app: string, replicas: number, name: string | undefined, probe: object) => {
     const readinessProbe = { ...probe, periodSeconds: 1, timeoutSeconds: 5 };
     const container = { image: "store:test", args: [app], env, readinessProbe };
     const pod = template(app, container, { labels: { "weir.mesh/agent": "true" } });
-    const spec = { selector: { app }, ports: [{ name, port: PORT }] };
+    const spec = { selector: { app }, ports: [{ name, port: APP_PORT }] };
     return [
       deployment(app, replicas, { ...pod, spec: { containers: pod.spec.containers } }),
       object("v1", "Service", app, { spec }),
@@ -114,9 +114,9 @@ export function storeWorkloads(): object[] {
 }
 
 /** A `stock` pod without an agent, used as the target of a blue-green switch. */
-export function greenStockPod(): object {
+export function greenStockPodManifest(): object {
   const env = [{ name: "POD_IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } }];
-  const readinessProbe = { tcpSocket: { port: PORT }, periodSeconds: 1 };
+  const readinessProbe = { tcpSocket: { port: APP_PORT }, periodSeconds: 1 };
   const { spec } = template("green", { image: "store:test", args: ["stock"], env, readinessProbe });
   return object("v1", "Pod", "green", { spec: { containers: spec.containers } }, { app: "green" });
 }

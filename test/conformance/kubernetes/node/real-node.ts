@@ -14,7 +14,7 @@ import { promisify } from "node:util";
 import type { Program, Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { WEIR_BUNDLE_PATH } from "../../../support/programs/weir-process.ts";
-import { natsProgram } from "../images.ts";
+import { natsServerPath } from "../images.ts";
 import { NODE_IP } from "../network.ts";
 import { CONTAINER_RUNTIME_DIR } from "../programs.ts";
 
@@ -25,7 +25,7 @@ const NAMESPACES = "--mount --pid --uts --ipc --cgroup --fork --kill-child --mou
 const VOLUMES = 8;
 
 /** A kubelet with containerd, kube-proxy, the scheduler and CoreDNS. It shares only the scenario's network. */
-export class RealNode {
+export class RealKubernetesNode {
   readonly #stage: Stage;
   readonly #folder: string;
   readonly #command: readonly string[];
@@ -69,7 +69,7 @@ export class RealNode {
       join(HERE, "images.sh"),
       this.#folder,
       ...sources,
-      natsProgram(),
+      natsServerPath(),
     ]);
   }
 

@@ -4,11 +4,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { SliceObject } from "../../../../src/apps/kubernetes/services/core/objects.ts";
 import { connectApi } from "../../../../src/client/grpc/api-client.ts";
-import { buildRunOutcome, type Run } from "../../../e2e/harness/scale.ts";
+import { buildRunOutcome, type RunOutcome } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { anInstance } from "../../../support/registry/builders.ts";
-import { Cluster } from "../cluster.ts";
+import { KubernetesCluster } from "../cluster.ts";
 import { scriptImage } from "../images.ts";
 import { runInNamespaces } from "../inside.ts";
 import { NODE_IP } from "../network.ts";
@@ -55,14 +55,16 @@ spec:
 
 type Say = (line: string) => void;
 
-export function runServiceSyncTest(say: Say): Promise<Run> {
+export function runServiceSyncTest(say: Say): Promise<RunOutcome> {
   return runInNamespaces(import.meta.url, "scenario", {}, say);
 }
 
 /** Runs in the cluster's namespaces, where the default ports are free. */
-export function scenario(_options: unknown, say: Say): Promise<Run> {
+export function scenario(_options: unknown, say: Say): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
-    const cluster = await Cluster.start(stage, { images: { "named-server": scriptImage(SERVER) } });
+    const cluster = await KubernetesCluster.start(stage, {
+      images: { "named-server": scriptImage(SERVER) },
+    });
     const values = [
       "--set",
       "image=weir,gatewayApi.enabled=true",

@@ -1,14 +1,14 @@
-import type { ChangeRecord, Span } from "../history.ts";
-import type { Timeline, Violation } from "./timeline.ts";
+import type { RouteChangeRecord, TimeSpan } from "../history.ts";
+import type { GuaranteeTimeline, InvariantViolation } from "./timeline.ts";
 
-interface Reading extends Span {
+interface Reading extends TimeSpan {
   readonly viewer: string;
   readonly service: string;
   readonly stamp?: number | undefined;
 }
 
 /** Reports Route changes that failed although no fault was active. */
-export function refusedChanges(timeline: Timeline): Violation[] {
+export function refusedChangeViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   return timeline.history.changes.flatMap((change) => {
     const { failure, service, startMs } = change;
     if (failure === undefined || !timeline.isCalm(change)) return [];
@@ -17,7 +17,7 @@ export function refusedChanges(timeline: Timeline): Violation[] {
 }
 
 /** Reports confirmed Route changes that did not take effect everywhere, or that a caller applied and then reverted. */
-export function lostChanges(timeline: Timeline): Violation[] {
+export function lostChangeViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   const { requests, last, changes } = timeline.history;
   const readings: Reading[] = [
     ...requests.map((one) => ({ ...one, viewer: one.caller })),
@@ -32,12 +32,12 @@ export function lostChanges(timeline: Timeline): Violation[] {
 
 /** @param changes the sequential changes of one service */
 function lostAt(
-  timeline: Timeline,
+  timeline: GuaranteeTimeline,
   subject: string,
-  changes: readonly ChangeRecord[],
+  changes: readonly RouteChangeRecord[],
   readings: readonly Reading[],
-): Violation[] {
-  const violations: Violation[] = [];
+): InvariantViolation[] {
+  const violations: InvariantViolation[] = [];
   const seen = { index: -1, atMs: 0 };
   for (const { stamp, startMs, endMs } of readings.toSorted((a, b) => a.endMs - b.endMs)) {
     if (stamp === undefined) continue;

@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { emptyHistory, type History, type ProcessRecord, type ViewRecord } from "../history.ts";
+import {
+  emptyHistory,
+  type History,
+  type InstanceListRecord,
+  type ProcessRecord,
+} from "../history.ts";
 import { checkHistory } from "./check-history.ts";
 
 /** Builds a span in milliseconds from times in seconds. */
@@ -21,7 +26,11 @@ function reporting(port: number, [gapFrom, gapTo] = [0, 0]): ProcessRecord {
   return aProcess(port, 0, { way: "consul-ttl", leaseMs: 15_000, reports });
 }
 
-function aView(at: number, serving: number[], more: Partial<ViewRecord> = {}): ViewRecord {
+function aView(
+  at: number,
+  serving: number[],
+  more: Partial<InstanceListRecord> = {},
+): InstanceListRecord {
   return {
     viewer: "r1",
     registry: "weir",
@@ -37,7 +46,7 @@ const failed = (at: number) => ({ caller: "c", service: "s", failure: "502", ...
 const stamped = (at: number, stamp: number) => ({ caller: "c", service: "s", stamp, ...span(at) });
 const change = (at: number, stamp: number) => ({ service: "s", stamp, ...span(at) });
 const stampAt = (viewer: string, stamp: number) => ({ viewer, service: "s", stamp, ...span(300) });
-const atEnd = (...views: ViewRecord[]) => ({ last: { views, stamps: [] } });
+const atEnd = (...views: InstanceListRecord[]) => ({ last: { views, stamps: [] } });
 
 const FIRST = aProcess(1, 0);
 const GONE = aProcess(2, 0, { stoppedMs: 150_000, deregistered: by("r2", 150) });

@@ -1,11 +1,16 @@
 import { NO_IDENTITY, type ProbeRecord } from "../history.ts";
-import { overlap, PROPAGATION_ALLOWANCE_MS, type Timeline, type Violation } from "./timeline.ts";
+import {
+  type GuaranteeTimeline,
+  type InvariantViolation,
+  PROPAGATION_ALLOWANCE_MS,
+  spansOverlap,
+} from "./timeline.ts";
 
 /**
  * Reports probes that were accepted without an identity, or with a credential that the replica or agent had already
  * rejected or should have known to be invalid.
  */
-export function wronglyAllowed(timeline: Timeline): Violation[] {
+export function wrongAccessViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   const groups = Map.groupBy(timeline.history.probes, (one) => `${one.viewer} ${one.credential}`);
   return [...groups.values()].flatMap((probes) => {
     const reasons = reasonsToRefuse(timeline, probes);
@@ -18,7 +23,7 @@ export function wronglyAllowed(timeline: Timeline): Violation[] {
 }
 
 /** Reports valid credentials that were rejected while no fault was active. Also verifies that the probes work. */
-export function wronglyRefused(timeline: Timeline): Violation[] {
+export function wrongRefusalViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   const { probes, trustChanges } = timeline.history;
   return probes.flatMap((probe) => {
     const { credential, outcome, startMs, endMs, detail } = probe;
@@ -40,7 +45,7 @@ interface Reason {
 }
 
 /** @param probes the probes of one credential at one replica or agent */
-function reasonsToRefuse(timeline: Timeline, probes: readonly ProbeRecord[]): Reason[] {
+function reasonsToRefuse(timeline: GuaranteeTimeline, probes: readonly ProbeRecord[]): Reason[] {
   const { viewer, credential } = probes[0] as ProbeRecord;
   if (credential === NO_IDENTITY) return [{ fromMs: 0, text: "although the mesh is strict" }];
   const end = timeline.history.trustChanges.find(
@@ -63,7 +68,7 @@ function reasonsToRefuse(timeline: Timeline, probes: readonly ProbeRecord[]): Re
  * not lost its disk since.
  */
 function firstRefusal(
-  { history }: Timeline,
+  { history }: GuaranteeTimeline,
   probes: readonly ProbeRecord[],
 ): ProbeRecord | undefined {
   const wipes = history.faults.filter(({ wipes }) => wipes === probes[0]?.viewer);
@@ -75,7 +80,7 @@ function firstRefusal(
     if (detail.includes("was revoked")) return probe;
     if (accepted === undefined || accepted.endMs > startMs) continue;
     const between = { startMs: accepted.startMs, endMs };
-    if (detail.includes("was deleted") && !wipes.some((wipe) => overlap(wipe, between)))
+    if (detail.includes("was deleted") && !wipes.some((wipe) => spansOverlap(wipe, between)))
       return probe;
   }
   return undefined;
@@ -85,6 +90,6 @@ function violationAt(
   { viewer, door, startMs }: ProbeRecord,
   law: string,
   detail: string,
-): Violation {
+): InvariantViolation {
   return { law, atMs: startMs, subject: `${door} of ${viewer}`, detail };
 }

@@ -1,9 +1,9 @@
-import type { ViewRecord } from "../history.ts";
-import { describeProcess, type Timeline, type Violation } from "./timeline.ts";
-import { violationIn } from "./view-laws.ts";
+import type { InstanceListRecord } from "../history.ts";
+import { describeProcess, type GuaranteeTimeline, type InvariantViolation } from "./timeline.ts";
+import { viewViolation } from "./view-laws.ts";
 
 /** Checks that, after all repairs, every viewer lists exactly the latest running process of each instance id. */
-export function finalStateViolations(timeline: Timeline): Violation[] {
+export function finalStateViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   const { views, stamps } = timeline.history.last;
   const unanswered = stamps
     .filter(({ stamp }) => stamp === undefined)
@@ -21,7 +21,7 @@ export function finalStateViolations(timeline: Timeline): Violation[] {
 }
 
 /** Reports processes that were not stopped but never became ready. */
-export function neverReady({ history }: Timeline): Violation[] {
+export function neverReadyViolations({ history }: GuaranteeTimeline): InvariantViolation[] {
   return history.processes
     .filter(({ readyMs, stoppedMs }) => readyMs === undefined && stoppedMs === undefined)
     .map((one) => ({
@@ -33,7 +33,7 @@ export function neverReady({ history }: Timeline): Violation[] {
 }
 
 /** Reports programs that exited unexpectedly. */
-export function unexpectedExitViolations({ history }: Timeline): Violation[] {
+export function unexpectedExitViolations({ history }: GuaranteeTimeline): InvariantViolation[] {
   return history.exits.map(({ atMs, program, exit }) => ({
     law: "program-ended",
     atMs,
@@ -43,7 +43,7 @@ export function unexpectedExitViolations({ history }: Timeline): Violation[] {
 }
 
 /** Reports failed recovery steps, such as restoring redundancy or rejecting machines that a rebuild revoked. */
-export function failedRecoveries({ history }: Timeline): Violation[] {
+export function recoveryViolations({ history }: GuaranteeTimeline): InvariantViolation[] {
   return history.recoveries.flatMap(({ name, failure, startMs }) =>
     failure === undefined
       ? []
@@ -51,23 +51,23 @@ export function failedRecoveries({ history }: Timeline): Violation[] {
   );
 }
 
-function wrongView(timeline: Timeline, view: ViewRecord): Violation[] {
+function wrongView(timeline: GuaranteeTimeline, view: InstanceListRecord): InvariantViolation[] {
   if (view.refusal !== undefined || view.isPartial) {
-    return [violationIn(view, "end-unanswered", view.refusal ?? "it is not complete")];
+    return [viewViolation(view, "end-unanswered", view.refusal ?? "it is not complete")];
   }
   return timeline.history.processes.flatMap((one) => {
     if (one.service !== view.service || one.readyMs === undefined) return [];
     const isServed = view.serving.includes(one.port);
     if (!timeline.holdsItsId(one, view.endMs)) {
-      return isServed ? violationIn(view, "end-stale", describeProcess(one)) : [];
+      return isServed ? viewViolation(view, "end-stale", describeProcess(one)) : [];
     }
     return isServed || timeline.mayBeForgotten(one, view.endMs)
       ? []
-      : violationIn(view, "end-missing", describeProcess(one));
+      : viewViolation(view, "end-missing", describeProcess(one));
   });
 }
 
-function disagreements({ history: { last } }: Timeline): Violation[] {
+function disagreements({ history: { last } }: GuaranteeTimeline): InvariantViolation[] {
   const lists = last.views
     .filter(({ refusal }) => refusal === undefined)
     .map((view) => ({

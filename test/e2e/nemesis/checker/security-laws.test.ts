@@ -4,8 +4,8 @@ import {
   type History,
   NO_IDENTITY,
   type ProbeRecord,
+  type SavedTrustRecord,
   type TrustChangeRecord,
-  type TrustRecord,
 } from "../history.ts";
 import { checkHistory } from "./check-history.ts";
 
@@ -30,7 +30,7 @@ function probe(outcome: ProbeRecord["outcome"]) {
 
 const [allowed, refused] = [probe("allowed"), probe("refused")];
 
-function trust(at: number, more: Partial<TrustRecord> = {}): TrustRecord {
+function trust(at: number, more: Partial<SavedTrustRecord> = {}): SavedTrustRecord {
   const saved = { pin: "root", generation: 1, revoked: [], isRenewed: true };
   return { viewer: "c", ...saved, ...span(at), ...more };
 }

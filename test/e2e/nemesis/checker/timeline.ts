@@ -1,9 +1,9 @@
 import {
   ANY_REPLICA,
-  type Confirmation,
+  type ConfirmedCall,
   type History,
   type ProcessRecord,
-  type Span,
+  type TimeSpan,
 } from "../history.ts";
 
 /**
@@ -22,7 +22,7 @@ const WAITS_FOR_PEERS_MS = 20_000;
 const LEASE_SHARE = 0.8;
 
 /** A violation of an invariant ("law") in a recorded history. */
-export interface Violation {
+export interface InvariantViolation {
   readonly law: string;
   readonly atMs: number;
   /** Groups the violations that probably have the same cause. */
@@ -31,11 +31,11 @@ export interface Violation {
 }
 
 /** Determines which guarantees apply at each moment of a recorded history. */
-export class Timeline {
+export class GuaranteeTimeline {
   readonly history: History;
   /** The spans of all faults and stalls, including their recovery time, sorted by start. */
-  readonly #troubles: readonly Span[];
-  readonly #stalls: readonly Span[];
+  readonly #troubles: readonly TimeSpan[];
+  readonly #stalls: readonly TimeSpan[];
 
   constructor(history: History) {
     this.history = history;
@@ -51,41 +51,41 @@ export class Timeline {
   }
 
   /** Whether the span overlaps no fault and no recovery period. */
-  isCalm(span: Span): boolean {
-    return !this.#troubles.some((trouble) => overlap(trouble, span));
+  isCalm(span: TimeSpan): boolean {
+    return !this.#troubles.some((trouble) => spansOverlap(trouble, span));
   }
 
   /** Returns the time by which every replica and caller must know of an event at `atMs`. Later faults are ignored. */
   knownFrom(atMs: number): number {
     let fromMs = atMs;
     for (const trouble of this.#troubles) {
-      if (overlap(trouble, { startMs: fromMs, endMs: fromMs + PROPAGATION_ALLOWANCE_MS }))
+      if (spansOverlap(trouble, { startMs: fromMs, endMs: fromMs + PROPAGATION_ALLOWANCE_MS }))
         fromMs = trouble.endMs;
     }
     return fromMs + PROPAGATION_ALLOWANCE_MS;
   }
 
   /** Whether a confirmed change may be lost, because its replica's disk was wiped before the change had to replicate. */
-  mayBeLost({ replica, ...span }: Confirmation): boolean {
+  mayBeLost({ replica, ...span }: ConfirmedCall): boolean {
     const untold = this.#untilKnown(span);
     return this.history.faults.some(
       (fault) =>
         fault.wipes !== undefined &&
         [fault.wipes, ANY_REPLICA].includes(replica) &&
-        overlap(fault, untold),
+        spansOverlap(fault, untold),
     );
   }
 
   /** The service's processes that are ready, renew their lease, and own their id throughout the span. */
-  live(service: string, span: Span): ProcessRecord[] {
-    if (this.#stalls.some((stall) => overlap(stall, span))) return [];
+  live(service: string, span: TimeSpan): ProcessRecord[] {
+    if (this.#stalls.some((stall) => spansOverlap(stall, span))) return [];
     return this.history.processes.filter(
       (one) => one.service === service && this.#liveSince(one, span) !== undefined,
     );
   }
 
   /** Returns the service's live processes that every replica and caller must already know when the span starts. */
-  due(service: string, span: Span): ProcessRecord[] {
+  due(service: string, span: TimeSpan): ProcessRecord[] {
     return this.live(service, span).filter(
       (one) => this.knownFrom(this.#liveSince(one, span) ?? span.endMs) <= span.startMs,
     );
@@ -106,33 +106,33 @@ export class Timeline {
     const wipes = this.history.faults
       .filter(({ wipes }) => wipes !== undefined)
       .map((wipe) => this.#untilKnown(wipe));
-    const isLastCopyLost = (wipe: Span) =>
-      overlap(wipe, { startMs: startedMs, endMs: atMs }) && this.isRebuilding(wipe);
+    const isLastCopyLost = (wipe: TimeSpan) =>
+      spansOverlap(wipe, { startMs: startedMs, endMs: atMs }) && this.isRebuilding(wipe);
     return reports.every((report) => this.mayBeLost(report)) || wipes.some(isLastCopyLost);
   }
 
   /** Whether all replicas have restarted and may not have synchronized yet. */
-  isRebuilding(span: Span): boolean {
+  isRebuilding(span: TimeSpan): boolean {
     return this.history.faults.some(
-      (fault) => fault.isTotal && overlap(this.#untilKnown(fault), span),
+      (fault) => fault.isTotal && spansOverlap(this.#untilKnown(fault), span),
     );
   }
 
   /** Whether a restarted replica may have timed out waiting for its peers, and so serves only its own state. */
-  servesAlone(replica: string, span: Span): boolean {
+  servesAlone(replica: string, span: TimeSpan): boolean {
     return this.history.faults.some(
       (fault) =>
         (fault.wipes === replica || fault.restarts?.includes(replica) === true) &&
         span.endMs >= fault.endMs + WAITS_FOR_PEERS_MS &&
-        overlap(this.#untilKnown(fault), span),
+        spansOverlap(this.#untilKnown(fault), span),
     );
   }
 
-  #untilKnown({ startMs, endMs }: Span): Span {
+  #untilKnown({ startMs, endMs }: TimeSpan): TimeSpan {
     return { startMs, endMs: this.knownFrom(endMs) };
   }
 
-  #liveSince(one: ProcessRecord, span: Span): number | undefined {
+  #liveSince(one: ProcessRecord, span: TimeSpan): number | undefined {
     if (one.readyMs === undefined || one.readyMs > span.startMs) return undefined;
     if (!this.holdsItsId(one, span.endMs) || this.mayBeForgotten(one, span.endMs)) return undefined;
     return one.leaseMs === undefined ? one.readyMs : reportingSince(one, one.leaseMs, span);
@@ -140,7 +140,7 @@ export class Timeline {
 }
 
 /** The start of the unbroken series of confirmed heartbeats that covers the span. */
-function reportingSince({ reports }: ProcessRecord, leaseMs: number, span: Span) {
+function reportingSince({ reports }: ProcessRecord, leaseMs: number, span: TimeSpan) {
   let sinceMs: number | undefined;
   let untilMs = Number.NEGATIVE_INFINITY;
   for (const { startMs, endMs } of reports) {
@@ -153,7 +153,7 @@ function reportingSince({ reports }: ProcessRecord, leaseMs: number, span: Span)
     : undefined;
 }
 
-export function overlap(a: Span, b: Span): boolean {
+export function spansOverlap(a: TimeSpan, b: TimeSpan): boolean {
   return a.startMs <= b.endMs && b.startMs <= a.endMs;
 }
 

@@ -1,8 +1,8 @@
-import type { TrustChangeRecord, TrustRecord } from "../history.ts";
-import type { Timeline, Violation } from "./timeline.ts";
+import type { SavedTrustRecord, TrustChangeRecord } from "../history.ts";
+import type { GuaranteeTimeline, InvariantViolation } from "./timeline.ts";
 
 /** Reports members that missed or lost a confirmed revocation or CA rotation. */
-export function lostTrust(timeline: Timeline): Violation[] {
+export function lostTrustViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   const { trusts, trustChanges, lastTrust } = timeline.history;
   const members = Map.groupBy([...trusts, ...lastTrust.members], ({ viewer }) => viewer);
   const changes = trustChanges.filter(
@@ -21,7 +21,7 @@ export function lostTrust(timeline: Timeline): Violation[] {
 }
 
 /** Reports credential or CA changes that failed although no fault was active. */
-export function refusedTrustChanges(timeline: Timeline): Violation[] {
+export function trustChangeViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   return timeline.history.trustChanges
     .filter((change) => change.failure !== undefined && timeline.isCalm(change))
     .map((change) => refusal("change-refused", change));
@@ -31,7 +31,9 @@ export function refusedTrustChanges(timeline: Timeline): Violation[] {
  * Checks that, after all repairs, every replica accepts the operator, all nodes share one root, and all members have
  * renewed their certificates.
  */
-export function finalTrustViolations({ history: { lastTrust } }: Timeline): Violation[] {
+export function finalTrustViolations({
+  history: { lastTrust },
+}: GuaranteeTimeline): InvariantViolation[] {
   const { attempts, members, roots } = lastTrust;
   const all = [...roots, ...members];
   const detail = all.map(({ viewer, pin }) => `${viewer}: ${pin.slice(0, 8)}`).join("; ");
@@ -55,12 +57,12 @@ export function finalTrustViolations({ history: { lastTrust } }: Timeline): Viol
   ];
 }
 
-function has({ revoked, generation }: TrustRecord, change: TrustChangeRecord): boolean {
+function has({ revoked, generation }: SavedTrustRecord, change: TrustChangeRecord): boolean {
   const isRevoked = (holder: string) => revoked.includes(holder);
   return change.subjects.every(isRevoked) && generation >= (change.generation ?? 0);
 }
 
-function refusal(law: string, change: TrustChangeRecord): Violation {
+function refusal(law: string, change: TrustChangeRecord): InvariantViolation {
   const { action, replica, startMs, failure = "" } = change;
   return { law, atMs: startMs, subject: `${action} at ${replica}`, detail: failure };
 }

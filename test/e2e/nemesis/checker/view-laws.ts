@@ -1,13 +1,13 @@
-import type { ViewRecord } from "../history.ts";
+import type { InstanceListRecord } from "../history.ts";
 import {
   describeProcess,
+  type GuaranteeTimeline,
+  type InvariantViolation,
   PROPAGATION_ALLOWANCE_MS,
-  type Timeline,
-  type Violation,
 } from "./timeline.ts";
 
 /** Reports registry responses with missing or deregistered instances, and errors while no fault was active. */
-export function misleadingViews(timeline: Timeline): Violation[] {
+export function viewViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   return timeline.history.views.flatMap((view) =>
     view.refusal === undefined
       ? [...omissions(timeline, view), ...returns(timeline, view)]
@@ -16,7 +16,7 @@ export function misleadingViews(timeline: Timeline): Violation[] {
 }
 
 /** Reports replicas that answered a timely heartbeat with "unknown instance". */
-export function wrongDenials(timeline: Timeline): Violation[] {
+export function denialViolations(timeline: GuaranteeTimeline): InvariantViolation[] {
   const { denials, processes } = timeline.history;
   return denials.flatMap((denial) => {
     const one = processes.find(({ port }) => port === denial.port);
@@ -28,12 +28,16 @@ export function wrongDenials(timeline: Timeline): Violation[] {
 }
 
 /** Creates a violation whose subject names the view's service, registry and viewer. */
-export function violationIn(view: ViewRecord, law: string, detail: string): Violation {
+export function viewViolation(
+  view: InstanceListRecord,
+  law: string,
+  detail: string,
+): InvariantViolation {
   const subject = `${view.service} in ${view.registry} at ${view.viewer}`;
   return { law, atMs: view.startMs, subject, detail };
 }
 
-function omissions(timeline: Timeline, view: ViewRecord): Violation[] {
+function omissions(timeline: GuaranteeTimeline, view: InstanceListRecord): InvariantViolation[] {
   const { service, serving, failing, isPartial } = view;
   const due = timeline.due(service, view);
   if (serving.length + failing.length === 0 && !isPartial) {
@@ -41,19 +45,19 @@ function omissions(timeline: Timeline, view: ViewRecord): Violation[] {
     const ready = timeline.live(service, lately).filter(({ way }) => way === "agent");
     const [one] = [...due, ...ready];
     return one
-      ? [violationIn(view, "service-denied", `empty, although ${describeProcess(one)} lives`)]
+      ? [viewViolation(view, "service-denied", `empty, although ${describeProcess(one)} lives`)]
       : [];
   }
   return due.flatMap((one) => {
     if (failing.includes(one.port))
-      return violationIn(view, "instance-critical", describeProcess(one));
+      return viewViolation(view, "instance-critical", describeProcess(one));
     if (isPartial || serving.includes(one.port) || timeline.isRebuilding(view)) return [];
     if (timeline.servesAlone(view.viewer, view)) return [];
-    return violationIn(view, "instance-missing", describeProcess(one));
+    return viewViolation(view, "instance-missing", describeProcess(one));
   });
 }
 
-function returns(timeline: Timeline, view: ViewRecord): Violation[] {
+function returns(timeline: GuaranteeTimeline, view: InstanceListRecord): InvariantViolation[] {
   const listed = [...view.serving, ...view.failing];
   return timeline.history.processes.flatMap((one) => {
     const { deregistered, port } = one;
@@ -61,11 +65,14 @@ function returns(timeline: Timeline, view: ViewRecord): Violation[] {
     if (timeline.knownFrom(deregistered.endMs) > view.startMs) return [];
     return timeline.mayBeLost(deregistered)
       ? []
-      : violationIn(view, "instance-back", describeProcess(one));
+      : viewViolation(view, "instance-back", describeProcess(one));
   });
 }
 
-function needlessRefusal(timeline: Timeline, view: ViewRecord): Violation[] {
+function needlessRefusal(
+  timeline: GuaranteeTimeline,
+  view: InstanceListRecord,
+): InvariantViolation[] {
   const lately = { startMs: view.startMs - PROPAGATION_ALLOWANCE_MS, endMs: view.endMs };
-  return timeline.isCalm(lately) ? [violationIn(view, "view-refused", view.refusal ?? "")] : [];
+  return timeline.isCalm(lately) ? [viewViolation(view, "view-refused", view.refusal ?? "")] : [];
 }

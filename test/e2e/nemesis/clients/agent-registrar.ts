@@ -2,14 +2,14 @@ import { join } from "node:path";
 import { ANY_REPLICA } from "../history.ts";
 import { httpCall } from "../http-call.ts";
 import { SupervisedTestProgram } from "../supervised.ts";
-import type { Registrant, Registrar } from "./registrar.ts";
+import type { Registrar, RegistrarOptions } from "./registrar.ts";
 
 /** The readiness polling interval, typical of a deploy tool. */
 const READY_POLL_MS = 250;
 
 /** Starts a sidecar agent that registers the program, and accepts its requests at `record.port`. */
 export async function startAgentRegistrar(
-  { mesh, record, zone }: Registrant,
+  { mesh, record, zone }: RegistrarOptions,
   programPort: number,
 ): Promise<Registrar> {
   const { recorder, stage, network } = mesh;

@@ -1,12 +1,12 @@
-import type { Confirmation } from "../history.ts";
+import type { ConfirmedCall } from "../history.ts";
 import type { HttpCallOptions, HttpCallOutcome } from "../http-call.ts";
 import { ZONES } from "../schedule.ts";
-import { HEARTBEAT_MS, type Registrant, type Registrar } from "./registrar.ts";
+import { HEARTBEAT_MS, type Registrar, type RegistrarOptions } from "./registrar.ts";
 
 type Request = HttpCallOptions & { readonly path: string };
 
 /** The HTTP requests of the Consul or Eureka registration protocol. */
-export interface HttpProtocol {
+export interface RegistrationRequests {
   readonly port: "consul" | "eureka";
 
   readonly register: Request;
@@ -18,14 +18,14 @@ export interface HttpProtocol {
 /** A client of Consul or Eureka: it tries the next replica after an error, and registers again after a 404. */
 export class HttpRegistrar implements Registrar {
   isInDoubt = false;
-  readonly #registrant: Registrant;
-  readonly #protocol: HttpProtocol;
+  readonly #registrant: RegistrarOptions;
+  readonly #protocol: RegistrationRequests;
   #zone: number;
   #isRegistered = false;
   #isOver = false;
   #step: Promise<unknown> = Promise.resolve();
 
-  constructor(registrant: Registrant, protocol: HttpProtocol) {
+  constructor(registrant: RegistrarOptions, protocol: RegistrationRequests) {
     this.#registrant = registrant;
     this.#protocol = protocol;
     this.#zone = registrant.zone;
@@ -68,7 +68,7 @@ export class HttpRegistrar implements Registrar {
 
   async #send(
     request: Request,
-  ): Promise<HttpCallOutcome & { readonly confirmation: Confirmation }> {
+  ): Promise<HttpCallOutcome & { readonly confirmation: ConfirmedCall }> {
     const { mesh, isPinned } = this.#registrant;
     const { port, report } = this.#protocol;
     for (let attempt = 1; ; attempt++) {

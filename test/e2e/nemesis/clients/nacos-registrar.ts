@@ -1,6 +1,6 @@
 import { ZONES } from "../schedule.ts";
 import { NacosConnection } from "./nacos-connection.ts";
-import { HEARTBEAT_MS, type Registrant, type Registrar } from "./registrar.ts";
+import { HEARTBEAT_MS, type Registrar, type RegistrarOptions } from "./registrar.ts";
 
 /** The polling interval. Short, because a real Nacos client notices a closed stream immediately. */
 const STEP_MS = 100;
@@ -8,14 +8,14 @@ const STEP_MS = 100;
 /** A client of Nacos: when its connection fails, it opens one to the next replica, and registers again. */
 export class NacosRegistrar implements Registrar {
   isInDoubt = false;
-  readonly #registrant: Registrant;
+  readonly #registrant: RegistrarOptions;
   #zone: number;
   #connection: NacosConnection | undefined;
   #nextMs = 0;
   #isOver = false;
   #step: Promise<unknown> = Promise.resolve();
 
-  constructor(registrant: Registrant) {
+  constructor(registrant: RegistrarOptions) {
     this.#registrant = registrant;
     this.#zone = registrant.zone;
     const { recorder, stage } = registrant.mesh;

@@ -1,8 +1,8 @@
-import type { HttpProtocol } from "./http-registrar.ts";
-import { LEASE_MS, type Registrant } from "./registrar.ts";
+import type { RegistrationRequests } from "./http-registrar.ts";
+import { LEASE_MS, type RegistrarOptions } from "./registrar.ts";
 
 /** The requests that Spring Cloud Consul sends, with either a TTL check or an HTTP health check. */
-export function consulProtocol({ mesh, record }: Registrant): HttpProtocol {
+export function consulProtocol({ mesh, record }: RegistrarOptions): RegistrationRequests {
   const { id, service, port, way } = record;
   const { ip } = mesh.network;
   const hasTtl = way === "consul-ttl";
@@ -24,7 +24,7 @@ export function consulProtocol({ mesh, record }: Registrant): HttpProtocol {
 }
 
 /** The requests that Netflix's Eureka client sends. */
-export function eurekaProtocol({ mesh, record }: Registrant): HttpProtocol {
+export function eurekaProtocol({ mesh, record }: RegistrarOptions): RegistrationRequests {
   const app = record.service.toUpperCase();
   const { ip } = mesh.network;
   const lastDirtyTimestamp = `${Date.now()}`;

@@ -1,9 +1,9 @@
 import type { ProcessRecord } from "../history.ts";
-import type { Mesh } from "../mesh.ts";
+import type { NemesisMesh } from "../mesh.ts";
 
 /** A process that is to be registered. */
-export interface Registrant {
-  readonly mesh: Mesh;
+export interface RegistrarOptions {
+  readonly mesh: NemesisMesh;
   readonly record: ProcessRecord;
   /** The zone whose replica the client tries first. */
   readonly zone: number;

@@ -1,7 +1,7 @@
 /** Presents a credential at one port, and classifies the response. */
 import { Agent } from "node:https";
 import { joinWithNewKey, renewSavedIdentity } from "../../../../src/identity/member/enrol.ts";
-import { credentialOf } from "../../../../src/identity/member/join-credential.ts";
+import { joinCredentialOf } from "../../../../src/identity/member/join-credential.ts";
 import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { CONTROL_PLANE_NAME } from "../../../../src/shared/core/trust.ts";
 import { systemClock as clock } from "../../../../src/shared/timing/system-clock.ts";
@@ -10,7 +10,7 @@ import { formatHttpOutcome, httpCall, KEEP_ALIVE_OPTIONS } from "../http-call.ts
 import type { ProbeCredential } from "./credentials.ts";
 
 /** Whether a port accepted a credential, rejected it, or did not respond. */
-export type Verdict = Pick<ProbeRecord, "outcome" | "detail">;
+export type ProbeVerdict = Pick<ProbeRecord, "outcome" | "detail">;
 
 /** Matches an authorization error, which proves that the caller's identity was authenticated. */
 const RECOGNISED = /spiffe:\S+ lacks the right/;
@@ -20,7 +20,10 @@ const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 const agents = new WeakMap<ProbeCredential, Agent>();
 
 /** Sends a GET with the credential, on a new connection or one that was used in the last few seconds. */
-export async function probeWithGet(url: string, credential: ProbeCredential): Promise<Verdict> {
+export async function probeWithGet(
+  url: string,
+  credential: ProbeCredential,
+): Promise<ProbeVerdict> {
   const answer = await httpCall(url, {
     ...(url.startsWith("https:") && { agent: agentOf(credential) }),
     ...("token" in credential && { headers: { authorization: `Bearer ${credential.token}` } }),
@@ -31,9 +34,12 @@ export async function probeWithGet(url: string, credential: ProbeCredential): Pr
 }
 
 /** Requests a certificate: joins with a join token, or renews with an identity. */
-export async function enrol(address: string, credential: ProbeCredential): Promise<Verdict> {
+export async function probeEnrolment(
+  address: string,
+  credential: ProbeCredential,
+): Promise<ProbeVerdict> {
   const enrolling = { addresses: [address], clock, log: SILENT };
-  const token = "token" in credential ? credentialOf({ join: credential.token }) : undefined;
+  const token = "token" in credential ? joinCredentialOf({ join: credential.token }) : undefined;
   try {
     if ("identity" in credential) await renewSavedIdentity(credential.identity, enrolling);
     else if (token !== undefined) await joinWithNewKey(token, enrolling);

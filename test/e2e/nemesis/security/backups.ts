@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Mesh } from "../mesh.ts";
+import type { NemesisMesh } from "../mesh.ts";
 import type { ZoneReplica } from "../zones.ts";
 
 const KEY_FILE = "replica-key.pem";
@@ -17,11 +17,11 @@ export interface Backup {
 
 /** Creates a run's backups, and restores them following the runbook in docs/tasks/security.md. */
 export class Backups {
-  readonly #mesh: Mesh;
+  readonly #mesh: NemesisMesh;
   readonly #all: Backup[] = [];
   #count = 0;
 
-  constructor(mesh: Mesh) {
+  constructor(mesh: NemesisMesh) {
     this.#mesh = mesh;
   }
 

@@ -5,7 +5,7 @@ import {
   type SavedIdentity,
 } from "../../../../src/identity/member/identity-folder.ts";
 import { NO_IDENTITY } from "../history.ts";
-import type { Mesh } from "../mesh.ts";
+import type { NemesisMesh } from "../mesh.ts";
 
 /** A credential that a probe presents. `name` is the id of a token or of a certificate holder. */
 export type ProbeCredential = { readonly name: string } & (
@@ -33,7 +33,7 @@ const OPTIONS: Readonly<Record<CredentialKind, readonly string[]>> = {
  * @throws Error with the stderr of `weir`
  */
 export async function issueGuestCredentials(
-  mesh: Mesh,
+  mesh: NemesisMesh,
   grant: CredentialKind,
   server: string,
   more: readonly string[] = [],

@@ -1,6 +1,6 @@
 import type { Random } from "../../../../src/shared/core/random.ts";
 import type { TrustChangeRecord } from "../history.ts";
-import type { Mesh } from "../mesh.ts";
+import type { NemesisMesh } from "../mesh.ts";
 import { pick } from "../schedule.ts";
 import type { ZoneReplica } from "../zones.ts";
 import { Backups } from "./backups.ts";
@@ -22,16 +22,16 @@ type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
  * Issues and revokes credentials, and rotates the CA. Each command goes to one replica, so that the history records
  * which replica confirmed it.
  */
-export class Operator {
+export class SecurityOperator {
   /** The credentials to probe. A join token is added only after its deletion, as each use would issue a certificate. */
   readonly tried: ProbeCredential[] = [ANONYMOUS_CREDENTIAL];
   readonly backups: Backups;
-  readonly #mesh: Mesh;
+  readonly #mesh: NemesisMesh;
   readonly #random: Random;
   readonly #valid: ProbeCredential[] = [];
   #generation: number;
 
-  constructor(mesh: Mesh, random: Random) {
+  constructor(mesh: NemesisMesh, random: Random) {
     this.backups = new Backups(mesh);
     this.#mesh = mesh;
     this.#random = random;

@@ -1,9 +1,9 @@
 import type { Random } from "../../../../src/shared/core/random.ts";
 import type { Caller } from "../callers.ts";
-import type { Mesh } from "../mesh.ts";
+import type { NemesisMesh } from "../mesh.ts";
 import { pick } from "../schedule.ts";
 import type { ZoneReplica } from "../zones.ts";
-import { enrol, probeWithGet, type Verdict } from "./attempts.ts";
+import { type ProbeVerdict, probeEnrolment, probeWithGet } from "./attempts.ts";
 import type { ProbeCredential } from "./credentials.ts";
 
 /** A port, and the kinds of credentials that are tried at it. */
@@ -12,17 +12,17 @@ interface ProbeTarget {
   readonly kinds: readonly ProbeCredential["kind"][];
   /** The pause between attempts, most of which cost a TLS handshake. */
   readonly pauseMs: number;
-  readonly attempt: (credential: ProbeCredential) => Promise<Verdict>;
+  readonly attempt: (credential: ProbeCredential) => Promise<ProbeVerdict>;
 }
 
 /** Continuously presents valid and invalid credentials, and records the outcomes. */
 export class CredentialProber {
-  readonly #mesh: Mesh;
+  readonly #mesh: NemesisMesh;
   readonly #credentials: readonly ProbeCredential[];
   readonly #random: Random;
 
   /** @param credentials a live list, to which the operator appends */
-  constructor(mesh: Mesh, credentials: readonly ProbeCredential[], random: Random) {
+  constructor(mesh: NemesisMesh, credentials: readonly ProbeCredential[], random: Random) {
     this.#mesh = mesh;
     this.#credentials = credentials;
     this.#random = random;
@@ -57,7 +57,7 @@ export class CredentialProber {
         door: "grpc",
         pauseMs: 1_500,
         kinds: ["join-token", "reader", "service"],
-        attempt: (credential) => enrol(replica.address("grpc"), credential),
+        attempt: (credential) => probeEnrolment(replica.address("grpc"), credential),
       },
     ]);
   }

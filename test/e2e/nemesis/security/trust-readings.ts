@@ -1,18 +1,21 @@
 import { join } from "node:path";
 import { readIdentity } from "../../../../src/identity/member/identity-folder.ts";
 import type { Caller } from "../callers.ts";
-import type { RootRecord, TrustRecord } from "../history.ts";
-import type { Mesh } from "../mesh.ts";
+import type { ActiveRootRecord, SavedTrustRecord } from "../history.ts";
+import type { NemesisMesh } from "../mesh.ts";
 
 const PAUSE_MS = 2_000;
 
 /** The CA generation in the operator's identity, which `weir init` created. */
-export function generationOfOperator({ stage }: Mesh): number {
+export function generationOfOperator({ stage }: NemesisMesh): number {
   return readIdentity(join(stage.directory, ".weir/identity"))?.generation ?? 0;
 }
 
 /** Reads the trust bundle that each caller has saved and would use after a restart. */
-export function readTrust({ stage, recorder }: Mesh, callers: readonly Caller[]): TrustRecord[] {
+export function readSavedTrust(
+  { stage, recorder }: NemesisMesh,
+  callers: readonly Caller[],
+): SavedTrustRecord[] {
   return callers.map(({ name }) => {
     const startMs = recorder.nowMs();
     const saved = readIdentity(join(stage.directory, name, "identity"));
@@ -24,15 +27,15 @@ export function readTrust({ stage, recorder }: Mesh, callers: readonly Caller[])
 }
 
 /** Periodically records the callers' saved trust bundles in the history, until the run ends. */
-export function observeTrust(mesh: Mesh, callers: readonly Caller[]): void {
+export function observeTrust(mesh: NemesisMesh, callers: readonly Caller[]): void {
   mesh.recorder.repeat(PAUSE_MS, () => {
-    mesh.recorder.history.trusts.push(...readTrust(mesh, callers));
+    mesh.recorder.history.trusts.push(...readSavedTrust(mesh, callers));
     return undefined;
   });
 }
 
 /** Asks each replica for its active root. */
-export function readRoots(mesh: Mesh): Promise<RootRecord[]> {
+export function readActiveRoots(mesh: NemesisMesh): Promise<ActiveRootRecord[]> {
   const readings = mesh.replicas.map((replica) =>
     mesh.recorder.timed(async () => {
       const status = ["ca", "status", "-o", "json"];

@@ -1,10 +1,13 @@
-import type { CaProcess } from "./ca-process.ts";
+import type { SimCaProcess } from "./ca-process.ts";
 import type { SecureMesh } from "./secure-mesh.ts";
 import type { SimMember } from "./sim-member.ts";
-import type { TrustChanges } from "./trust-changes.ts";
+import type { TrustOperatorActions } from "./trust-changes.ts";
 
 /** Returns why security has not converged: all nodes must have the same trust and accept all valid credentials. */
-export function whyNotSecure(mesh: SecureMesh, changes: TrustChanges): string | undefined {
+export function whyTrustNotConverged(
+  mesh: SecureMesh,
+  changes: TrustOperatorActions,
+): string | undefined {
   const { running, machines, laws } = mesh;
   const authority = running[0]?.ca?.shared.current.authority;
   if (authority === undefined || running.length < machines.length) return "a replica lacks its CA";
@@ -26,7 +29,7 @@ export function whyNotSecure(mesh: SecureMesh, changes: TrustChanges): string | 
   return laws.whyNotConverged(members);
 }
 
-function whyTrustDiffers(member: SimMember, replica: CaProcess): string | undefined {
+function whyTrustDiffers(member: SimMember, replica: SimCaProcess): string | undefined {
   const [own, trust] = [member.identity?.trust(), replica.ca?.members.trust];
   const { name } = replica.process;
   const refusal =

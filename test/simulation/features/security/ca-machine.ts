@@ -9,8 +9,8 @@ import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { saveResourcesOn } from "../../jetstream/sim-store.ts";
 import type { SimProcess } from "../../sim-process.ts";
 import type { SimReplica } from "../../sim-replica.ts";
-import type { World } from "../../world.ts";
-import { CaProcess } from "./ca-process.ts";
+import type { SimulatedMesh } from "../../world.ts";
+import { SimCaProcess } from "./ca-process.ts";
 import type { SimTls } from "./sim-tls.ts";
 
 /** The delay before the supervisor restarts a replica that has exited. */
@@ -25,18 +25,18 @@ export interface StateFolder {
 }
 
 /** The CA's files and clock on the machine of a replica. */
-export class CaMachine {
+export class SimCaMachine {
   readonly replica: SimReplica;
   /** The offset of the wall clock that the CA reads. */
   offsetMs = 0;
   isRestored = false;
   /** The most recent CA process, which may be dead. */
-  run: CaProcess | undefined;
-  readonly #world: World;
+  run: SimCaProcess | undefined;
+  readonly #world: SimulatedMesh;
   readonly #tls: SimTls;
   #held: { readonly machine: number; readonly files: ReplicaFiles } | undefined;
 
-  constructor(world: World, replica: SimReplica, tls: SimTls) {
+  constructor(world: SimulatedMesh, replica: SimReplica, tls: SimTls) {
     this.#world = world;
     this.replica = replica;
     this.#tls = tls;
@@ -53,7 +53,7 @@ export class CaMachine {
     this.#held = isIn ? { machine: this.replica.disk.machine, files } : undefined;
   }
 
-  open(process: SimProcess): CaProcess {
+  open(process: SimProcess): SimCaProcess {
     const clock = { ...process.clock, wallMs: () => process.clock.wallMs() + this.offsetMs };
     const { files } = this;
     let writing: Promise<unknown> = Promise.resolve();
@@ -66,7 +66,7 @@ export class CaMachine {
       this.isRestored = false;
     };
     const restoreMark = files && this.isRestored ? { remove } : undefined;
-    this.run = new CaProcess({ process, clock, tls: this.#tls, files, save, restoreMark });
+    this.run = new SimCaProcess({ process, clock, tls: this.#tls, files, save, restoreMark });
     return this.run;
   }
 

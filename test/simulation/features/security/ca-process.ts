@@ -15,7 +15,7 @@ import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import {
   ANONYMOUS,
   Authenticator,
-  type Identity,
+  type CallerIdentity,
   principalOf,
 } from "../../../../src/shared/listener/authenticator.ts";
 import type { MeshMember } from "../../../../src/shared/listener/mesh-callers.ts";
@@ -25,7 +25,7 @@ import type { SimProcess } from "../../sim-process.ts";
 import { simSigner } from "./sim-signer.ts";
 import type { SimTls } from "./sim-tls.ts";
 
-export interface CaProcessOptions {
+export interface SimCaProcessOptions {
   readonly process: SimProcess;
   readonly clock: Clock;
   readonly tls: SimTls;
@@ -38,7 +38,7 @@ export interface CaProcessOptions {
 const STRANGER = { certificateName: undefined };
 
 /** The CA of one replica process, wired as in `weir server`, with its port's authentication checks. */
-export class CaProcess {
+export class SimCaProcess {
   readonly process: SimProcess;
   readonly clock: Clock;
   readonly ca: ClusterCa | undefined;
@@ -50,7 +50,7 @@ export class CaProcess {
   readonly #verified = new Map<string, MeshMember>();
   #plane: ControlPlane | undefined;
 
-  constructor({ process, clock, tls, files, save, restoreMark }: CaProcessOptions) {
+  constructor({ process, clock, tls, files, save, restoreMark }: SimCaProcessOptions) {
     this.process = process;
     this.clock = clock;
     this.isRestored = restoreMark !== undefined;
@@ -102,7 +102,7 @@ export class CaProcess {
   }
 
   /** @returns the caller's identity, or the reason why the certificate chain is rejected */
-  identify(chain: string): Identity | string {
+  identify(chain: string): CallerIdentity | string {
     if (this.ca === undefined) return "this replica has no CA";
     const peer = { ...STRANGER, member: this.#memberOf(this.ca, chain) };
     const authenticator = this.#authenticator;
@@ -125,7 +125,7 @@ export class CaProcess {
     return this.ca?.callers.isStrict !== true && this.#serves(ANONYMOUS);
   }
 
-  #serves(identity: Identity): boolean {
+  #serves(identity: CallerIdentity): boolean {
     try {
       this.#plane?.access.guard.allowAll(principalOf(identity, ""), "inspect");
       return true;

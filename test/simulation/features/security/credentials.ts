@@ -3,30 +3,30 @@ import { validateToken } from "../../../../src/apps/control-plane/identity/core/
 import { readJoinToken } from "../../../../src/identity/core/token-text.ts";
 import { sha256Base64Url } from "../../../../src/identity/tls/keys.ts";
 import { isRevoked } from "../../../../src/shared/core/trust.ts";
-import type { CaProcess } from "./ca-process.ts";
+import type { SimCaProcess } from "./ca-process.ts";
 import type { SimMember } from "./sim-member.ts";
 
 /** A certificate, a token or anonymous access, which operators can invalidate. */
-export interface Credential {
+export interface SimCredential {
   readonly name: string;
-  isAcceptedBy(replica: CaProcess): boolean;
+  isAcceptedBy(replica: SimCaProcess): boolean;
   /** Whether the given revocation state invalidates this credential. */
   isEndedIn(refusals: RevocationState): boolean;
 }
 
-export interface SimToken extends Credential {
+export interface SimToken extends SimCredential {
   readonly id: string;
   readonly text: string;
   readonly isBearer: boolean;
 }
 
-export const ANONYMOUS_CREDENTIAL: Credential = {
+export const ANONYMOUS_CREDENTIAL: SimCredential = {
   name: "a caller without an identity",
   isAcceptedBy: (replica) => replica.acceptsStranger(),
   isEndedIn: ({ strictSinceMs }) => strictSinceMs > 0,
 };
 
-export function certificateCredential(member: SimMember): Credential {
+export function certificateCredential(member: SimMember): SimCredential {
   return {
     name: `the certificate of ${member.name}`,
     isAcceptedBy: (replica) => replica.acceptsCertificate(member.cert),

@@ -4,16 +4,16 @@ import {
   secretsFor,
 } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { readJoinToken } from "../../../../src/identity/core/token-text.ts";
-import { generateKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
 import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { serviceKey } from "../../../../src/shared/core/names.ts";
 import { resourceKey } from "../../../../src/shared/core/resource.ts";
 import { savedResourcesOn } from "../../jetstream/sim-store.ts";
 import { runOperatorCall } from "../../operator.ts";
-import type { Step } from "../../plan.ts";
+import type { PlanStep } from "../../plan.ts";
 import type { SimReplica } from "../../sim-replica.ts";
-import type { CaMachine } from "./ca-machine.ts";
-import type { CaProcess } from "./ca-process.ts";
+import type { SimCaMachine } from "./ca-machine.ts";
+import type { SimCaProcess } from "./ca-process.ts";
 import type { SecureMesh } from "./secure-mesh.ts";
 import { ADMIN_PRINCIPAL, pickByIndex } from "./trust-changes.ts";
 
@@ -30,7 +30,7 @@ export class MachineFaults {
     this.#mesh = mesh;
   }
 
-  backUp({ who }: Step): void {
+  backUp({ who }: PlanStep): void {
     const mesh = this.#mesh;
     const { files, replica } = this.#machineOf(who);
     if (files === undefined || mesh.backup === undefined) return;
@@ -43,17 +43,17 @@ export class MachineFaults {
     };
   }
 
-  restore({ who }: Step): void {
+  restore({ who }: PlanStep): void {
     this.#restore(this.#machineOf(who));
   }
 
-  empty({ who }: Step): void {
+  empty({ who }: PlanStep): void {
     const machine = this.#machineOf(who);
     this.#mesh.world.say(`${machine.replica.name} restarts with an empty disk`);
     machine.replace();
   }
 
-  clone({ who, what }: Step): boolean {
+  clone({ who, what }: PlanStep): boolean {
     const [copy, original] = [this.#machineOf(who), this.#machineOf(who + 1 + (what % 2))];
     const { files, replica, isRestored } = original;
     if (files === undefined || copy === original) return false;
@@ -62,7 +62,7 @@ export class MachineFaults {
     return true;
   }
 
-  setClock({ who, what, durationMs }: Step): boolean {
+  setClock({ who, what, durationMs }: PlanStep): boolean {
     const { world, machines, members } = this.#mesh;
     const machine =
       what % 5 === 0 ? pickByIndex([...members.keys()], who) : pickByIndex(machines, who);
@@ -81,7 +81,7 @@ export class MachineFaults {
   }
 
   /** Turns a member off temporarily. The member may reconnect to any replica. */
-  switchOff({ who, durationMs }: Step): void {
+  switchOff({ who, durationMs }: PlanStep): void {
     const { world, members } = this.#mesh;
     const member = pickByIndex([...members.keys()], who);
     if (!member?.process.isAlive) return;
@@ -106,7 +106,7 @@ export class MachineFaults {
     }
   }
 
-  async #rejoin(machine: CaMachine, { ca, calls }: CaProcess): Promise<void> {
+  async #rejoin(machine: SimCaMachine, { ca, calls }: SimCaProcess): Promise<void> {
     const { world, backup } = this.#mesh;
     if (ca === undefined || calls === undefined || backup === undefined) return;
     const { name: replicaId, disk } = machine.replica;
@@ -124,7 +124,7 @@ export class MachineFaults {
       world.addresses,
       ADMIN_PRINCIPAL,
     );
-    const key = generateKey();
+    const key = generatePrivateKey();
     const request = { token, publicKey: publicKeyOf(key), replicaId, machine: replicaId };
     const { authority } = await calls.join(
       { ...request, serviceAccountToken: "", presentId: "", natsAddress: "", natsPin: "" },
@@ -136,14 +136,14 @@ export class MachineFaults {
     machine.replace({ files: { key, state }, resources: undefined, isRestored: false });
   }
 
-  #restore(machine: CaMachine): void {
+  #restore(machine: SimCaMachine): void {
     const { world, backup } = this.#mesh;
     world.say(`${machine.replica.name} is restored from the backup`);
     if (backup !== undefined) machine.replace(backup);
   }
 
-  #machineOf(who: number): CaMachine {
-    return pickByIndex(this.#mesh.machines, who) as CaMachine;
+  #machineOf(who: number): SimCaMachine {
+    return pickByIndex(this.#mesh.machines, who) as SimCaMachine;
   }
 }
 

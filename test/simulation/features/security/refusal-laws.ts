@@ -5,9 +5,9 @@ import {
 } from "../../../../src/apps/control-plane/identity/core/refusals.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
 import { storeInvariantsOf } from "../../jetstream/store-laws.ts";
-import type { World } from "../../world.ts";
-import type { CaProcess } from "./ca-process.ts";
-import type { Credential } from "./credentials.ts";
+import type { SimulatedMesh } from "../../world.ts";
+import type { SimCaProcess } from "./ca-process.ts";
+import type { SimCredential } from "./credentials.ts";
 import type { SimMember } from "./sim-member.ts";
 
 const STORED = "whose end JetStream held when it started";
@@ -15,27 +15,27 @@ const STORED = "whose end JetStream held when it started";
 /** The credentials that one replica process must reject. */
 interface RequiredRejections {
   /** Credentials that must always be rejected, with the reason. */
-  readonly always: Map<Credential, string>;
+  readonly always: Map<SimCredential, string>;
   /** Credentials that JetStream listed as invalid at startup. Enforced after a restore or once JetStream is read. */
-  readonly stored: Set<Credential>;
+  readonly stored: Set<SimCredential>;
   readonly replacedCount: number;
 }
 
 /** Checks that no replica or member accepts an invalidated credential after it could have learned of the invalidation. */
 export class RevocationInvariants {
-  readonly #world: World;
+  readonly #world: SimulatedMesh;
   /** Credentials whose invalidation was requested. */
-  readonly #asked = new Set<Credential>();
+  readonly #asked = new Set<SimCredential>();
   /** Credentials whose invalidation was confirmed, with JetStream's `replacedCount` at that time. */
-  readonly #confirmed = new Map<Credential, number>();
+  readonly #confirmed = new Map<SimCredential, number>();
   /** The expiry times of tokens that expire during the run. */
-  readonly #expiring = new Map<Credential, number>();
-  readonly #duties = new Map<CaProcess, RequiredRejections>();
-  readonly #members = new Map<SimMember, { heard: Set<Credential>; pins: string[] }>();
+  readonly #expiring = new Map<SimCredential, number>();
+  readonly #duties = new Map<SimCaProcess, RequiredRejections>();
+  readonly #members = new Map<SimMember, { heard: Set<SimCredential>; pins: string[] }>();
   /** The invalidated credentials in the last stored CA state. Outdated if the stream has been replaced since. */
-  #stored: { readonly ended: Set<Credential>; readonly replacedCount: number } | undefined;
+  #stored: { readonly ended: Set<SimCredential>; readonly replacedCount: number } | undefined;
 
-  constructor(world: World) {
+  constructor(world: SimulatedMesh) {
     this.#world = world;
     const jetStream = jetStreamOf(world);
     jetStream.onStored.add(({ value = "" }) => {
@@ -49,18 +49,18 @@ export class RevocationInvariants {
     });
   }
 
-  isAsked(credential: Credential): boolean {
+  isAsked(credential: SimCredential): boolean {
     return this.#asked.has(credential);
   }
 
-  expires(credential: Credential, atMs: number): void {
+  expires(credential: SimCredential, atMs: number): void {
     this.#expiring.set(credential, atMs);
   }
 
   /** @param change must invalidate all credentials in `ended`. @throws any error from `change` */
   async end(
-    ended: Credential[],
-    replica: CaProcess,
+    ended: SimCredential[],
+    replica: SimCaProcess,
     change: () => Promise<unknown>,
   ): Promise<void> {
     const { replacedCount } = jetStreamOf(this.#world);
@@ -70,7 +70,7 @@ export class RevocationInvariants {
     this.#requireRejection(replica, ended, "whose end it has confirmed");
   }
 
-  follow(replica: CaProcess): void {
+  follow(replica: SimCaProcess): void {
     const { replacedCount } = jetStreamOf(this.#world);
     const stored = new Set(this.#stored?.replacedCount === replacedCount ? this.#stored.ended : []);
     this.#duties.set(replica, { always: new Map(), stored, replacedCount });
@@ -92,7 +92,7 @@ export class RevocationInvariants {
   }
 
   /** Called when a member connects. Once the returned callback runs, the replica must reject the same credentials. */
-  greets(member: SimMember, replica: CaProcess): () => void {
+  greets(member: SimMember, replica: SimCaProcess): () => void {
     const { heard = [], pins = [] } = this.#members.get(member) ?? {};
     const [shown, pin] = [[...heard], pins.at(-1)];
     return () => {
@@ -124,7 +124,7 @@ export class RevocationInvariants {
       if (!replica.process.isAlive) this.#duties.delete(replica);
       if (!replica.process.isRunning) continue;
       if (duties.replacedCount !== replacedCount) duties.stored.clear();
-      const refuse = (one: Credential, why: string): void => {
+      const refuse = (one: SimCredential, why: string): void => {
         if (one.isAcceptedBy(replica))
           this.#world.reportWronglyAllowed(`${replica.process.name} accepts ${one.name}, ${why}`);
       };
@@ -143,7 +143,7 @@ export class RevocationInvariants {
     const { replacedCount } = jetStreamOf(this.#world);
     const { hasRepair } = storeInvariantsOf(this.#world);
     const heardBy = (member: SimMember) =>
-      this.#members.get(member)?.heard ?? new Set<Credential>();
+      this.#members.get(member)?.heard ?? new Set<SimCredential>();
     const ended = new Set([
       ...[...this.#confirmed].flatMap(([one, at]) =>
         at === replacedCount && !hasRepair ? one : [],
@@ -162,17 +162,17 @@ export class RevocationInvariants {
     return undefined;
   }
 
-  #requireRejection(replica: CaProcess, ended: Iterable<Credential>, why: string): void {
+  #requireRejection(replica: SimCaProcess, ended: Iterable<SimCredential>, why: string): void {
     const { always } = this.#duties.get(replica) ?? {};
     for (const one of ended) if (!always?.has(one)) always?.set(one, why);
   }
 
-  #endedIn(refusals: RevocationState): Set<Credential> {
+  #endedIn(refusals: RevocationState): Set<SimCredential> {
     return new Set([...this.#asked].filter((one) => one.isEndedIn(refusals)));
   }
 
   /** Returns the credentials that a member rejects, according to the trust state that the member has received. */
-  #endedFor(member: SimMember, receipt: string): Set<Credential> {
+  #endedFor(member: SimMember, receipt: string): Set<SimCredential> {
     const { revoked = [], mode } = member.identity?.trust() ?? {};
     const kept: RevocationState = JSON.parse(
       receipt.slice(receipt.indexOf(" ") + 1) || '{"deleted":[]}',

@@ -3,23 +3,23 @@ import {
   DAY_MS,
   withReplica,
 } from "../../../../src/apps/control-plane/identity/core/authority.ts";
-import { Issuer } from "../../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
+import { IntermediateCa } from "../../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
 import { createAuthority } from "../../../../src/apps/control-plane/identity/io/certificates/roots.ts";
 import { issueCertificates } from "../../../../src/apps/control-plane/identity/io/enrolment/enrolment.ts";
 import {
-  holderOf,
+  holderIdOf,
   newTokenId,
 } from "../../../../src/apps/control-plane/identity/io/enrolment/names.ts";
 import {
-  type OpenAuthority,
-  seal,
+  encryptSecrets,
+  type UnlockedAuthority,
 } from "../../../../src/apps/control-plane/identity/io/state/sealed-secrets.ts";
 import { signAuthorityState } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
-import { generateKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
-import type { World } from "../../world.ts";
-import { CaMachine, type StateFolder } from "./ca-machine.ts";
-import type { CaProcess } from "./ca-process.ts";
-import { type Credential, certificateCredential } from "./credentials.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../src/identity/tls/keys.ts";
+import type { SimulatedMesh } from "../../world.ts";
+import { SimCaMachine, type StateFolder } from "./ca-machine.ts";
+import type { SimCaProcess } from "./ca-process.ts";
+import { certificateCredential, type SimCredential } from "./credentials.ts";
 import { RevocationInvariants } from "./refusal-laws.ts";
 import { type MemberDependencies, SimMember } from "./sim-member.ts";
 import { simSigner } from "./sim-signer.ts";
@@ -30,21 +30,21 @@ const SHORT_LIFE_MS = 300_000;
 
 /** The machines of a cluster with a CA. */
 export class SecureMesh implements MemberDependencies {
-  readonly world: World;
+  readonly world: SimulatedMesh;
   readonly tls = new SimTls();
   readonly laws: RevocationInvariants;
-  readonly machines: readonly CaMachine[];
+  readonly machines: readonly SimCaMachine[];
   /** The members that have joined, with their certificates. */
-  readonly members = new Map<SimMember, Credential>();
+  readonly members = new Map<SimMember, SimCredential>();
   /** The operator's identity, which is never revoked. */
   readonly operator: SimMember;
   /** The latest backup, which includes the first replica's key. */
   backup: StateFolder | undefined;
 
-  constructor(world: World) {
+  constructor(world: SimulatedMesh) {
     this.world = world;
     this.laws = new RevocationInvariants(world);
-    this.machines = world.replicas.map((replica) => new CaMachine(world, replica, this.tls));
+    this.machines = world.replicas.map((replica) => new SimCaMachine(world, replica, this.tls));
     this.operator = new SimMember(this, "the operator");
   }
 
@@ -52,7 +52,7 @@ export class SecureMesh implements MemberDependencies {
   async initCluster(): Promise<void> {
     const { random } = this.world;
     const nowMs = this.operator.process.clock.wallMs();
-    const keys = this.machines.map(generateKey);
+    const keys = this.machines.map(generatePrivateKey);
     const { secrets, authority: first } = await createAuthority({
       trustDomain: "weir",
       mode: "permissive",
@@ -63,12 +63,12 @@ export class SecureMesh implements MemberDependencies {
     });
     const authority = keys.reduce((all: Authority, key, i) => {
       const publicKey = publicKeyOf(key);
-      const holder = holderOf(newTokenId(), publicKey);
+      const holder = holderIdOf(newTokenId(), publicKey);
       return withReplica(all, {
         replicaId: `r${i}`,
         holder,
         publicKey,
-        sealed: seal(secrets, publicKey),
+        sealed: encryptSecrets(secrets, publicKey),
       });
     }, first);
     const state = signAuthorityState(authority, secrets);
@@ -88,15 +88,15 @@ export class SecureMesh implements MemberDependencies {
   }
 
   /** The running replicas that have a CA. */
-  get running(): CaProcess[] {
+  get running(): SimCaProcess[] {
     return this.machines.flatMap(({ run }) => (run?.ca && run.process.isRunning ? run : []));
   }
 
-  find(address: string): CaProcess | undefined {
+  find(address: string): SimCaProcess | undefined {
     return this.machines.find(({ replica }) => replica.address === address)?.run;
   }
 
-  greets(member: SimMember, replica: CaProcess): () => void {
+  greets(member: SimMember, replica: SimCaProcess): () => void {
     return this.laws.greets(member, replica);
   }
 
@@ -104,16 +104,16 @@ export class SecureMesh implements MemberDependencies {
     this.laws.learned(member);
   }
 
-  async #certify(member: SimMember, open: OpenAuthority, issuedAtMs: number): Promise<void> {
-    const key = generateKey();
+  async #certify(member: SimMember, open: UnlockedAuthority, issuedAtMs: number): Promise<void> {
+    const key = generatePrivateKey();
     const publicKey = publicKeyOf(key);
     const grant =
       member === this.operator
         ? ({ role: "operator", names: ["admin"] } as const)
         : ({ role: "service", names: ["default/orders"] } as const);
-    const order = { ...grant, holder: holderOf(newTokenId(), publicKey), publicKey };
+    const order = { ...grant, holder: holderIdOf(newTokenId(), publicKey), publicKey };
     const { certificates, trust } = await issueCertificates(
-      new Issuer(simSigner),
+      new IntermediateCa(simSigner),
       open,
       order,
       issuedAtMs,

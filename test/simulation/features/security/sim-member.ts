@@ -9,15 +9,15 @@ import { tokenCredential } from "../../../../src/identity/member/join-credential
 import { ManagedIdentity } from "../../../../src/identity/member/managed-identity.ts";
 import { quietLog } from "../../../support/control-plane/control-plane.ts";
 import { SimProcess } from "../../sim-process.ts";
-import type { World } from "../../world.ts";
-import type { CaProcess } from "./ca-process.ts";
+import type { SimulatedMesh } from "../../world.ts";
+import type { SimCaProcess } from "./ca-process.ts";
 import { simTransport } from "./sim-transport.ts";
 
 export interface MemberDependencies {
-  readonly world: World;
-  find(address: string): CaProcess | undefined;
+  readonly world: SimulatedMesh;
+  find(address: string): SimCaProcess | undefined;
   /** Called when a member connects to a replica. @returns a callback for when the replica accepts the call */
-  greets(member: SimMember, replica: CaProcess): () => void;
+  greets(member: SimMember, replica: SimCaProcess): () => void;
   learned(member: SimMember): void;
 }
 

@@ -1,8 +1,5 @@
 import { sign, X509Certificate } from "node:crypto";
-import type {
-  CertificateOrder,
-  Signer,
-} from "../../../../src/apps/control-plane/identity/signer.ts";
+import type { Signer, SignerRequest } from "../../../../src/apps/control-plane/identity/signer.ts";
 
 interface Content {
   /** The subject, in the format of `X509Certificate.subject`. */
@@ -45,7 +42,7 @@ export const simSigner: Signer = async (order) => {
   return `-----BEGIN CERTIFICATE-----\n${lines.join("\n")}\n-----END CERTIFICATE-----\n`;
 };
 
-function contentOf(order: Exclude<CertificateOrder, { type: "check" }>): Content {
+function contentOf(order: Exclude<SignerRequest, { type: "check" }>): Content {
   if (order.type === "cross") {
     const { subject, publicKey, validFrom, validTo } = new X509Certificate(order.of);
     const timesMs = [validFrom, validTo].map(Date.parse);

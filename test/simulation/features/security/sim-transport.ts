@@ -10,8 +10,8 @@ import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { ANONYMOUS, principalOf } from "../../../../src/shared/listener/authenticator.ts";
 import type { Principal } from "../../../../src/shared/listener/authorizer.ts";
 import type { Clock } from "../../../../src/shared/timing/clock.ts";
-import type { World } from "../../world.ts";
-import type { CaProcess } from "./ca-process.ts";
+import type { SimulatedMesh } from "../../world.ts";
+import type { SimCaProcess } from "./ca-process.ts";
 
 const TIMEOUT_MS = 5_000;
 const MAX_DELAY_MS = 20;
@@ -20,12 +20,12 @@ const MAX_DELAY_MS = 20;
 const NOTICE_MS = 2_000;
 
 export interface SimTransportOptions {
-  readonly world: World;
+  readonly world: SimulatedMesh;
   /** The clock of the member's process. */
   readonly clock: Clock;
-  readonly find: (address: string) => CaProcess | undefined;
+  readonly find: (address: string) => SimCaProcess | undefined;
   /** Called when a member starts to follow a replica. @returns a callback for when the replica accepts the call */
-  readonly greets: (replica: CaProcess) => () => void;
+  readonly greets: (replica: SimCaProcess) => () => void;
 }
 
 /** A client's certificate and trusted roots. Without `roots`, the client does not verify the server. */
@@ -54,7 +54,7 @@ export function simTransport(options: SimTransportOptions): IdentityTransport {
 
 class SimConnection implements IdentityConnection {
   readonly #options: SimTransportOptions;
-  readonly #replica: CaProcess | undefined;
+  readonly #replica: SimCaProcess | undefined;
   readonly #shown: ClientTls;
   readonly #whyFailed: string | undefined;
   readonly #closed = new AbortController();

@@ -4,10 +4,15 @@ import { MeshError } from "../../../../src/shared/core/mesh-error.ts";
 import { isRevoked } from "../../../../src/shared/core/trust.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";
 import { storeInvariantsOf } from "../../jetstream/store-laws.ts";
-import type { Step } from "../../plan.ts";
+import type { PlanStep } from "../../plan.ts";
 import { WALL_START_MS } from "../../sim-process.ts";
-import type { CaProcess } from "./ca-process.ts";
-import { ANONYMOUS_CREDENTIAL, aSimToken, type Credential, type SimToken } from "./credentials.ts";
+import type { SimCaProcess } from "./ca-process.ts";
+import {
+  ANONYMOUS_CREDENTIAL,
+  aSimToken,
+  type SimCredential,
+  type SimToken,
+} from "./credentials.ts";
 import type { SecureMesh } from "./secure-mesh.ts";
 import type { SimMember } from "./sim-member.ts";
 
@@ -33,7 +38,7 @@ interface CreatedToken {
 }
 
 /** Performs operator actions on tokens, members, the security mode and the root certificate. Clocks may be wrong. */
-export class TrustChanges {
+export class TrustOperatorActions {
   readonly #mesh: SecureMesh;
   readonly #made: CreatedToken[] = [];
   readonly #revoked: string[] = [];
@@ -61,7 +66,7 @@ export class TrustChanges {
     return isRevoked({ revoked: this.#revoked }, holder);
   }
 
-  createToken({ who, what }: Step): void {
+  createToken({ who, what }: PlanStep): void {
     const { world } = this.#mesh;
     const { replacedCount } = jetStreamOf(world);
     const [name, isBearer] = [world.newId("t"), what % 2 === 0];
@@ -81,7 +86,7 @@ export class TrustChanges {
     });
   }
 
-  useToken({ what }: Step): void {
+  useToken({ what }: PlanStep): void {
     const mesh = this.#mesh;
     const made = pickByIndex(
       this.#made.filter(({ token }) => !token.isBearer).slice(-RECENT),
@@ -98,13 +103,13 @@ export class TrustChanges {
     });
   }
 
-  deleteToken({ who, what }: Step): void {
+  deleteToken({ who, what }: PlanStep): void {
     const token = pickByIndex(this.#made.slice(-RECENT), what)?.token;
     if (token) this.#end(who, `deletes ${token.name}`, [token], (one) => one.deleteToken(token.id));
   }
 
   /** Revokes one member's certificate holder, or a token and all members that joined with it. */
-  revoke({ who, what }: Step): void {
+  revoke({ who, what }: PlanStep): void {
     const { members, operator } = this.#mesh;
     const token =
       what % 3 === 0 ? pickByIndex(this.#made.slice(-RECENT), what >> 2)?.token : undefined;
@@ -121,11 +126,11 @@ export class TrustChanges {
     );
   }
 
-  turnStrict({ who }: Step): void {
+  turnStrict({ who }: PlanStep): void {
     this.#end(who, "turns strict", [ANONYMOUS_CREDENTIAL], (one) => one.setMode("strict"));
   }
 
-  rotate({ who, what }: Step): void {
+  rotate({ who, what }: PlanStep): void {
     const { world, operator } = this.#mesh;
     const step = pickByIndex(["root", "root", "finish", "issuers"], what) ?? "";
     if (step === "root") {
@@ -157,7 +162,7 @@ export class TrustChanges {
   #end(
     who: number,
     what: string,
-    ended: Credential[],
+    ended: SimCredential[],
     change: (one: CaAdministration) => Promise<unknown>,
   ): void {
     this.#at(who, what, (one, replica) => this.#mesh.laws.end(ended, replica, () => change(one)));
@@ -166,7 +171,7 @@ export class TrustChanges {
   #at(
     who: number,
     what: string,
-    work: (one: CaAdministration, replica: CaProcess) => Promise<void>,
+    work: (one: CaAdministration, replica: SimCaProcess) => Promise<void>,
   ): void {
     const { running } = this.#mesh;
     const replica =

@@ -8,14 +8,14 @@ import { destinationOf } from "../../../../routing/core/upstream.ts";
 import type { PlacedUpstream } from "../../../../routing/core/upstream-places.ts";
 import { joinHostPort } from "../../../../shared/core/host-port.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
-import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import type { ListenerSpec, OpenListener } from "../../../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
 import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
 import type { ServicePort } from "../service-port.ts";
 
 /** The listener key of the port to which applications send requests for any service. */
-export const LISTEN_KEY = "listen";
+export const REQUEST_LISTENER_KEY = "listen";
 
 export interface OutboundPorts {
   /** The address of the general proxy port; `""` if there is none. */
@@ -26,7 +26,7 @@ export interface OutboundPorts {
 }
 
 interface OutboundDependencies extends TcpListenerOptions {
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   readonly security: ListenerSecurity;
   readonly servicePorts: { follow(port: ServicePort): () => void };
 }
@@ -38,7 +38,7 @@ export function outboundListeners(
 ): ListenerSpec[] {
   const { handler, pools, log } = options;
   const main: ListenerSpec = {
-    key: LISTEN_KEY,
+    key: REQUEST_LISTENER_KEY,
     address: listen,
     mayMove,
     async open(address, bind) {
@@ -70,7 +70,7 @@ export function outboundListeners(
     const key = JSON.stringify([service, targetPort, instance, host, isTcp]);
     return upstream.listen === undefined ? [] : [{ key, address: upstream.listen, open }];
   });
-  const keys = tcpKeys(tcp);
+  const keys = tcpListenerKeys(tcp);
   const ofTcp = tcp.map(
     (port, i): ListenerSpec => ({
       key: keys[i] ?? "",
@@ -97,7 +97,7 @@ export function outboundListeners(
   return [...(listen === "" ? [] : [main]), ...ofUpstreams, ...ofTcp];
 }
 
-export function tcpKeys(tcp: readonly TcpListenerSpec[]): string[] {
+export function tcpListenerKeys(tcp: readonly TcpListenerSpec[]): string[] {
   return uniqueKeys(
     tcp.map((one) => [one.listen, one.host, one.acceptProxyProtocol, one.sendProxyProtocol]),
   );

@@ -13,9 +13,9 @@ export interface AuthorityFailure {
   readonly isPremature?: boolean | undefined;
 }
 
-export type AuthorityResult<Value> = Promise<{ readonly value: Value } | AuthorityFailure>;
+export type AcmeResult<Value> = Promise<{ readonly value: Value } | AuthorityFailure>;
 
-export interface Challenge {
+export interface AcmeChallenge {
   readonly token: string;
   /** The body with which the gateway responds when the CA requests the token over HTTP. */
   readonly answer: string;
@@ -25,11 +25,11 @@ export interface Challenge {
 export type OrderState = { readonly retryAfterMs?: number | undefined } & (
   | {
       readonly status: "pending";
-      readonly challenge: Challenge;
+      readonly challenge: AcmeChallenge;
       /** Requests validation. Absent if the CA reports a validation in progress, which Let's Encrypt never does. */
-      readonly validate?: () => AuthorityResult<unknown>;
+      readonly validate?: () => AcmeResult<unknown>;
     }
-  | { readonly status: "ready"; finalize(host: string, key: string): AuthorityResult<unknown> }
+  | { readonly status: "ready"; finalize(host: string, key: string): AcmeResult<unknown> }
   | { readonly status: "processing" }
   | { readonly status: "valid"; readonly cert: string }
   | { readonly status: "invalid"; readonly problem: string }
@@ -48,7 +48,7 @@ export interface SavedOrder extends OpenedOrder {
   /** The private key of the certificate. */
   readonly key: string;
   /** The challenge that the gateway serves until the validation ends, even across a restart. */
-  readonly challenge?: Challenge | undefined;
+  readonly challenge?: AcmeChallenge | undefined;
   /** The last order step whose request may have reached the CA. The step is saved before the request is sent. */
   readonly requested?: "validation" | "finalization" | undefined;
   /** Whether the CA rejected the last attempt or never finished validating, although the order is still open. */
@@ -72,9 +72,9 @@ export interface AccountStore {
 /** An ACME server, with this gateway's account. */
 export interface AcmeAuthority {
   /** Fetches the CA's time, in milliseconds since 1970; `undefined` if the CA does not send it. */
-  wallMs(): AuthorityResult<number | undefined>;
-  open(host: string): AuthorityResult<OpenedOrder>;
-  stateOf(url: string): AuthorityResult<OrderState>;
+  wallMs(): AcmeResult<number | undefined>;
+  open(host: string): AcmeResult<OpenedOrder>;
+  stateOf(url: string): AcmeResult<OrderState>;
 }
 
 export interface SavedHost {

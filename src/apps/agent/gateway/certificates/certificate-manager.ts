@@ -1,8 +1,11 @@
-import type { AcmeIssuedState } from "../../../../proxy/gateway.ts";
+import type { AcmeCertificateState } from "../../../../proxy/gateway.ts";
 import { formatDuration } from "../../../../shared/core/duration-text.ts";
-import type { CertificateState, GatewayNotes } from "../../../../shared/core/gateway-report.ts";
+import type {
+  CertificateState,
+  GatewayReportResponse,
+} from "../../../../shared/core/gateway-report.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
-import type { AcmeAuthority, AuthorityFailure, Challenge } from "./acme.ts";
+import type { AcmeAuthority, AcmeChallenge, AuthorityFailure } from "./acme.ts";
 import { AuthorityClock } from "./authority-clock.ts";
 import { selectHostsToOrder } from "./core/hosts.ts";
 import {
@@ -14,7 +17,7 @@ import {
 import type { GatewayPeerNote } from "./note.ts";
 import { completeOrder } from "./order.ts";
 import { PeerGateways } from "./peers.ts";
-import { AcmeSite, type SiteDependencies } from "./site.ts";
+import { AcmeHost, type AcmeHostDependencies } from "./site.ts";
 
 /** The limit on concurrent orders. Certificate authorities allow about twenty requests per second. */
 const MAX_ORDERS = 5;
@@ -26,7 +29,7 @@ const PRESENT_POLL_MS = 100;
 /** How long a gateway that already has certificates delays readiness to learn whether its peers have newer ones. */
 const CONNECT_MS = 5_000;
 
-export interface CertificateManagerDependencies extends SiteDependencies {
+export interface CertificateManagerDependencies extends AcmeHostDependencies {
   readonly runId: string;
   readonly authority: AcmeAuthority;
 }
@@ -35,7 +38,7 @@ export interface ManagedGateway {
   /** The Route's hosts; `undefined` while the Route is unknown. */
   hosts(): readonly string[] | undefined;
   hasFileFor(host: string, wallMs: number): boolean;
-  serve(issued: AcmeIssuedState): void;
+  serve(issued: AcmeCertificateState): void;
 }
 
 /** Obtains and renews the certificates of a Route's hosts, in coordination with other gateways. See README.md. */
@@ -44,11 +47,11 @@ export class CertificateManager {
   readonly #time: AuthorityClock;
   readonly #peers: PeerGateways;
   /** Hosts removed from the Route stay here until their certificates expire, so that a rollback needs no new order. */
-  readonly #sites = new Map<string, AcmeSite>();
+  readonly #sites = new Map<string, AcmeHost>();
   #gateway: ManagedGateway | undefined;
-  #wanted: readonly AcmeSite[] = [];
+  #wanted: readonly AcmeHost[] = [];
   #refused: ReturnType<typeof selectHostsToOrder>["refused"] = [];
-  #served: AcmeIssuedState = { certificates: [], challenges: [] };
+  #served: AcmeCertificateState = { certificates: [], challenges: [] };
   #hostsText: string | undefined;
   #roundCount = 0;
   #hasCaughtUp = false;
@@ -58,11 +61,11 @@ export class CertificateManager {
     this.#deps = deps;
     this.#time = new AuthorityClock(deps.authority, deps.clock, deps.log);
     this.#peers = new PeerGateways(deps.runId, deps);
-    for (const host of deps.store.hosts()) this.#sites.set(host, new AcmeSite(host, deps));
+    for (const host of deps.store.hosts()) this.#sites.set(host, new AcmeHost(host, deps));
     this.#serve();
   }
 
-  get issued(): AcmeIssuedState {
+  get issued(): AcmeCertificateState {
     return this.#served;
   }
 
@@ -128,7 +131,7 @@ export class CertificateManager {
   }
 
   /** Ends a coordination round. @param answer the other gateways' reports; `undefined` without a control plane */
-  endRound(answer: GatewayNotes | undefined): void {
+  endRound(answer: GatewayReportResponse | undefined): void {
     this.#roundCount++;
     this.#peers.receiveNotes(answer, this.#sites);
     this.#time.syncIfStale();
@@ -137,12 +140,12 @@ export class CertificateManager {
     this.#hasCaughtUp ||= this.#isCaughtUp();
   }
 
-  get #challenges(): Challenge[] {
+  get #challenges(): AcmeChallenge[] {
     return [...this.#sites.values()].flatMap(({ order }) => order?.challenge ?? []);
   }
 
   /** Whether the host's order will be resumed. A rejected order is not, because this gateway may be at fault. */
-  #resumes({ order }: AcmeSite): boolean {
+  #resumes({ order }: AcmeHost): boolean {
     return order !== undefined && this.#time.problem === "" && order.isRejected !== true;
   }
 
@@ -174,7 +177,7 @@ export class CertificateManager {
       (host) => this.#sites.get(host)?.life !== undefined,
     );
     for (const site of this.#wanted) site.claimedRounds = undefined;
-    this.#wanted = wanted.map((host) => this.#sites.get(host) ?? new AcmeSite(host, this.#deps));
+    this.#wanted = wanted.map((host) => this.#sites.get(host) ?? new AcmeHost(host, this.#deps));
     for (const site of this.#wanted) this.#sites.set(site.host, site);
     this.#refused = refused;
     for (const fields of refused)
@@ -193,7 +196,7 @@ export class CertificateManager {
     }
   }
 
-  #takeTurn(site: AcmeSite): void {
+  #takeTurn(site: AcmeHost): void {
     for (const other of this.#peers.of(site.host)) site.adoptPeerFailure(other);
     const claimedRounds = site.claimedRounds === undefined ? 0 : site.claimedRounds + 1;
     const turn = () =>
@@ -218,7 +221,7 @@ export class CertificateManager {
     if (turn() === "order") void this.#order(site);
   }
 
-  async #order(site: AcmeSite): Promise<void> {
+  async #order(site: AcmeHost): Promise<void> {
     const { host } = site;
     const { log } = this.#deps;
     [site.isOrdering, site.isHurried] = [true, false];
@@ -244,14 +247,14 @@ export class CertificateManager {
     this.#serve();
   }
 
-  #judged({ ownLife }: AcmeSite, why: string | undefined): AuthorityFailure | undefined {
+  #judged({ ownLife }: AcmeHost, why: string | undefined): AuthorityFailure | undefined {
     if (why !== undefined)
       return { kind: "refused", problem: `the issued certificate is unusable: ${why}` };
     if (ownLife === undefined || !isRenewalDue(ownLife, this.#time.wallMs())) return undefined;
     return { kind: "refused", problem: "the issued certificate is due for renewal already" };
   }
 
-  async #present(challenge: Challenge): Promise<void> {
+  async #present(challenge: AcmeChallenge): Promise<void> {
     this.#serve();
     const { clock } = this.#deps;
     // Waits at least one more coordination round, so that the workers also receive the challenge.
@@ -280,7 +283,7 @@ const NO_MEETING = "no control plane tells whether another gateway orders it";
 function claimOf({
   isOrdering,
   claimedRounds,
-}: AcmeSite): GatewayPeerNote["hosts"][number]["claim"] {
+}: AcmeHost): GatewayPeerNote["hosts"][number]["claim"] {
   if (isOrdering) return "ordering";
   return claimedRounds === undefined ? undefined : "wanted";
 }

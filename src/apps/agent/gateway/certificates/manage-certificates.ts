@@ -2,9 +2,9 @@ import { randomUUID } from "node:crypto";
 import type { ControlPlaneApi } from "../../../../api/control-plane-api.ts";
 import type { DataPlane } from "../../../../proxy/data-plane.ts";
 import type {
-  AcmeIssuedState,
+  AcmeCertificateState,
   AcmeSettings,
-  ExposedRouteRef,
+  GatewayRouteRef,
   GatewaySettings,
   PublicCertificates,
 } from "../../../../proxy/gateway.ts";
@@ -14,7 +14,7 @@ import type { Log } from "../../../../shared/log/log.ts";
 import { systemClock as clock } from "../../../../shared/timing/system-clock.ts";
 import { readCaBundle } from "../../../../shared/tls/certificate-checks.ts";
 import type { CertificateManager } from "./certificate-manager.ts";
-import { hostsOf } from "./core/hosts.ts";
+import { hostsOfRoute } from "./core/hosts.ts";
 import { type CertificateReportDependencies, startCertificateReports } from "./rounds.ts";
 
 export interface CertificatesOptions {
@@ -26,7 +26,7 @@ export interface CertificatesOptions {
   readonly openApi: (address: string) => ControlPlaneApi;
   readonly served: PublicCertificates;
   /** Notifies the workers of changed certificates and challenges. */
-  readonly onIssued: (issued: AcmeIssuedState) => void;
+  readonly onIssued: (issued: AcmeCertificateState) => void;
   readonly log: Log;
 }
 
@@ -48,7 +48,7 @@ export async function openGatewayCertificates(
   const runId = randomUUID();
   const manager = gateway.acme && (await newCertificateManager(gateway.acme, runId, options));
   const route = gateway.ports[0]?.route;
-  const serve = (issued: AcmeIssuedState): void => {
+  const serve = (issued: AcmeCertificateState): void => {
     served.useIssued(issued);
     options.onIssued(issued);
   };
@@ -62,7 +62,7 @@ export async function openGatewayCertificates(
         hosts() {
           const entry = plane.table.entry(serviceKey(route.namespace, route.service));
           if (entry === undefined || entry.origin === "waiting") return undefined;
-          return hostsOf(entry.upstream.rules?.spec ?? {});
+          return hostsOfRoute(entry.upstream.rules?.spec ?? {});
         },
         hasFileFor: (host, wallMs) => served.hasFileFor(host, wallMs),
         serve,
@@ -91,13 +91,17 @@ async function newCertificateManager(
       {},
       "without --join, every program that the control plane takes for this gateway can ask for its keys",
     );
-  const [{ CertificateManager }, { acmeAuthority }, { AcmeFolder }, { siteKeys }] =
-    await Promise.all([
-      import("./certificate-manager.ts"),
-      import("./io/acme-authority.ts"),
-      import("./io/acme-folder.ts"),
-      import("./io/site-keys.ts"),
-    ]);
+  const [
+    { CertificateManager },
+    { createAcmeAuthority: acmeAuthority },
+    { AcmeFolder },
+    { createKeyOperations: siteKeys },
+  ] = await Promise.all([
+    import("./certificate-manager.ts"),
+    import("./io/acme-authority.ts"),
+    import("./io/acme-folder.ts"),
+    import("./io/site-keys.ts"),
+  ]);
   const [store, keys] = [new AcmeFolder(stateDir, log), siteKeys()];
   const ca = caFile && readCaBundle(caFile, clock.wallMs());
   const authority = acmeAuthority({ directory, email, ca, softwareVersion, store, log });
@@ -107,7 +111,7 @@ async function newCertificateManager(
 /** Sends certificate reports to whichever replica currently serves the gateway's Watch stream. */
 function reporter(
   runId: string,
-  { namespace, service: route }: ExposedRouteRef,
+  { namespace, service: route }: GatewayRouteRef,
   { plane, openApi }: CertificatesOptions,
 ) {
   let open: { readonly address: string; readonly api: ControlPlaneApi } | undefined;

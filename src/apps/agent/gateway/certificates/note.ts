@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { FAILURE_KINDS } from "./core/turns.ts";
+import { ORDER_FAILURE_KINDS } from "./core/turns.ts";
 
 /** A peer's challenge may contain only a token and a key thumbprint in base64url. Source: RFC 8555, 8.1. */
 const challenge = z.object({
@@ -18,7 +18,7 @@ const schema = z.object({
       claim: z.enum(["wanted", "ordering"]).optional(),
       resumes: z.boolean().optional(),
       failure: z
-        .object({ kind: z.enum(FAILURE_KINDS), count: z.number(), waitMs: z.number() })
+        .object({ kind: z.enum(ORDER_FAILURE_KINDS), count: z.number(), waitMs: z.number() })
         .optional(),
     }),
   ),

@@ -3,17 +3,17 @@ import { expect, onTestFinished, test } from "vitest";
 import { quietLog as log } from "../../../../../test/support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import {
+  ACME_ORDER_STEPS,
   type AcmeReply,
   acmeProblem,
   BoulderMock,
-  ORDER_STEPS,
 } from "../../../../../test/support/identity/boulder-mock.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { acmeAuthority } from "./io/acme-authority.ts";
+import { createAcmeAuthority } from "./io/acme-authority.ts";
 import { AcmeFolder } from "./io/acme-folder.ts";
-import { siteKeys } from "./io/site-keys.ts";
+import { createKeyOperations } from "./io/site-keys.ts";
 import { completeOrder } from "./order.ts";
-import { AcmeSite } from "./site.ts";
+import { AcmeHost } from "./site.ts";
 
 const HOST = "shop.example.com";
 const ISSUED = { value: { cert: expect.stringContaining("BEGIN CERTIFICATE") } };
@@ -35,12 +35,12 @@ async function aCustomer() {
   };
   const store = new AcmeFolder(folder, log);
   mock.fetchAnswer = async (host) => store.read(host)?.order?.challenge?.answer;
-  const deps = { directory: mock.directory, store, keys: siteKeys(), clock, log };
+  const deps = { directory: mock.directory, store, keys: createKeyOperations(), clock, log };
   const gateway = { isStopped: false };
   const attempt = (host = HOST, email?: string) =>
-    completeOrder(new AcmeSite(host, deps), {
+    completeOrder(new AcmeHost(host, deps), {
       ...deps,
-      authority: acmeAuthority({ ...deps, email, ca: undefined, softwareVersion: "1" }),
+      authority: createAcmeAuthority({ ...deps, email, ca: undefined, softwareVersion: "1" }),
       wallMs: clock.wallMs,
       present: async () => undefined,
       isStopped: () => gateway.isStopped,
@@ -62,7 +62,7 @@ test.each([HOST, `${"a".repeat(60)}.example.com`])(
 );
 
 test.each(
-  ORDER_STEPS.flatMap((step) => [
+  ACME_ORDER_STEPS.flatMap((step) => [
     ["request", step],
     ["response", step],
   ]),
@@ -159,7 +159,7 @@ test("an issued certificate chain is accepted in any order, but rejected if it c
   expect(await attempt()).toMatchObject({
     value: { cert: mock.orders[0]?.chain?.replace("\n\n", "\n") },
   });
-  first = siteKeys().newKey();
+  first = createKeyOperations().newKey();
   expect(await attempt("blog.example.com")).toMatchObject({
     problem: expect.stringContaining("other than certificates"),
   });
@@ -184,14 +184,17 @@ test.each(["open", "finalize"])(
 test.each<[string, AcmeReply]>([
   ["the page of a firewall", [403, "<p>Blocked"]],
   ["badNonce", acmeProblem(400, "badNonce")],
-])("an issued certificate is still fetched after a status request for its order returned %s", async (_, reply) => {
-  const { mock, attempt } = await aCustomer();
-  mock.before = (step) => (step === "order" && mock.count("issued") > 0 ? reply : undefined);
-  await attempt();
-  await attempt();
-  mock.before = () => undefined;
-  expect([await attempt(), mock.count("issued")]).toMatchObject([ISSUED, 1]);
-});
+])(
+  "an issued certificate is still fetched after a status request for its order returned %s",
+  async (_, reply) => {
+    const { mock, attempt } = await aCustomer();
+    mock.before = (step) => (step === "order" && mock.count("issued") > 0 ? reply : undefined);
+    await attempt();
+    await attempt();
+    mock.before = () => undefined;
+    expect([await attempt(), mock.count("issued")]).toMatchObject([ISSUED, 1]);
+  },
+);
 
 test("during CA outages, a gateway causes at most five failed validations per hour", async () => {
   const { mock, deps, time, attempt } = await aCustomer();
@@ -201,7 +204,7 @@ test("during CA outages, a gateway causes at most five failed validations per ho
   for (let count = 1; time.nowMs < 3_600_000; count++) {
     const outcome = await attempt();
     if ("value" in outcome) throw new Error("the host should be unreachable");
-    const site = new AcmeSite(HOST, deps);
+    const site = new AcmeHost(HOST, deps);
     time.nowMs += site.recordFailure(outcome, count);
     await site.file.finished();
   }

@@ -2,15 +2,15 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import type {
   AcmeAuthority,
+  AcmeChallenge,
+  AcmeResult,
   AuthorityFailure,
-  AuthorityResult,
   CertificateKeyOperations,
-  Challenge,
   OrderState,
   PemCertificatePair,
   SavedOrder,
 } from "./acme.ts";
-import type { AcmeSite } from "./site.ts";
+import type { AcmeHost } from "./site.ts";
 
 /** The initial polling interval, and the amount added after each poll. It is short because an order takes seconds. */
 const POLL_STEP_MS = 250;
@@ -42,17 +42,17 @@ export interface OrderDependencies {
   /** The CA's current time, in milliseconds since 1970. */
   readonly wallMs: () => number;
   /** Resolves when all gateways serve the saved challenge, or the wait for one of them has timed out. */
-  readonly present: (challenge: Challenge) => Promise<void>;
+  readonly present: (challenge: AcmeChallenge) => Promise<void>;
   readonly isStopped: () => boolean;
 }
 
-type Outcome = Awaited<AuthorityResult<PemCertificatePair>>;
+type Outcome = Awaited<AcmeResult<PemCertificatePair>>;
 
 /** Completes the host's saved order, or a new order. A failed order is kept unless it is invalid or has expired. */
 export async function completeOrder(
-  site: AcmeSite,
+  site: AcmeHost,
   deps: OrderDependencies,
-): AuthorityResult<PemCertificatePair> {
+): AcmeResult<PemCertificatePair> {
   const wasInterrupted = isValidating(site) && site.failure !== undefined;
   if (site.order !== undefined) {
     const resumed = new OrderAttempt(site, site.order, deps);
@@ -73,7 +73,7 @@ export async function completeOrder(
   return { ...outcome, retryAfterMs: Math.max(outcome.retryAfterMs ?? 0, VALIDATION_SPACING_MS) };
 }
 
-function isValidating({ order }: AcmeSite): boolean {
+function isValidating({ order }: AcmeHost): boolean {
   return order?.requested === "validation";
 }
 
@@ -81,7 +81,7 @@ function isValidating({ order }: AcmeSite): boolean {
 class OrderAttempt {
   /** Whether the order turned out to be invalid or expired. */
   isDropped = false;
-  readonly #site: AcmeSite;
+  readonly #site: AcmeHost;
   readonly #deps: OrderDependencies;
   readonly #startedAtMs: number;
   readonly #expiresAtMs: number;
@@ -93,7 +93,7 @@ class OrderAttempt {
   /** The failure to return if the attempt times out. */
   #obstacle = UNFINISHED;
 
-  constructor(site: AcmeSite, order: SavedOrder, deps: OrderDependencies) {
+  constructor(site: AcmeHost, order: SavedOrder, deps: OrderDependencies) {
     [this.#site, this.#order, this.#deps] = [site, order, deps];
     this.#startedAtMs = deps.clock.nowMs();
     this.#expiresAtMs = order.expiresAtMs ?? deps.wallMs() + DEFAULT_LIFE_MS;
@@ -104,7 +104,7 @@ class OrderAttempt {
     return this.#accepted.size > 0;
   }
 
-  async run(): AuthorityResult<PemCertificatePair> {
+  async run(): AcmeResult<PemCertificatePair> {
     const { authority, clock, isStopped } = this.#deps;
     await this.#save({ expiresAtMs: this.#expiresAtMs, isRejected: undefined });
     for (let polls = 1; !isStopped(); polls++) {
@@ -153,8 +153,8 @@ class OrderAttempt {
 
   async #request(
     step: SavedOrder["requested"],
-    send: () => AuthorityResult<unknown>,
-    challenge?: Challenge,
+    send: () => AcmeResult<unknown>,
+    challenge?: AcmeChallenge,
   ): Promise<Outcome | undefined> {
     const mayBeRunning = step === this.#inherited && this.#elapsedMs < REPEAT_AFTER_MS;
     if (mayBeRunning || this.#accepted.has(step)) return undefined;
@@ -175,7 +175,7 @@ class OrderAttempt {
   }
 
   /** Ends a timed-out attempt. Drops the order if the CA never found it, since database lag cannot last that long. */
-  async #postpone(retryAfterMs: number): AuthorityResult<PemCertificatePair> {
+  async #postpone(retryAfterMs: number): AcmeResult<PemCertificatePair> {
     if (!this.#wasFound) return this.#drop(this.#obstacle.problem);
     const isStuck =
       this.#inherited === "validation" &&
@@ -187,7 +187,7 @@ class OrderAttempt {
     return { ...this.#obstacle, kind: "refused", retryAfterMs };
   }
 
-  async #drop(problem: string): AuthorityResult<PemCertificatePair> {
+  async #drop(problem: string): AcmeResult<PemCertificatePair> {
     this.isDropped = true;
     await this.#write(undefined);
     return { kind: "refused", problem };

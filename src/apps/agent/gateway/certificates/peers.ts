@@ -1,8 +1,8 @@
-import type { GatewayNotes } from "../../../../shared/core/gateway-report.ts";
-import type { Challenge } from "./acme.ts";
+import type { GatewayReportResponse } from "../../../../shared/core/gateway-report.ts";
+import type { AcmeChallenge } from "./acme.ts";
 import type { OrderDecisionInput } from "./core/turns.ts";
 import { type GatewayPeerNote, type PeerGateway, parsePeerNote } from "./note.ts";
-import type { AcmeSite, SiteDependencies } from "./site.ts";
+import type { AcmeHost, AcmeHostDependencies } from "./site.ts";
 
 /** The maximum characters of certificates in a note to peers: a third of the note, or about twenty certificates. */
 const MAX_PARCELS_SIZE = 80_000;
@@ -10,7 +10,7 @@ const MAX_PARCELS_SIZE = 80_000;
 /** The state of the other gateways of a Route, as reported in the last coordination round. */
 export class PeerGateways {
   readonly #runId: string;
-  readonly #deps: SiteDependencies;
+  readonly #deps: AcmeHostDependencies;
   #all: readonly PeerGateway[] = [];
   #byHost = new Map<string, OrderDecisionInput["others"]>();
   /** Unusable certificates that peers have sent, by peer run id and host, so that this gateway ignores them. */
@@ -18,7 +18,7 @@ export class PeerGateways {
   /** The monotonic time since which the peer list may be incomplete; `undefined` while it is complete. */
   #unsureSinceMs: number | undefined;
 
-  constructor(runId: string, deps: SiteDependencies) {
+  constructor(runId: string, deps: AcmeHostDependencies) {
     [this.#runId, this.#deps] = [runId, deps];
     this.#unsureSinceMs = deps.clock.nowMs();
   }
@@ -30,7 +30,7 @@ export class PeerGateways {
   }
 
   /** The challenges of all peers, including peers with another CA, because validation may reach any gateway. */
-  get challenges(): Challenge[] {
+  get challenges(): AcmeChallenge[] {
     return this.#all.flatMap(({ challenges }) => challenges);
   }
 
@@ -44,7 +44,10 @@ export class PeerGateways {
   }
 
   /** Stores the peers' reports and imports their certificates. `answer` is `undefined` without a control plane. */
-  receiveNotes(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, AcmeSite>): void {
+  receiveNotes(
+    answer: GatewayReportResponse | undefined,
+    sites: ReadonlyMap<string, AcmeHost>,
+  ): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
     else this.#unsureSinceMs ??= this.#deps.clock.nowMs();
     // Without a control plane, keep the peers' challenges, but ignore their orders and backoffs, which would never end.
@@ -63,7 +66,7 @@ export class PeerGateways {
   }
 
   /** Returns the certificates that peers lack, each encrypted for its recipient. */
-  parcels(sites: ReadonlyMap<string, AcmeSite>): GatewayPeerNote["parcels"] {
+  parcels(sites: ReadonlyMap<string, AcmeHost>): GatewayPeerNote["parcels"] {
     const lacking = this.#alike().flatMap((peer) =>
       peer.hosts.flatMap(({ host, validFromMs }) => {
         const { pair, ownLife } = sites.get(host) ?? {};
@@ -88,7 +91,7 @@ export class PeerGateways {
     return this.#all.filter(({ directory }) => directory === this.#deps.directory);
   }
 
-  #receive({ runId, parcels, hosts }: PeerGateway, sites: ReadonlyMap<string, AcmeSite>): void {
+  #receive({ runId, parcels, hosts }: PeerGateway, sites: ReadonlyMap<string, AcmeHost>): void {
     for (const { host, sealed } of parcels.filter(({ to }) => to === this.#runId)) {
       const site = sites.get(host);
       const offeredMs = hosts.find((one) => one.host === host)?.validFromMs ?? 0;
@@ -102,7 +105,7 @@ export class PeerGateways {
     }
   }
 
-  #take(site: AcmeSite, sealed: string): void {
+  #take(site: AcmeHost, sealed: string): void {
     const { keys, log } = this.#deps;
     const { host } = site;
     const pair = keys.open(sealed);

@@ -1,7 +1,7 @@
 import {
   type CertificateState,
-  type GatewayNotes,
-  REPORT_LIFE_MS,
+  GATEWAY_REPORT_TTL_MS,
+  type GatewayReportResponse,
   truncateCertificateStates,
 } from "../../../../shared/core/gateway-report.ts";
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
@@ -13,7 +13,7 @@ import type { CertificateManager } from "./certificate-manager.ts";
 const ROUND_MS = 1_000;
 
 /** The report interval without ACME, when only alarms use reports. Short enough to tolerate one lost report. */
-const REPORT_MS = REPORT_LIFE_MS / 3;
+const REPORT_MS = GATEWAY_REPORT_TTL_MS / 3;
 
 export interface CertificateReportDependencies {
   readonly manager: Pick<CertificateManager, "note" | "endRound" | "isAhead"> | undefined;
@@ -22,7 +22,7 @@ export interface CertificateReportDependencies {
   readonly report: (
     certificates: CertificateState[],
     note: string,
-  ) => Promise<GatewayNotes | undefined>;
+  ) => Promise<GatewayReportResponse | undefined>;
   readonly clock: Clock;
   readonly log: Log;
 }

@@ -12,13 +12,13 @@ import type {
 } from "./acme.ts";
 import {
   type CertificateValidity,
-  type HostNote,
+  type HostCertificateReport,
   MAX_ORDER_BACKOFF_MS,
   type OrderFailure,
   orderBackoffMs,
 } from "./core/turns.ts";
 
-export interface SiteDependencies {
+export interface AcmeHostDependencies {
   readonly directory: string;
   readonly store: HostStore;
   readonly keys: CertificateKeyOperations;
@@ -27,7 +27,7 @@ export interface SiteDependencies {
 }
 
 /** The certificate, order and order failures of one host name, in memory and on disk. */
-export class AcmeSite {
+export class AcmeHost {
   readonly host: string;
   readonly file: RetriedSave;
   /** The number of rounds for which this gateway has announced that it wants to order; `undefined` if it does not. */
@@ -36,12 +36,12 @@ export class AcmeSite {
   isHurried = false;
   /** The validity period of the certificate, regardless of which CA issued it. */
   life: CertificateValidity | undefined;
-  readonly #deps: SiteDependencies;
+  readonly #deps: AcmeHostDependencies;
   #saved: SavedHost;
   /** The monotonic time at which the backoff ends. */
   #waitsUntilMs = 0;
 
-  constructor(host: string, deps: SiteDependencies) {
+  constructor(host: string, deps: AcmeHostDependencies) {
     [this.host, this.#deps, this.#saved] = [host, deps, { host }];
     const onFailure = (error: Error): void =>
       deps.log.error(
@@ -120,7 +120,7 @@ export class AcmeSite {
   }
 
   /** Copies a peer's more recent order failure, so that the backoff continues if that peer exits. */
-  adoptPeerFailure({ validFromMs, failure }: HostNote): void {
+  adoptPeerFailure({ validFromMs, failure }: HostCertificateReport): void {
     if (failure === undefined || validFromMs !== (this.ownLife?.validFromMs ?? 0)) return;
     if (failure.count > (this.failure?.count ?? 0))
       this.#wait(failure, "the order failed at another gateway");

@@ -6,9 +6,9 @@ import { scratchFolder } from "../../../../../test/support/harness/scratch-folde
 import { TestCa } from "../../../../../test/support/identity/certificates.ts";
 import { AdmissionQueue } from "../../../../shared/core/admission-queue.ts";
 import { splitHostPort } from "../../../../shared/core/host-port.ts";
-import { ProgramAdmission } from "../../../../shared/listener/admission.ts";
+import { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import { listen } from "../../../../shared/listener/listen.ts";
-import type { NamedCertificate } from "../tls/named-certificates.ts";
+import type { ParsedCertificate } from "../tls/named-certificates.ts";
 import { publicAcceptor } from "./acceptor.ts";
 
 async function aPublicPort() {
@@ -16,9 +16,9 @@ async function aPublicPort() {
   const pair = {
     cert: readFileSync(files.cert, "utf8"),
     key: readFileSync(files.key, "utf8"),
-  } as NamedCertificate;
+  } as ParsedCertificate;
   const acceptor = publicAcceptor({
-    admission: new ProgramAdmission(),
+    admission: new AdmissionQueues(),
     isBalancer: () => false,
     refused: vi.fn(),
     certificatesFor: () => [pair],

@@ -3,22 +3,22 @@ import { createServer } from "node:tls";
 import { awaitProxyHeader } from "../../../../proxy/tcp/await-proxy-header.ts";
 import type { ProxyHeader } from "../../../../proxy/tcp/proxy-protocol.ts";
 import { withoutIpv4Mapping } from "../../../../shared/core/ip-address.ts";
-import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import type { Acceptor } from "../../../../shared/listener/listen.ts";
 import {
   HANDSHAKE_TIMEOUT_MS,
   SERVER_TLS_GROUPS,
 } from "../../../../shared/listener/tls-options.ts";
 import { awaitServerName } from "../tls/client-hello.ts";
-import type { NamedCertificate } from "../tls/named-certificates.ts";
+import type { ParsedCertificate } from "../tls/named-certificates.ts";
 
 export interface AcceptorOptions {
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   /** Whether the address belongs to a load balancer, whose connections begin with a PROXY header. */
   readonly isBalancer: (address: string) => boolean;
   readonly refused: (why: string) => void;
   /** Selects the certificates for an SNI name. Omitted for a plaintext port. */
-  readonly certificatesFor?: ((name: string) => readonly NamedCertificate[]) | undefined;
+  readonly certificatesFor?: ((name: string) => readonly ParsedCertificate[]) | undefined;
 }
 
 /** Creates the acceptor that handles a public port's PROXY header and TLS handshake, before HTTP. */
@@ -73,12 +73,12 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
  * only one certificate, and Node 22 also offers the default certificate if its key type differs.
  */
 function handshakes(
-  admission: ProgramAdmission,
+  admission: AdmissionQueues,
   certificatesFor: NonNullable<AcceptorOptions["certificatesFor"]>,
   accept: (socket: Socket) => void,
 ): (socket: Socket) => void {
   const root: Choice = { with: new WeakMap() };
-  const serverFor = (chosen: readonly NamedCertificate[]): Server => {
+  const serverFor = (chosen: readonly ParsedCertificate[]): Server => {
     const choice = chosen.reduce((before, one) => {
       const next = before.with.get(one) ?? { with: new WeakMap() };
       before.with.set(one, next);
@@ -98,10 +98,10 @@ function handshakes(
 /** A cache of TLS servers by certificates. Weak maps free a server as soon as one of its certificates is freed. */
 interface Choice {
   server?: Server;
-  readonly with: WeakMap<NamedCertificate, Choice>;
+  readonly with: WeakMap<ParsedCertificate, Choice>;
 }
 
-function newServer(chosen: readonly NamedCertificate[], accept: (socket: Socket) => void): Server {
+function newServer(chosen: readonly ParsedCertificate[], accept: (socket: Socket) => void): Server {
   const options = {
     cert: chosen.map(({ cert }) => cert),
     key: chosen.map(({ key }) => key),

@@ -1,11 +1,15 @@
 import type { ExchangeHandler } from "../../../../proxy/exchange.ts";
-import type { GatewayEdge, GatewaySettings, PublicPort } from "../../../../proxy/gateway.ts";
+import type {
+  GatewayPortHandlers,
+  GatewaySettings,
+  PublicPort,
+} from "../../../../proxy/gateway.ts";
 import type { EndpointPools } from "../../../../proxy/relay/endpoint-pools.ts";
 import { ProxyListener } from "../../../../proxy/relay/proxy-listener.ts";
-import { refusalLog } from "../../../../proxy/tcp/tcp-listener.ts";
+import { createRefusalLogger } from "../../../../proxy/tcp/tcp-listener.ts";
 import { ACME_PREFIX } from "../../../../routing/core/request-target.ts";
 import { portOf } from "../../../../shared/core/host-port.ts";
-import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import type { ListenOptions } from "../../../../shared/listener/listen.ts";
 import type { ListenerSpec } from "../../../../shared/listener/listener.ts";
 import type { Log } from "../../../../shared/log/log.ts";
@@ -18,9 +22,9 @@ import { GatewayCertificates, type RequiredCertFiles } from "./served-certificat
 const HTTPS_PORT = 443;
 
 export interface PublicListenersOptions {
-  readonly edge: GatewayEdge;
+  readonly edge: GatewayPortHandlers;
   readonly pools: EndpointPools;
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
   readonly clock: Clock;
   readonly log: Log;
   /** The number of processes that share each port's connection limit. */
@@ -108,7 +112,7 @@ export class PublicListeners {
     const acceptor = publicAcceptor({
       admission,
       isBalancer: edge.isBalancer ?? (() => false),
-      refused: refusalLog(log, listen, route.service),
+      refused: createRefusalLogger(log, listen, route.service),
       certificatesFor: scheme === "https" ? certificatesFor : undefined,
     });
     const name = scheme.toUpperCase();

@@ -1,14 +1,18 @@
-import type { AcmeIssuedState, PublicCertificates, PublicPort } from "../../../../proxy/gateway.ts";
-import { type CertificateState, isOverdue } from "../../../../shared/core/gateway-report.ts";
+import type {
+  AcmeCertificateState,
+  PublicCertificates,
+  PublicPort,
+} from "../../../../proxy/gateway.ts";
+import { type CertificateState, isRenewalOverdue } from "../../../../shared/core/gateway-report.ts";
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { ConfigChange } from "../../runtime/change.ts";
 import {
-  certificatesFor,
+  certificatesForSni,
   certificatesMatchingName,
-  type NamedCertificate,
-  namedCertificate,
+  type ParsedCertificate,
+  parseSiteCertificate,
 } from "../tls/named-certificates.ts";
 import { PublicCertificateLoader } from "../tls/site-files.ts";
 
@@ -20,8 +24,8 @@ export class GatewayCertificates implements PublicCertificates {
   readonly #log: Log;
   #ports: readonly PublicPort[] = [];
   #files: readonly (readonly PublicCertificateLoader[])[] = [];
-  #issued: readonly NamedCertificate[] = [];
-  #challenges: AcmeIssuedState["challenges"] = [];
+  #issued: readonly ParsedCertificate[] = [];
+  #challenges: AcmeCertificateState["challenges"] = [];
 
   constructor(clock: Clock, log: Log) {
     [this.#clock, this.#log] = [clock, log];
@@ -57,15 +61,15 @@ export class GatewayCertificates implements PublicCertificates {
     });
   }
 
-  useIssued({ certificates, challenges }: AcmeIssuedState): void {
+  useIssued({ certificates, challenges }: AcmeCertificateState): void {
     const known = new Map(this.#issued.map((one) => [one.cert, one]));
-    this.#issued = certificates.map((pair) => known.get(pair.cert) ?? namedCertificate(pair));
+    this.#issued = certificates.map((pair) => known.get(pair.cert) ?? parseSiteCertificate(pair));
     this.#challenges = challenges;
   }
 
-  selectCertificates(port: number, name: string): NamedCertificate[] {
+  selectCertificates(port: number, name: string): ParsedCertificate[] {
     const issued = this.#ports[port]?.takesIssued ? this.#issued : [];
-    return certificatesFor([...this.#ofFiles(port), ...issued], name, this.#clock.wallMs());
+    return certificatesForSni([...this.#ofFiles(port), ...issued], name, this.#clock.wallMs());
   }
 
   challengeResponse(token: string): string | undefined {
@@ -74,7 +78,7 @@ export class GatewayCertificates implements PublicCertificates {
 
   hasFileFor(host: string, wallMs: number): boolean {
     const own = this.#ofFiles(this.#ports.findIndex(({ takesIssued }) => takesIssued));
-    const valid = own.filter((one) => !isOverdue(one, wallMs));
+    const valid = own.filter((one) => !isRenewalOverdue(one, wallMs));
     return certificatesMatchingName(valid, host).length > 0;
   }
 
@@ -92,7 +96,7 @@ export class GatewayCertificates implements PublicCertificates {
     for (const one of this.#files.flat()) one.stop();
   }
 
-  #ofFiles(port: number): NamedCertificate[] {
+  #ofFiles(port: number): ParsedCertificate[] {
     return (this.#files[port] ?? []).flatMap(({ current }) => current ?? []);
   }
 }

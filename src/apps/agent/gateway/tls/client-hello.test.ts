@@ -3,7 +3,7 @@ import { Duplex } from "node:stream";
 import { connect } from "node:tls";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { serverNameIn } from "./client-hello.ts";
+import { parseServerName } from "./client-hello.ts";
 
 async function helloFor(servername: string): Promise<Buffer> {
   const socket = new Duplex({ read() {}, write: (bytes) => void socket.emit("sent", bytes) });
@@ -32,21 +32,21 @@ test.each([
     const hello = await helloFor(given);
     for (const bytes of [hello, inRecordsOf(100, hello)]) {
       for (let length = 0; length < bytes.length; length += 7)
-        expect(serverNameIn(bytes.subarray(0, length))).toBeGreaterThan(length);
-      expect(serverNameIn(bytes)).toBe(name);
+        expect(parseServerName(bytes.subarray(0, length))).toBeGreaterThan(length);
+      expect(parseServerName(bytes)).toBe(name);
     }
   },
 );
 
 test("the server name parser neither throws nor stalls on a malformed ClientHello", async () => {
-  expect(serverNameIn(Buffer.from("GET / HTTP/1.1"))).toBe("");
+  expect(parseServerName(Buffer.from("GET / HTTP/1.1"))).toBe("");
   const hello = await helloFor("shop.example.com");
-  expect(serverNameIn(inRecordsOf(1, hello))).toBe("");
+  expect(parseServerName(inRecordsOf(1, hello))).toBe("");
   const changes = fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { minLength: 1, maxLength: 4 });
   const property = fc.property(changes, (all) => {
     const bytes = Buffer.from(hello);
     for (const [at, value] of all) bytes[at] = value;
-    const name = serverNameIn(bytes);
+    const name = parseServerName(bytes);
     return typeof name === "string" || name > bytes.length;
   });
   fc.assert(property, { seed: 1, numRuns: 1_000 });

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { peerTimeout } from "../../../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../../../shared/core/peer-timeout.ts";
 import { systemClock } from "../../../../shared/timing/system-clock.ts";
 
 /** Source of all layouts: RFC 8446, 4.1.2 and 5.1, and RFC 6066, 3. */
@@ -17,7 +17,7 @@ const MAX_RECORDS = 64;
  * Extracts the server name (SNI) from the first bytes of a TLS connection. Validation is left to the handshake.
  * @returns the name in lower case, `""` if there is none, or the total number of bytes to wait for
  */
-export function serverNameIn(bytes: Buffer): string | number {
+export function parseServerName(bytes: Buffer): string | number {
   const fragments: Buffer[] = [];
   for (let at = 0; fragments.length < MAX_RECORDS && at < MAX_HELLO_BYTES; ) {
     if (at < bytes.length && bytes[at] !== HANDSHAKE_RECORD) return "";
@@ -72,7 +72,7 @@ export function awaitServerName(
     size += piece.length;
     if (size < wanted) return;
     const bytes = Buffer.concat(pieces);
-    const name = serverNameIn(bytes);
+    const name = parseServerName(bytes);
     if (typeof name === "number") {
       wanted = name;
       return;
@@ -82,6 +82,6 @@ export function awaitServerName(
     pieces.length = 0;
     named(name);
   };
-  const stop = peerTimeout(systemClock, timeoutMs, () => socket.destroy());
+  const stop = startPeerTimeout(systemClock, timeoutMs, () => socket.destroy());
   socket.on("data", received).once("close", stop).resume();
 }

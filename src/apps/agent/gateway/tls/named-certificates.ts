@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { coversHost, narrowestHostFirst } from "../../../../routing/core/request-match.ts";
 
 /** A public port's certificate, parsed once for all handshakes. */
-export interface NamedCertificate {
+export interface ParsedCertificate {
   readonly cert: string;
   readonly key: string;
   /** The host name or wildcard that the certificate is configured for, if any. */
@@ -13,10 +13,10 @@ export interface NamedCertificate {
   readonly expiresAtMs: number;
 }
 
-export function namedCertificate(
-  { cert, key }: Pick<NamedCertificate, "cert" | "key">,
+export function parseSiteCertificate(
+  { cert, key }: Pick<ParsedCertificate, "cert" | "key">,
   host?: string,
-): NamedCertificate {
+): ParsedCertificate {
   const leaf = new X509Certificate(cert);
   const [validFromMs, expiresAtMs] = [leaf.validFromDate.getTime(), leaf.validToDate.getTime()];
   const keyType = leaf.publicKey.asymmetricKeyType;
@@ -28,12 +28,13 @@ export function namedCertificate(
  * Certificates outside their validity period are a last resort, because the local clock may be wrong.
  * @param name in lower case; `""` if the client sent no name
  */
-export function certificatesFor(
-  all: readonly NamedCertificate[],
+export function certificatesForSni(
+  all: readonly ParsedCertificate[],
   name: string,
   wallMs: number,
-): NamedCertificate[] {
-  const isInDate = (one: NamedCertificate) => one.validFromMs <= wallMs && wallMs < one.expiresAtMs;
+): ParsedCertificate[] {
+  const isInDate = (one: ParsedCertificate) =>
+    one.validFromMs <= wallMs && wallMs < one.expiresAtMs;
   const inDate = all.filter(isInDate);
   const choices = [
     () => certificatesMatchingName(inDate, name),
@@ -54,9 +55,9 @@ export function certificatesFor(
  * have no `host` and were issued for the name.
  */
 export function certificatesMatchingName(
-  all: readonly NamedCertificate[],
+  all: readonly ParsedCertificate[],
   name: string,
-): NamedCertificate[] {
+): ParsedCertificate[] {
   const covering = all.flatMap(({ host }) => (host && coversHost(host, name) ? host : []));
   const best = covering.sort(narrowestHostFirst)[0];
   const those = all.filter(({ host }) => host === best);
@@ -65,7 +66,7 @@ export function certificatesMatchingName(
 }
 
 /** Exact names take precedence over wildcards. */
-function withName(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
+function withName(all: readonly ParsedCertificate[], name: string): ParsedCertificate[] {
   // The name is untrusted input, and `checkHost` throws for some characters outside this pattern.
   if (!/^(\*\.)?[\w-][\w.-]*$/.test(name)) return [];
   const matching = (wildcards: boolean) =>
@@ -74,12 +75,15 @@ function withName(all: readonly NamedCertificate[], name: string): NamedCertific
   return exact.length > 0 ? exact : matching(true);
 }
 
-function fallbackCertificates(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
+function fallbackCertificates(
+  all: readonly ParsedCertificate[],
+  name: string,
+): ParsedCertificate[] {
   const forAny = all.filter(({ host }) => host === undefined);
   return withSameNames(name === "" || forAny.length === 0 ? all : forAny);
 }
 
-function withSameNames(all: readonly NamedCertificate[]): NamedCertificate[] {
+function withSameNames(all: readonly ParsedCertificate[]): ParsedCertificate[] {
   const names = all[0]?.leaf.subjectAltName;
   return all.filter(({ host, leaf }) => host === all[0]?.host && leaf.subjectAltName === names);
 }

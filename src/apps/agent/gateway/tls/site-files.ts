@@ -4,13 +4,13 @@ import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { FILE_POLL_MS } from "../../../../shared/tls/reloading-files.ts";
 import { CertificateFiles } from "../../../../shared/tls/server-certificates.ts";
-import { type NamedCertificate, namedCertificate } from "./named-certificates.ts";
+import { type ParsedCertificate, parseSiteCertificate } from "./named-certificates.ts";
 
 /** Loads one certificate of a public port. Unusable files do not block startup, and are retried until they load. */
 export class PublicCertificateLoader {
   readonly paths: PublicCertificateFiles;
   /** `undefined` while there is an `error`. */
-  current: NamedCertificate | undefined;
+  current: ParsedCertificate | undefined;
   error: unknown;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -30,7 +30,7 @@ export class PublicCertificateLoader {
     try {
       const files = new CertificateFiles({ cert, key }, this.#clock, this.#log, true);
       const take = (): void => {
-        this.current = namedCertificate(files.current(), host);
+        this.current = parseSiteCertificate(files.current(), host);
       };
       take();
       files.onChange(take);

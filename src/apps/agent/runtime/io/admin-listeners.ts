@@ -2,7 +2,7 @@ import type { MeshIdentity } from "../../../../identity/mesh-identity.ts";
 import { joinHostPort } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { AdminRoutes } from "../../../../shared/http/admin-http.ts";
-import { startAdmin } from "../../../../shared/http/admin-listener.ts";
+import { startAdminPort } from "../../../../shared/http/admin-listener.ts";
 import type { ListenerSpec } from "../../../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
 import { announceAgent } from "../../../../shared/process/announced-agents.ts";
@@ -24,7 +24,7 @@ export function adminListener(
     address,
     mayMove,
     async open(listen, bind) {
-      const listener = await startAdmin(listen, pages, { ...bind, security });
+      const listener = await startAdminPort(listen, pages, { ...bind, security });
       const withdraw = isAnnounced ? announceAgent(listener.address) : undefined;
       const stop = (): Promise<void> => {
         withdraw?.();

@@ -1,4 +1,4 @@
-import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
+import type { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { reserveOpenFiles } from "../../../../shared/process/open-files.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../../shared/process/release-memory.ts";
@@ -9,7 +9,7 @@ export function applyProcessLimits({
   admission,
 }: {
   readonly log: Log;
-  readonly admission: ProgramAdmission;
+  readonly admission: AdmissionQueues;
 }): void {
   releaseStartMemory();
   limitHeapGrowth(admission);

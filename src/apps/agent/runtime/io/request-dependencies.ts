@@ -5,8 +5,8 @@ import type { ConnectionPermits } from "../../../../proxy/relay/connection-permi
 import { EndpointPools } from "../../../../proxy/relay/endpoint-pools.ts";
 import { openInboundListener } from "../../../../proxy/relay/inbound-listener.ts";
 import { createInternalExchange } from "../../../../proxy/relay/own-exchange.ts";
-import { tunnelProber } from "../../../../proxy/tcp/tunnel-prober.ts";
-import type { ProgramAdmission } from "../../../../shared/listener/admission.ts";
+import { createTunnelProber } from "../../../../proxy/tcp/tunnel-prober.ts";
+import type { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import type { BindOptions } from "../../../../shared/listener/listener.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { systemNetwork } from "../../../../shared/network/local-network.ts";
@@ -15,14 +15,14 @@ import { httpProber } from "../../../../shared/probe/http-prober.ts";
 import { tcpProber } from "../../../../shared/probe/tcp-prober.ts";
 import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
 import { countOpenFiles, openFilesLimit } from "../../../../shared/process/open-files.ts";
-import { sessionSigner } from "../../../../shared/tls/session-signer.ts";
+import { createSessionSigner } from "../../../../shared/tls/session-signer.ts";
 import { openOtlpSpanWriter } from "../../../../telemetry/traces/otlp-span-writer.ts";
-import { whyNotHttp } from "../http-detector.ts";
+import { detectNonHttp } from "../http-detector.ts";
 
-export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
+export const PROBERS_BY_KIND = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
 
 /** @throws MeshError */
-export async function requestDependencies(
+export async function openRequestDependencies(
   settings: {
     readonly sessionKeyFile?: string | undefined;
     readonly stateDir: string;
@@ -30,7 +30,7 @@ export async function requestDependencies(
   deps: {
     readonly softwareVersion: string;
     readonly log: Log;
-    readonly admission: ProgramAdmission;
+    readonly admission: AdmissionQueues;
     readonly identity: MeshIdentity | undefined;
     readonly permits: ConnectionPermits | undefined;
   },
@@ -45,16 +45,16 @@ export async function requestDependencies(
     pools,
     identity,
     network: systemNetwork,
-    signer: sessionSigner(settings.sessionKeyFile),
+    signer: createSessionSigner(settings.sessionKeyFile),
     openSpans: (url: string | undefined) => openOtlpSpanWriter({ url, softwareVersion, log }),
     openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
       openInboundListener(spec, { ...bind, pools, admission, identity }),
-    tunnelProber: tunnelProber(pools.tls),
+    tunnelProber: createTunnelProber(pools.tls),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
     filters: filterDependencies(pools, settings.stateDir),
     processStats: () => processStats(admission),
-    whyNotHttp,
+    whyNotHttp: detectNonHttp,
   };
 }
 
@@ -76,7 +76,7 @@ function filterDependencies(pools: EndpointPools, stateDir: string): FilterDepen
   };
 }
 
-function processStats(admission: ProgramAdmission) {
+function processStats(admission: AdmissionQueues) {
   const { user, system } = process.cpuUsage();
   return {
     residentBytes: process.memoryUsage.rss(),

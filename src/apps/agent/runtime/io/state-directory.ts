@@ -16,7 +16,7 @@ export interface CacheDirectory {
 }
 
 /** Distinguishes agents that share a state directory and have no configured id. */
-export interface AgentDiscriminator {
+export interface AgentDirectoryKey {
   /** The agent's main port, as configured. */
   readonly address: string;
   /** The name of the command that the agent runs. */
@@ -36,7 +36,7 @@ export interface ClaimedDirectory extends CacheDirectory {
 export function claimStateDirectory(
   stateDir: string,
   { id, takeOver }: { readonly id: string; readonly takeOver: boolean },
-  { address, program = "" }: AgentDiscriminator,
+  { address, program = "" }: AgentDirectoryKey,
   log: Log,
 ): ClaimedDirectory {
   const digest = hash64(id || `${address} ${program}`).toString(16);

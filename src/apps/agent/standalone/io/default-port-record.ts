@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
-import { storageFailed } from "../../../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../../../shared/files/storage-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
 
@@ -23,6 +23,6 @@ export function recordDefaultPort(cache: CacheDirectory, isOwned: boolean, log: 
     makeFolder(cache.path);
     writeFileSync(path, "");
   } catch (error) {
-    log.warn({}, storageFailed("write", path, error).message);
+    log.warn({}, storageFailedError("write", path, error).message);
   }
 }

@@ -25,7 +25,7 @@ const DEFAULT_FIRST_FREE_PORT = 1_024;
 const MOUNT = `mount --bind "$1" ${HOSTS} && shift && exec "$@"`;
 
 /** The first address of each name in the machine's hosts file. */
-export function systemHosts(): Map<string, string> {
+export function readSystemHosts(): Map<string, string> {
   const hosts = new Map<string, string>();
   for (const line of systemText().split("\n")) {
     const [address = "", ...names] = line.replace(/#.*/, "").trim().toLowerCase().split(/\s+/);
@@ -35,7 +35,7 @@ export function systemHosts(): Map<string, string> {
 }
 
 /** Returns the machine's hosts file with `entries` added, replacing any other mapping of their names. */
-export function hostsText(entries: ReadonlyMap<string, readonly string[]>): string {
+export function renderHostsFile(entries: ReadonlyMap<string, readonly string[]>): string {
   const own = new Set([...entries.values()].flat());
   const others = systemText()
     .split("\n")
@@ -57,12 +57,12 @@ export function hostsText(entries: ReadonlyMap<string, readonly string[]>): stri
 
 /** Writes a hosts file that every user can read under any umask, because the application may run as another user. */
 export function writeHosts(path: string, entries: ReadonlyMap<string, readonly string[]>): void {
-  overwrite(path, Buffer.from(hostsText(entries)));
+  overwrite(path, Buffer.from(renderHostsFile(entries)));
   chmodSync(path, 0o644);
 }
 
 /** Returns a function that restores the file to its current content, or deletes the file if it does not exist now. */
-export function restorerOf(path: string): () => void {
+export function createFileRestorer(path: string): () => void {
   const content = existsSync(path) ? readFileSync(path) : undefined;
   return () => (content ? overwrite(path, content) : rmSync(path, { force: true }));
 }

@@ -9,7 +9,7 @@ export type PermitNotice =
   | { readonly type: "permit-share"; readonly key: string; readonly share: number | undefined };
 
 /** Sends a notice to one process, and also identifies that process. Must not call the ledger synchronously. */
-export type PermitProcess = (notice: PermitNotice) => void;
+export type PermitNoticeSender = (notice: PermitNotice) => void;
 
 interface Account {
   held: number;
@@ -18,16 +18,16 @@ interface Account {
 
 interface PoolAccounts {
   limit: number;
-  readonly accounts: Map<PermitProcess, Account>;
+  readonly accounts: Map<PermitNoticeSender, Account>;
   /** The processes that wait for a permit, in order of arrival. */
-  readonly waiting: Set<PermitProcess>;
+  readonly waiting: Set<PermitNoticeSender>;
 }
 
 /** Counts the connections that the processes of an agent hold to each endpoint, and grants further ones up to the limit. */
 export class PermitLedger {
   readonly #pools = new Map<string, PoolAccounts>();
 
-  received(process: PermitProcess, request: PermitRequest): void {
+  received(process: PermitNoticeSender, request: PermitRequest): void {
     const { key } = request;
     const pool = this.#pools.get(key) ?? { limit: 0, accounts: new Map(), waiting: new Set() };
     const account: Account = pool.accounts.get(process) ?? { held: 0, share: undefined };
@@ -42,7 +42,7 @@ export class PermitLedger {
   }
 
   /** Releases the permits of a process that has exited. */
-  ended(process: PermitProcess): void {
+  ended(process: PermitNoticeSender): void {
     for (const [key, pool] of this.#pools) {
       pool.waiting.delete(process);
       if (pool.accounts.delete(process)) this.#settle(key, pool);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { serviceKey } from "../../../../shared/core/names.ts";
-import { processShares, rateLimitKey, sumDemands } from "./process-shares.ts";
+import { divideRateLimits, rateLimitKey, sumDemands } from "./process-shares.ts";
 
 const NAME = { service: serviceKey("default", "orders"), limit: "all", key: "" };
 
@@ -12,6 +12,6 @@ test.each([
 ])("a rate limit is divided among an agent's processes: %s", (_, perSeconds, part, expected) => {
   const all = perSeconds.map((perSecond) => [{ ...NAME, perSecond, rate: 100, isShared: true }]);
   const parts = new Map(part === undefined ? [] : [[rateLimitKey(NAME), part]]);
-  const shares = all.map((own) => processShares(own, sumDemands(all), parts)[0]?.share);
+  const shares = all.map((own) => divideRateLimits(own, sumDemands(all), parts)[0]?.share);
   expect(shares).toEqual(expected.map((share) => expect.closeTo(share)));
 });

@@ -1,8 +1,8 @@
-import { shareOf } from "../../../../routing/core/limits/division.ts";
+import { agentRateShare } from "../../../../routing/core/limits/division.ts";
 import type {
   LimitDemand,
-  LimitName,
   LimitShare,
+  RateLimitId,
 } from "../../../../routing/core/limits/limit-spec.ts";
 
 /** The request rate that one process wants under a rate limit. The limit may be local or shared between agents. */
@@ -11,7 +11,7 @@ export interface ProcessDemand extends LimitDemand {
   readonly isShared: boolean;
 }
 
-export function rateLimitKey({ service, limit, key }: LimitName): string {
+export function rateLimitKey({ service, limit, key }: RateLimitId): string {
   return `${service} ${limit} ${key}`;
 }
 
@@ -35,7 +35,7 @@ export function sumDemands(all: Iterable<readonly ProcessDemand[]>): Map<string,
  * Divides an agent's part of each rate among its processes, as the control plane divides a rate among agents.
  * @param parts the agent's share of each shared rate, keyed by `rateLimitKey`; a missing entry means 1
  */
-export function processShares(
+export function divideRateLimits(
   own: readonly ProcessDemand[],
   sums: ReadonlyMap<string, AgentDemand>,
   parts: ReadonlyMap<string, number>,
@@ -45,7 +45,10 @@ export function processShares(
     const { perSecond: total = perSecond, processCount: agentCount = 1 } =
       sums.get(rateLimitKey(one)) ?? {};
     const part = parts.get(rateLimitKey(one)) ?? 1;
-    const share = shareOf(perSecond / (rate * part), { total: total / (rate * part), agentCount });
+    const share = agentRateShare(perSecond / (rate * part), {
+      total: total / (rate * part),
+      agentCount,
+    });
     return { service, limit, key, share: part * share };
   });
 }

@@ -4,19 +4,19 @@ import type { SecretDiscoveryServiceServer } from "../../../../gen/envoy/service
 import { sha256Base64Url } from "../../../../identity/tls/keys.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { duplex } from "../../../../shared/grpc/server/handler.ts";
+import { duplexHandler } from "../../../../shared/grpc/server/handler.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
 
 const TYPE_URL = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret";
 
 /** Implements Envoy's Secret Discovery Service (SDS) for a single identity. */
-export function secretDiscovery(
+export function createSdsServer(
   identity: WorkloadIdentity,
   log: Log,
 ): SecretDiscoveryServiceServer {
   return {
-    streamSecrets: duplex((stream) => {
+    streamSecrets: duplexHandler((stream) => {
       let names: readonly string[] = [];
       let sentCount = 0;
       const send = (): void => {

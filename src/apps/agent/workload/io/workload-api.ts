@@ -8,7 +8,7 @@ import type { WorkloadIdentity } from "./workload-identity.ts";
 const SECURITY_HEADER = "workload.spiffe.io";
 
 /** Implements the X.509 profile of the SPIFFE Workload API. Any caller with access to the socket is authorized. */
-export function workloadApi(identity: WorkloadIdentity): SpiffeWorkloadAPIServer {
+export function createWorkloadApi(identity: WorkloadIdentity): SpiffeWorkloadAPIServer {
   const streaming =
     <Response>(make: () => Response) =>
     (call: ServerWritableStream<unknown, Response>): void => {

@@ -10,11 +10,11 @@ import type { MeshIdentity } from "../../../../identity/mesh-identity.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { parseSpiffeId } from "../../../../shared/core/spiffe-id.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
-import { storageFailed } from "../../../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../../../shared/files/storage-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
-import { secretDiscovery } from "./secret-discovery.ts";
-import { workloadApi } from "./workload-api.ts";
-import { type WorkloadIdentity, workloadIdentity } from "./workload-identity.ts";
+import { createSdsServer } from "./secret-discovery.ts";
+import { createWorkloadApi } from "./workload-api.ts";
+import { createWorkloadIdentity, type WorkloadIdentity } from "./workload-identity.ts";
 import { XdsRelay } from "./xds-relay.ts";
 
 /** The `sun_path` limit on macOS; Linux allows four more bytes. Longer paths are silently truncated. */
@@ -47,11 +47,11 @@ export async function openWorkloadFolders(
   try {
     for (const svid of options.identity.svids()) {
       const folder = resolve(root, parseSpiffeId(svid.id)?.name ?? "");
-      const identity = workloadIdentity(options.identity, svid);
+      const identity = createWorkloadIdentity(options.identity, svid);
       ends.push(keepFiles(folder, identity, options.log));
       const api = new Server({ "grpc.enable_channelz": 0, "grpc.max_concurrent_streams": 100 });
-      api.addService(SpiffeWorkloadAPIService, workloadApi(identity));
-      api.addService(SecretDiscoveryServiceService, secretDiscovery(identity, options.log));
+      api.addService(SpiffeWorkloadAPIService, createWorkloadApi(identity));
+      api.addService(SecretDiscoveryServiceService, createSdsServer(identity, options.log));
       const injector = api.createConnectionInjector(ServerCredentials.createInsecure());
       const relay = new XdsRelay(identity, options.replicas, options.log);
       ends.push(
@@ -107,7 +107,7 @@ function writeFiles(folder: string, identity: WorkloadIdentity): void {
     }
     for (const [path] of files) renameSync(path + suffix, path);
   } catch (error) {
-    throw storageFailed("write", folder, error);
+    throw storageFailedError("write", folder, error);
   }
 }
 

@@ -7,10 +7,10 @@ import { lockFolder } from "../../../../shared/files/folder-lock.ts";
 import { formatOfServerFile } from "../../../../shared/files/formats.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import { markRestored } from "../../../../shared/files/restore-mark.ts";
-import { errorCode, storageFailed } from "../../../../shared/files/storage-error.ts";
+import { errorCode, storageFailedError } from "../../../../shared/files/storage-error.ts";
 import type { BackupFolder } from "../backup-folder.ts";
 
-export function backupFolder(folder: string): BackupFolder {
+export function openBackupFolder(folder: string): BackupFolder {
   return {
     checkEmpty() {
       if (namesIn(folder).length > 0) throw refusal(`${folder} is not empty; name a new folder`);
@@ -93,7 +93,7 @@ function create(folder: string): void {
   try {
     makeFolder(folder);
   } catch (error) {
-    throw storageFailed("create", folder, error);
+    throw storageFailedError("create", folder, error);
   }
 }
 
@@ -102,7 +102,7 @@ function namesIn(folder: string): string[] {
     return readdirSync(folder).sort();
   } catch (error) {
     if (errorCode(error) === "ENOENT") return [];
-    throw storageFailed("list", folder, error);
+    throw storageFailedError("list", folder, error);
   }
 }
 

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { ControlPlaneAccessSettings } from "../../../../client/control-plane-access.ts";
 import type { SavedIdentity } from "../../../../identity/member/identity-folder.ts";
-import { DEFAULT_IDENTITY, NO_IDENTITY } from "../../../../shared/core/trust.ts";
+import { DEFAULT_IDENTITY_DIR, NO_IDENTITY } from "../../../../shared/core/trust.ts";
 import { readChecksummed } from "../../../../shared/files/checksummed.ts";
 import { IDENTITY_FILE } from "../../../../shared/files/formats.ts";
 
@@ -14,8 +14,8 @@ export function identityFolderOf(settings: ControlPlaneAccessSettings): string |
   const { identity, ca, cert, token, tokenFile } = settings;
   if (identity !== undefined) return identity === NO_IDENTITY ? undefined : identity;
   const hasOthers = (ca ?? cert ?? token ?? tokenFile) !== undefined;
-  const isThere = existsSync(join(DEFAULT_IDENTITY, "identity"));
-  return hasOthers || !isThere ? undefined : DEFAULT_IDENTITY;
+  const isThere = existsSync(join(DEFAULT_IDENTITY_DIR, "identity"));
+  return hasOthers || !isThere ? undefined : DEFAULT_IDENTITY_DIR;
 }
 
 /**

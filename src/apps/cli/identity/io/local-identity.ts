@@ -3,7 +3,7 @@ import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import {
   hasIdentity,
-  prepareFolder,
+  prepareIdentityFolder,
   readIdentity,
   saveIdentity,
 } from "../../../../identity/member/identity-folder.ts";
@@ -18,11 +18,11 @@ import { trustOf } from "../../../control-plane/identity/core/authority.ts";
 import { advertiseProblem } from "../../../control-plane/identity/core/nats-members.ts";
 import {
   isInitialised,
-  ownNatsMemberIn,
   readAuthority,
+  readOwnNatsMember,
 } from "../../../control-plane/identity/io/state/signed-authority.ts";
-import { mainAddress } from "../../main-address.ts";
-import type { LocalIdentity, NewClusterOptions } from "../local-identity.ts";
+import { defaultAdvertiseHost } from "../../main-address.ts";
+import type { LocalIdentityStore, NewClusterOptions } from "../local-identity.ts";
 
 const GRPC_PORT = 7400;
 
@@ -35,8 +35,8 @@ async function authorityIn(stateDir: string) {
 
 /** Validates the cluster options before anything is written. @throws MeshError INVALID_ARGUMENT */
 function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClusterOptions) {
-  const former = ownNatsMemberIn(stateDir);
-  const given = advertise ?? (former?.address || mainAddress());
+  const former = readOwnNatsMember(stateDir);
+  const given = advertise ?? (former?.address || defaultAdvertiseHost());
   const address = parseHostPort(given) ? given : joinHostPort(withoutBrackets(given), GRPC_PORT);
   const isWhole =
     parseHostPort(given) !== undefined || !given.includes(":") || isIPv6(withoutBrackets(given));
@@ -49,10 +49,10 @@ function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClust
   return { address, cluster: name ?? former?.cluster ?? "weir", isAlone };
 }
 
-export function localIdentity(clock: Clock, log: Log): LocalIdentity {
+export function createIdentityStore(clock: Clock, log: Log): LocalIdentityStore {
   return {
     isInitialised,
-    ownNatsMemberIn,
+    ownNatsMemberIn: readOwnNatsMember,
     hasIdentity,
     async checkNats(stateDir, program, searchPath) {
       const { hasRunInCluster } = await import(
@@ -62,7 +62,7 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
     },
     async init(stateDir, params, operator, newClusterOptions) {
       const planned = newClusterOptions && plannedCluster(stateDir, newClusterOptions);
-      if (operator !== undefined) prepareFolder(operator.folder);
+      if (operator !== undefined) prepareIdentityFolder(operator.folder);
       const local = await authorityIn(stateDir);
       const isNew = local.read() === undefined;
       // This cluster has run without a CA. Strict mode would ignore its unsigned resources and messages.

@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { errorCode, storageFailed } from "../../../../shared/files/storage-error.ts";
+import { errorCode, storageFailedError } from "../../../../shared/files/storage-error.ts";
 import { parseEnvironmentFile, parseEnvironmentProperty } from "../core/unit-text.ts";
 import type { Systemd, UnitSettings } from "../systemd.ts";
 
@@ -9,7 +9,7 @@ import type { Systemd, UnitSettings } from "../systemd.ts";
 const TIMEOUT_MS = 10_000;
 
 /** Uses systemd's own commands, because Node cannot write to the Unix datagram socket in NOTIFY_SOCKET. */
-export function localSystemd(env: NodeJS.ProcessEnv): Systemd {
+export function createSystemdClient(env: NodeJS.ProcessEnv): Systemd {
   const run = async (program: string, args: readonly string[]): Promise<string> =>
     (await promisify(execFile)(program, args, { env, timeout: TIMEOUT_MS })).stdout;
   return {
@@ -38,6 +38,6 @@ function readIfPresent(path: string): string[] {
     return [readFileSync(path, "utf8")];
   } catch (error) {
     if (errorCode(error) === "ENOENT") return [];
-    throw storageFailed("read", path, error);
+    throw storageFailedError("read", path, error);
   }
 }

@@ -1,4 +1,4 @@
-import type { AlarmSeverity, Problem } from "./alarm.ts";
+import type { AlarmProblem, AlarmSeverity } from "./alarm.ts";
 
 export interface AlarmRule<Facts> {
   readonly id: string;
@@ -7,5 +7,5 @@ export interface AlarmRule<Facts> {
   readonly forMs: number;
   readonly limit?: number;
   /** @returns the problems found, or `undefined` to leave the rule's alarms unchanged */
-  readonly find: (facts: Facts, limit: number) => readonly Omit<Problem, "rule">[] | undefined;
+  readonly find: (facts: Facts, limit: number) => readonly Omit<AlarmProblem, "rule">[] | undefined;
 }

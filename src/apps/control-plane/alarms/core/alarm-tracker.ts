@@ -1,4 +1,4 @@
-import { type Alarm, alarmKey, type Problem } from "./alarm.ts";
+import { type Alarm, type AlarmProblem, alarmKey } from "./alarm.ts";
 import type { AlarmRule } from "./alarm-rule.ts";
 
 /** How long a problem without an alarm stays tracked while undetected. Statistics fluctuate at low traffic. */
@@ -13,14 +13,14 @@ export interface RuleSettings {
   readonly except?: readonly string[];
 }
 
-export interface Findings {
-  readonly problems: readonly Problem[];
+export interface AlarmRuleResults {
+  readonly problems: readonly AlarmProblem[];
   /** The ids of rules that lacked data. Their alarms stay unchanged. */
   readonly unjudged: readonly string[];
 }
 
 interface Entry {
-  problem: Problem;
+  problem: AlarmProblem;
   readonly sinceMs: number;
   seenMs: number;
   alarm: Alarm | undefined;
@@ -82,8 +82,8 @@ export class AlarmTracker<Facts> {
     return tracker.problems;
   }
 
-  judge(facts: Facts): Findings {
-    const problems: Problem[] = [];
+  judge(facts: Facts): AlarmRuleResults {
+    const problems: AlarmProblem[] = [];
     const unjudged: string[] = [];
     for (const { id: rule, limit = 0, find } of this.#rules.values()) {
       const { settings } = this.#options;
@@ -97,7 +97,7 @@ export class AlarmTracker<Facts> {
     return { problems, unjudged };
   }
 
-  observe({ problems, unjudged }: Findings, nowMs: number, wallMs: number): void {
+  observe({ problems, unjudged }: AlarmRuleResults, nowMs: number, wallMs: number): void {
     this.#lookedAtMs = nowMs;
     for (const problem of problems) this.#found(problem, nowMs, wallMs);
     for (const [key, entry] of this.#entries) {
@@ -118,7 +118,7 @@ export class AlarmTracker<Facts> {
     }
   }
 
-  #found(problem: Problem, nowMs: number, wallMs: number): void {
+  #found(problem: AlarmProblem, nowMs: number, wallMs: number): void {
     const rule = this.#rules.get(problem.rule);
     if (rule === undefined) return;
     const key = alarmKey(problem);

@@ -5,7 +5,7 @@
 export type AlarmSeverity = "error" | "warning";
 
 /** A fault that an alarm rule currently detects. */
-export interface Problem {
+export interface AlarmProblem {
   /** The id of the rule that found the problem. */
   readonly rule: string;
   /** The affected object, such as `orders`, `shop/cart`, `agent web-1` or `server cp-1`. */
@@ -19,7 +19,7 @@ export interface Problem {
 }
 
 /** A problem that has persisted for its rule's minimum duration. */
-export interface Alarm extends Omit<Problem, "isMuted"> {
+export interface Alarm extends Omit<AlarmProblem, "isMuted"> {
   readonly severity: AlarmSeverity;
   /** The impact of the problem, in one sentence. */
   readonly why: string;
@@ -36,6 +36,6 @@ export interface AlarmNotice {
   readonly ongoing: readonly Alarm[];
 }
 
-export function alarmKey({ rule, subject }: Pick<Problem, "rule" | "subject">): string {
+export function alarmKey({ rule, subject }: Pick<AlarmProblem, "rule" | "subject">): string {
   return `${rule} ${subject}`;
 }

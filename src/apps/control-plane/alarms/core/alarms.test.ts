@@ -14,20 +14,20 @@ import { aBusSummary, aClusterMember } from "../../../../../test/support/check/c
 import {
   anInstanceListing,
   aService,
-  CHECK_WALL_MS,
+  CHECK_TIME_MS,
   healthyFacts,
 } from "../../../../../test/support/check/facts.ts";
-import type { MeshFacts, ServiceMeasures } from "../../../../diagnosis/facts.ts";
+import type { MeshFacts, ServiceMeasurements } from "../../../../diagnosis/facts.ts";
 import { ALARM_RULES } from "../alarm-rules.ts";
 import type { AlarmNotice } from "./alarm.ts";
 import { AlarmTracker, type RuleSettings } from "./alarm-tracker.ts";
-import { MissingAgents } from "./missing-agents.ts";
-import { noticeText, noticeTitle, shortText } from "./notice-text.ts";
+import { MissingAgentTracker } from "./missing-agents.ts";
+import { noticeText, noticeTitle, shortNoticeText } from "./notice-text.ts";
 
 const DAY_MS = 86_400_000;
 
 const CA = {
-  rootExpiresAtMs: CHECK_WALL_MS + 61 * DAY_MS,
+  rootExpiresAtMs: CHECK_TIME_MS + 61 * DAY_MS,
   isOwnRoot: false,
   bearerTokens: [],
   unrenewed: [],
@@ -36,12 +36,12 @@ const CA = {
 const TOKEN = {
   id: "a",
   name: "prometheus",
-  expiresAtMs: CHECK_WALL_MS + DAY_MS,
+  expiresAtMs: CHECK_TIME_MS + DAY_MS,
   lifeMs: 30 * DAY_MS,
 };
 
 const HEALTHY = {
-  ...withCertificate({ validUntilMs: CHECK_WALL_MS + 15 * DAY_MS })(healthyFacts()),
+  ...withCertificate({ validUntilMs: CHECK_TIME_MS + 15 * DAY_MS })(healthyFacts()),
   ca: CA,
 };
 
@@ -50,7 +50,7 @@ function ofThousand(count: number) {
   return { count, ended: 1_000, worst };
 }
 
-const ORDERS: ServiceMeasures = {
+const ORDERS: ServiceMeasurements = {
   usableCount: 2,
   isMuted: false,
   failed: ofThousand(20),
@@ -70,7 +70,7 @@ function changed(...changes: FactsChange[]): Partial<MeshFacts> {
 
 const UNSETTLED = changed(withServer({ isSettled: false }));
 
-function withService(more: Partial<ServiceMeasures>, ids = ["a", "b"]) {
+function withService(more: Partial<ServiceMeasurements>, ids = ["a", "b"]) {
   return changed(
     withServices(
       aService(
@@ -162,17 +162,17 @@ test.each<[string, Partial<MeshFacts>, string]>([
   ],
   [
     "a certificate",
-    changed(withCertificate({ validUntilMs: CHECK_WALL_MS + 13 * DAY_MS })),
+    changed(withCertificate({ validUntilMs: CHECK_TIME_MS + 13 * DAY_MS })),
     "0 +certificate-expires-soon server one",
   ],
   [
     "an expired certificate",
-    changed(withCertificate({ validUntilMs: CHECK_WALL_MS })),
+    changed(withCertificate({ validUntilMs: CHECK_TIME_MS })),
     "0 +certificate-expires-soon server one",
   ],
   [
     "a root",
-    { ca: { ...CA, rootExpiresAtMs: CHECK_WALL_MS + 59 * DAY_MS } },
+    { ca: { ...CA, rootExpiresAtMs: CHECK_TIME_MS + 59 * DAY_MS } },
     "0 +ca-expires-soon root",
   ],
   [
@@ -330,7 +330,7 @@ test("an alarm adopted from another replica resolves like a local alarm", () => 
 });
 
 test("an agent is missing only when it is connected to no replica", () => {
-  const [one, two] = [new MissingAgents(), new MissingAgents()];
+  const [one, two] = [new MissingAgentTracker(), new MissingAgentTracker()];
   const lost = [{ id: "web", peer: "p", isLost: true }];
   one.poll(lost, 0);
   expect(one.list()).toEqual([{ id: "web", peer: "p", sinceMs: 0 }]);
@@ -351,7 +351,7 @@ test.each([
   ["is not missing if it left another replica later", 10_000, 0],
   ["is missing if it had left the other replica before", 30_000, 1],
 ])("after a partition between replicas heals, a disconnected agent %s", (_, lostAtMs, count) => {
-  const [one, two] = [new MissingAgents(), new MissingAgents()];
+  const [one, two] = [new MissingAgentTracker(), new MissingAgentTracker()];
   one.poll([{ id: "web", peer: "p", isLost: true }], lostAtMs);
   two.poll([{ id: "web", peer: "p", isLost: false }], 20_000);
   two.poll([], 25_000);
@@ -373,8 +373,10 @@ test("notifications describe the problem, its impact and the fix", () => {
       "> weir endpoints orders    # then test the path or port of the health check: curl -v http://127.0.0.1:8080/",
     ].join("\n"),
   );
-  expect(shortText(notice)).toBe("orders: The service has 2 instances and none is healthy: a, b.");
+  expect(shortNoticeText(notice)).toBe(
+    "orders: The service has 2 instances and none is healthy: a, b.",
+  );
   const ended = { ...context, started: [], resolved: tracker.alarms };
-  expect(shortText(ended)).toBe("orders: resolved.");
+  expect(shortNoticeText(ended)).toBe("orders: resolved.");
   expect(noticeText(ended)).toBe("RESOLVED service-without-endpoints: orders");
 });

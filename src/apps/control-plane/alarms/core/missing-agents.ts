@@ -18,7 +18,7 @@ export interface MissingAgent {
 }
 
 /** The agent information that replicas exchange to find missing agents. */
-export interface AgentReport {
+export interface MissingAgentsReport {
   /** `missing`: agents that left the reporting replica. `present`: queried agents connected to that replica. */
   readonly missing: readonly string[];
   readonly present: readonly string[];
@@ -31,7 +31,7 @@ export interface AgentReport {
  * about lost agents. Replies also list departed agents, because an agent may have connected and left during a
  * partition.
  */
-export class MissingAgents {
+export class MissingAgentTracker {
   readonly #missing = new Map<string, MissingAgent>();
   readonly #askedFor = new Set<string>();
   /** The ids of agents that disconnected from this replica, and that another replica has seen since. */
@@ -60,7 +60,7 @@ export class MissingAgents {
   }
 
   /** Applies a peer's report: records its queries, and removes the agents that the peer has seen more recently. */
-  applyPeerReport({ missing, present, departed }: AgentReport, nowMs: number): void {
+  applyPeerReport({ missing, present, departed }: MissingAgentsReport, nowMs: number): void {
     for (const id of missing) this.#askedFor.add(id);
     // If the agent was last connected to the peer, the peer is responsible for reporting the agent as missing.
     const later = departed.filter(
@@ -71,7 +71,7 @@ export class MissingAgents {
   }
 
   /** Builds the report for the peers. The report answers the peers' queries since the last call. */
-  report(nowMs: number): AgentReport {
+  report(nowMs: number): MissingAgentsReport {
     const asked = [...this.#askedFor];
     this.#askedFor.clear();
     return {

@@ -5,7 +5,7 @@ import type { Alarm, AlarmNotice } from "./alarm.ts";
 const NOT_TEXT = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu;
 
 /** Sanitizes user-supplied text for use within a single line. */
-export function oneLine(text: string): string {
+export function sanitizeLine(text: string): string {
   return text.replace(NOT_TEXT, " ").toWellFormed();
 }
 
@@ -18,7 +18,7 @@ export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string
   const [first] = [...started, ...resolved];
   const more = started.length + resolved.length > 1 ? ", ..." : "";
   const name = first === undefined ? "" : `: ${first.rule} ${first.subject}${more}`;
-  return oneLine(`[${cluster}] ${counts.join(", ")}${name}`);
+  return sanitizeLine(`[${cluster}] ${counts.join(", ")}${name}`);
 }
 
 /** @param isBrief if true, only each rule's first alarm is described in full; the other alarms are only named */
@@ -31,17 +31,17 @@ export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief 
   ];
   if (ongoing.length > 0)
     blocks.push([`Still firing: ${formatCountOf(ongoing.length, "earlier alarm")}.`]);
-  return blocks.map((lines) => lines.map(oneLine).join("\n")).join("\n\n");
+  return blocks.map((lines) => lines.map(sanitizeLine).join("\n")).join("\n\n");
 }
 
 /** Formats a one-line text for SMS. A single alarm is described in full, and multiple alarms are only named. */
-export function shortText({ started, resolved }: AlarmNotice): string {
+export function shortNoticeText({ started, resolved }: AlarmNotice): string {
   const [first, second] = [...started, ...resolved];
   if (first === undefined) return "";
   if (second === undefined)
-    return oneLine(`${first.subject}: ${started.length > 0 ? first.what : "resolved."}`);
+    return sanitizeLine(`${first.subject}: ${started.length > 0 ? first.what : "resolved."}`);
   const ended = byRule(resolved).map((group) => `resolved ${namesOf(group)}`);
-  return oneLine([...byRule(started).map(namesOf), ...ended].join("; "));
+  return sanitizeLine([...byRule(started).map(namesOf), ...ended].join("; "));
 }
 
 /** Alarms of one rule. */

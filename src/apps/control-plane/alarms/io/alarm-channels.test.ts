@@ -13,7 +13,7 @@ import type { SendResult } from "../alarm-channel.ts";
 import { ChannelNotifier } from "../channel-notifier.ts";
 import type { Alarm, AlarmNotice } from "../core/alarm.ts";
 import { parseAlarmSettings } from "../settings.ts";
-import { alarmChannels, testAlarms } from "./alarm-channels.ts";
+import { createAlarmChannels, sendTestAlarm } from "./alarm-channels.ts";
 
 const ALARM: Alarm = {
   rule: "service-without-endpoints",
@@ -37,7 +37,7 @@ const NOTICE: AlarmNotice = {
 /** Sends a notice over the only channel of these settings. */
 function send(settings: object, notice = NOTICE): Promise<SendResult> {
   const file = { path: "alarms.yaml", text: JSON.stringify(settings) };
-  const [channel] = alarmChannels(parseAlarmSettings(file));
+  const [channel] = createAlarmChannels(parseAlarmSettings(file));
   if (channel === undefined) throw new Error("no channel");
   return channel.send(notice);
 }
@@ -227,7 +227,7 @@ test.each(["wecom", "sms"])(
     const settings = {
       [name]: name === "sms" ? { url, body: '{"text":{"content":"{text}"}}' } : { url },
     };
-    const [channel] = alarmChannels(
+    const [channel] = createAlarmChannels(
       parseAlarmSettings({ path: "", text: JSON.stringify(settings) }),
     );
     if (channel === undefined) throw new Error("no channel");
@@ -299,7 +299,7 @@ test("an email is delivered to one recipient even if the mail server rejects ano
   const { server, mails } = await aMailServer({ disabledCommands: ["STARTTLS", "AUTH"] });
   const to = ["a@example.com", "missing@example.com"];
   const file = { path: "alarms.yaml", text: JSON.stringify({ email: { server, ...FROM, to } }) };
-  const [good, refused] = alarmChannels(parseAlarmSettings(file));
+  const [good, refused] = createAlarmChannels(parseAlarmSettings(file));
   expect([good?.recipient, refused?.recipient]).toEqual(to);
   expect(await good?.send(NOTICE)).toEqual({ isSent: true });
   const failure = {
@@ -311,7 +311,7 @@ test("an email is delivered to one recipient even if the mail server rejects ano
   expect(mails[0]?.text).toMatch(/^To: a@example.com, missing@example.com/m);
   expect(mails[0]?.text).toMatch(/^Subject: \[weir\] 1 alarm: service-without-endpoints orders/m);
   expect(mails[0]?.text).toContain("> weir endpoints orders");
-  expect(Object.fromEntries(await testAlarms(file))).toEqual({ email: failure });
+  expect(Object.fromEntries(await sendTestAlarm(file))).toEqual({ email: failure });
 });
 
 test("the email channel sends its password only over TLS", async () => {

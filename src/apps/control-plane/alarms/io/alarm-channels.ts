@@ -5,7 +5,7 @@ import type { AlarmChannel, SendResult } from "../alarm-channel.ts";
 import type { AlarmNotice, AlarmSeverity } from "../core/alarm.ts";
 import { type AlarmSettings, parseAlarmSettings } from "../settings.ts";
 import { sendMail } from "./email.ts";
-import { parseChatBotError, post } from "./post.ts";
+import { parseChatBotError, postNotification } from "./post.ts";
 import { chatBotRequestBody, fitsChatBotMessage, signedDingtalkUrl } from "./robots.ts";
 import { fitsSms, smsBody } from "./sms.ts";
 import { alertmanagerBody } from "./webhook.ts";
@@ -16,7 +16,7 @@ type Send = (notice: AlarmNotice) => Promise<SendResult>;
  * Secrets are read for each message, so that they can be rotated.
  * @throws MeshError INVALID_ARGUMENT if a secret file cannot be read
  */
-export function alarmChannels(settings: AlarmSettings): AlarmChannel[] {
+export function createAlarmChannels(settings: AlarmSettings): AlarmChannel[] {
   const { webhook, email, dingtalk, wecom, sms } = settings;
   const mails = (email?.to ?? []).flatMap((recipient, _, all) =>
     channelOf("email", email, ({ from, to, passwordFile, ca, ...server }) => {
@@ -34,7 +34,7 @@ export function alarmChannels(settings: AlarmSettings): AlarmChannel[] {
         const secret = token();
         const authorization = secret && `Bearer ${secret}`;
         return withoutResponseText(
-          post({ url, body: alertmanagerBody(notice), authorization, secret }),
+          postNotification({ url, body: alertmanagerBody(notice), authorization, secret }),
         );
       };
     }),
@@ -73,7 +73,7 @@ function openSms({
       : `the response lacks the text of \`success\`: ${response}`;
   return (notice) => {
     const secret = secretNow() ?? "";
-    return post({
+    return postNotification({
       url,
       contentType,
       secret,
@@ -91,7 +91,7 @@ const FITS: Readonly<Record<string, (notice: AlarmNotice) => boolean>> = {
 };
 
 /** Sends a test message over each channel. @throws MeshError INVALID_ARGUMENT when the file cannot be used */
-export async function testAlarms(file: SettingsFile): Promise<Map<string, SendResult>> {
+export async function sendTestAlarm(file: SettingsFile): Promise<Map<string, SendResult>> {
   const alarm = {
     rule: "test",
     subject: "alarms",
@@ -108,7 +108,7 @@ export async function testAlarms(file: SettingsFile): Promise<Map<string, SendRe
     resolved: [],
     ongoing: [],
   };
-  const channels = alarmChannels(parseAlarmSettings(file));
+  const channels = createAlarmChannels(parseAlarmSettings(file));
   const results = Array.from(
     Map.groupBy(channels, ({ name }) => name),
     async ([name, recipients]) => {
@@ -152,7 +152,7 @@ function secretIn(path: string | undefined): () => string | undefined {
 
 function postToRobot(url: string, notice: AlarmNotice): Promise<SendResult> {
   return withoutResponseText(
-    post({ url, body: chatBotRequestBody(notice), problemIn: parseChatBotError }),
+    postNotification({ url, body: chatBotRequestBody(notice), problemIn: parseChatBotError }),
   );
 }
 

@@ -23,7 +23,7 @@ export interface MailServer {
   readonly serverName?: string | undefined;
 }
 
-export interface Envelope {
+export interface MailEnvelope {
   readonly from: string;
   readonly to: readonly string[];
 }
@@ -31,7 +31,7 @@ export interface Envelope {
 /** Sends one email to `recipient`. The `To` header lists all recipients. Never rejects. */
 export async function sendMail(
   server: MailServer,
-  { from, to }: Envelope,
+  { from, to }: MailEnvelope,
   recipient: string,
   notice: AlarmNotice,
 ): Promise<SendResult> {

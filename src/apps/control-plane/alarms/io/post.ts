@@ -1,14 +1,14 @@
-import { type HttpResponse, sendRequest } from "../../../../shared/http/http-request.ts";
+import { type HttpResponse, sendHttpRequest } from "../../../../shared/http/http-request.ts";
 import { errorText } from "../../../../shared/network/error-text.ts";
 import { basicAuthFromUrl } from "../../url-login.ts";
 import type { SendResult } from "../alarm-channel.ts";
-import { oneLine } from "../core/notice-text.ts";
+import { sanitizeLine } from "../core/notice-text.ts";
 
 const TIMEOUT_MS = 10_000;
 
 const MAX_ANSWER = 64 * 1024;
 
-export interface PostRequest {
+export interface NotificationPost {
   readonly url: string;
   readonly body: string;
   readonly contentType?: string;
@@ -20,7 +20,11 @@ export interface PostRequest {
 }
 
 /** Sends one POST request, and never rejects. The result omits secrets and the URL's path, which may hold a token. */
-export async function post({ body, secret, ...more }: PostRequest): Promise<SendResult> {
+export async function postNotification({
+  body,
+  secret,
+  ...more
+}: NotificationPost): Promise<SendResult> {
   const { contentType = "application/json", problemIn = reportedError } = more;
   const url = new URL(more.url);
   const { host } = url;
@@ -39,7 +43,7 @@ export async function post({ body, secret, ...more }: PostRequest): Promise<Send
   });
   try {
     // Redirects are not followed: the POST would become a GET without a body, and the alarm would count as sent.
-    const response = await sendRequest(`${url.origin}${url.pathname}${url.search}`, {
+    const response = await sendHttpRequest(`${url.origin}${url.pathname}${url.search}`, {
       method: "POST",
       body,
       headers: { "content-type": contentType, ...(authorization && { authorization }) },
@@ -82,7 +86,7 @@ function createSecretMasker(secrets: readonly (string | undefined)[]): (text: st
   );
   const longestFirst = forms.sort((a, b) => b.length - a.length);
   return (text) =>
-    oneLine(
+    sanitizeLine(
       longestFirst
         .reduce((rest, secret) => rest.replaceAll(secret, "***"), text)
         .slice(0, MAX_SHOWN),

@@ -1,11 +1,11 @@
 import type { AlarmNotice } from "../core/alarm.ts";
-import { oneLine, shortText } from "../core/notice-text.ts";
+import { sanitizeLine, shortNoticeText } from "../core/notice-text.ts";
 
 /** The maximum length of one SMS. Longer texts are sent as several messages. */
 const MAX_LENGTH = 140;
 
 export function fitsSms(notice: AlarmNotice): boolean {
-  return shortText(notice).length <= MAX_LENGTH;
+  return shortNoticeText(notice).length <= MAX_LENGTH;
 }
 
 /** Fills in `{text}`, `{status}`, `{rule}`, `{subject}` and `{secret}`, escaped for JSON or for a form. */
@@ -17,10 +17,10 @@ export function smsBody(
 ): string {
   const [first] = [...notice.started, ...notice.resolved];
   const values: Readonly<Record<string, string>> = {
-    text: shortText(notice).slice(0, MAX_LENGTH).toWellFormed(),
+    text: shortNoticeText(notice).slice(0, MAX_LENGTH).toWellFormed(),
     status: notice.started.length > 0 ? "firing" : "resolved",
     rule: first?.rule ?? "",
-    subject: oneLine(first?.subject ?? ""),
+    subject: sanitizeLine(first?.subject ?? ""),
     secret,
   };
   const written = contentType.includes("json")

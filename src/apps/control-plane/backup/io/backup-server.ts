@@ -1,19 +1,19 @@
 import { asBuffer } from "../../../../discovery/wire/update.ts";
 import { type BackupServiceServer, BackupServiceService } from "../../../../gen/weir/v1/backup.ts";
-import { unary } from "../../../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import type { BackupService } from "../backup-service.ts";
 
 export function backupGrpcService(backups: BackupService): GrpcService {
   const handlers: BackupServiceServer = {
-    createBackup: unary(async (_, { principal }) => {
+    createBackup: unaryHandler(async (_, { principal }) => {
       const { files, ...ids } = await backups.create(principal);
       return { ...ids, files: Array.from(files, ([name, { length }]) => ({ name, size: length })) };
     }),
-    readBackup: unary(({ backupId, name, offset }, { principal }) => ({
+    readBackup: unaryHandler(({ backupId, name, offset }, { principal }) => ({
       data: asBuffer(backups.read(principal, backupId, name, offset)),
     })),
-    repairStore: unary((_, { principal }) => backups.repairStore(principal)),
+    repairStore: unaryHandler((_, { principal }) => backups.repairStore(principal)),
   };
   return { definition: BackupServiceService, handlers };
 }

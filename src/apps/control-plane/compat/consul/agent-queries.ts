@@ -1,25 +1,25 @@
-import { notSynced } from "../../../../registry/find-record.ts";
+import { notSyncedError } from "../../../../registry/find-record.ts";
 import { CONSUL_SERVER_PORT } from "../../../../shared/core/consul-names.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
-import { jsonObject } from "../../reads/long-text.ts";
-import { TurnPacer } from "../../reads/pace.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
+import { buildJsonObject } from "../../reads/long-text.ts";
+import { EventLoopPacer } from "../../reads/pace.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import type { CheckStatus } from "./check-definition.ts";
 import { mayLackPeerServices, throwUnknownService } from "./consul-agent.ts";
-import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
+import { type ConsulApiOptions, type ConsulRoute, requestSenderOf } from "./consul-route.ts";
 import {
-  allCheckEntries,
-  checkEntries,
+  buildInstanceView,
+  type ConsulInstanceView,
   DATACENTER,
-  type InstanceView,
-  instanceView,
+  nodeAndServiceChecks,
+  serviceCheckEntries,
   worstStatus,
 } from "./consul-views.ts";
 import { jsonBuffer } from "./lists.ts";
-import { QuerySelection } from "./selection.ts";
+import { QueryFilters } from "./selection.ts";
 import type { ConsulServiceRecord } from "./service-index.ts";
-import type { SharedAnswers } from "./shared-answers.ts";
+import type { ConsulResponseCache } from "./shared-answers.ts";
 
 /**
  * The HTTP status for each check status, for load balancers that ignore the body. Source:
@@ -31,27 +31,27 @@ const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = {
   critical: 503,
 };
 
-const viewOf = ({ record, registration }: ConsulServiceRecord): InstanceView =>
-  instanceView(registration, record.endpoint);
-const serviceEntry = ({ service }: InstanceView) => ({ ...service, Datacenter: DATACENTER });
-const checksOf = (instance: InstanceView) =>
-  allCheckEntries(instance).filter(({ CheckID }) => CheckID !== "serfHealth");
+const viewOf = ({ record, registration }: ConsulServiceRecord): ConsulInstanceView =>
+  buildInstanceView(registration, record.endpoint);
+const serviceEntry = ({ service }: ConsulInstanceView) => ({ ...service, Datacenter: DATACENTER });
+const checksOf = (instance: ConsulInstanceView) =>
+  nodeAndServiceChecks(instance).filter(({ CheckID }) => CheckID !== "serfHealth");
 
 /** The read-only routes under `/v1/agent`, which describe the caller's machine. */
-export function agentQueries(
+export function agentQueryRoutes(
   options: ConsulApiOptions,
-  answers: SharedAnswers,
+  answers: ConsulResponseCache,
 ): Record<string, ConsulRoute> {
   const { agent, serviceManager } = options;
   /** Builds a route that lists the services of this replica and of the caller's machine. The latter win on equal IDs. */
   const listed =
     <Entry extends object>(
-      entriesOf: (instance: InstanceView) => Entry | Entry[],
+      entriesOf: (instance: ConsulInstanceView) => Entry | Entry[],
       idOf: (entry: Entry) => string,
     ): ConsulRoute =>
     (request) => {
-      const sender = senderOf(request, options);
-      const selection = new QuerySelection(request.query, options);
+      const sender = requestSenderOf(request, options);
+      const selection = new QueryFilters(request.query, options);
       const entries = selection.entries(entriesOf);
       const make = async () => {
         const byId = new Map<string, Entry>();
@@ -59,12 +59,12 @@ export function agentQueries(
           for (const entry of found.registration.node ? [] : entries(viewOf(found)))
             byId.set(idOf(entry), entry);
         };
-        const pace = new TurnPacer();
+        const pace = new EventLoopPacer();
         await pace.each([...serviceManager.kept], ([record, { registration }]) =>
           add({ record, registration }),
         );
         await pace.each(agent.ofMachine(sender), add);
-        return jsonObject(
+        return buildJsonObject(
           await pace.sorted([...byId], ([a], [b]) => a < b),
           (pair) => [pair],
           pace,
@@ -81,7 +81,7 @@ export function agentQueries(
     "GET agent/services": listed(serviceEntry, ({ ID }) => ID),
     "GET agent/checks": listed(checksOf, ({ CheckID }) => CheckID),
     "GET agent/service/": (request, id) => {
-      const sender = senderOf(request, options);
+      const sender = requestSenderOf(request, options);
       const [found] = throwIfEmptyAndUnsynced(options, [agent.find(sender, id) ?? []].flat(), id);
       const { name } = (found ?? throwUnknownService(id)).registration.definition;
       const make = async () =>
@@ -98,9 +98,9 @@ export function agentQueries(
 function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
   const { agent, registry } = options;
   const readable = (
-    request: RegistryRequest,
+    request: RegistryHttpRequest,
     all: readonly ConsulServiceRecord[],
-  ): InstanceView[] => {
+  ): ConsulInstanceView[] => {
     for (const { record } of all) registry.checkRight(request.caller, "watch", record.service.key);
     return all.map(viewOf);
   };
@@ -110,7 +110,7 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
         request,
         throwIfEmptyAndUnsynced(
           options,
-          [agent.find(senderOf(request, options), id) ?? []].flat(),
+          [agent.find(requestSenderOf(request, options), id) ?? []].flat(),
           id,
         ),
       );
@@ -122,7 +122,7 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
     },
     "GET agent/health/service/name/": (request, name) => {
       const named = agent
-        .ofMachine(senderOf(request, options))
+        .ofMachine(requestSenderOf(request, options))
         .filter((one) => one.registration.definition.name === name);
       return health(
         request,
@@ -139,20 +139,20 @@ function throwIfEmptyAndUnsynced(
   all: readonly ConsulServiceRecord[],
   name: string,
 ): readonly ConsulServiceRecord[] {
-  if (all.length === 0 && mayLackPeerServices(options)) throw notSynced(quoteUntrusted(name));
+  if (all.length === 0 && mayLackPeerServices(options)) throw notSyncedError(quoteUntrusted(name));
   return all;
 }
 
 function health(
-  { query, accept }: RegistryRequest,
-  instances: readonly InstanceView[],
+  { query, accept }: RegistryHttpRequest,
+  instances: readonly ConsulInstanceView[],
   bodyOf: (entries: object[]) => object,
 ): HttpAnswer {
   const entries = instances.map((one) => ({
     AggregatedStatus: worstStatus([...one.nodeChecks, ...one.checks]),
     Service: serviceEntry(one),
     Checks: [
-      ...checkEntries(one),
+      ...serviceCheckEntries(one),
       ...checksOf(one).filter(({ ServiceID }) => ServiceID === ""),
     ].map((check) => ({ ...check, Type: "" })),
   }));

@@ -1,11 +1,11 @@
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import { type CheckStatus, parseCheckRequest, parseCheckUpdate } from "./check-definition.ts";
-import type { Sender } from "./consul-agent.ts";
-import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
+import type { ConsulRequestSender } from "./consul-agent.ts";
+import { type ConsulApiOptions, type ConsulRoute, requestSenderOf } from "./consul-route.ts";
 import { parseBooleanParameter } from "./selection.ts";
-import { readService } from "./service-definition.ts";
+import { parseServiceRequest } from "./service-definition.ts";
 
 const DONE: HttpAnswer = { status: 200, body: "" };
 
@@ -13,9 +13,15 @@ const DONE: HttpAnswer = { status: 200, body: "" };
 export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
   const { agent } = options;
   const change =
-    (make: (sender: Sender, request: RegistryRequest, id: string) => Promise<void>): ConsulRoute =>
+    (
+      make: (
+        sender: ConsulRequestSender,
+        request: RegistryHttpRequest,
+        id: string,
+      ) => Promise<void>,
+    ): ConsulRoute =>
     async (request, id) => {
-      await make(senderOf(request, options), request, id);
+      await make(requestSenderOf(request, options), request, id);
       return DONE;
     };
   const report = (status: CheckStatus): ConsulRoute =>
@@ -26,7 +32,7 @@ export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRou
     "PUT agent/service/register": change((sender, { body, query }) =>
       agent.register(
         sender,
-        { definition: readService(body, sender.origin) },
+        { definition: parseServiceRequest(body, sender.origin) },
         parseBooleanParameter(query, "replace-existing-checks"),
       ),
     ),

@@ -4,10 +4,10 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { WaitingQueries } from "../../waiting-queries.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
-import { goDurationMs } from "./go-duration.ts";
-import type { SharedAnswer } from "./shared-answer.ts";
+import type { LongPollLimiter } from "../../waiting-queries.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
+import { parseGoDurationMs } from "./go-duration.ts";
+import type { CachedResponse } from "./shared-answer.ts";
 
 /**
  * The default and the maximum wait of a blocking query. Source:
@@ -24,7 +24,7 @@ const CUT_OFF_WAIT_MS = 8_000;
 
 interface QueryContext {
   readonly clock: Clock;
-  readonly waiting: WaitingQueries;
+  readonly waiting: LongPollLimiter;
   readonly registry: Pick<RegistryService, "awaitsPeers" | "isRestored">;
   readonly contact: Pick<PeerContact, "isCutOff" | "cutOffMs">;
 }
@@ -38,8 +38,8 @@ interface QueryContext {
  * Before the replica's first contact with its peers, an error replaces any list.
  */
 export async function answerBlockingQuery(
-  answer: SharedAnswer,
-  { caller, query, signal }: Pick<RegistryRequest, "caller" | "query" | "signal">,
+  answer: CachedResponse,
+  { caller, query, signal }: Pick<RegistryHttpRequest, "caller" | "query" | "signal">,
   { clock, waiting, registry, contact }: QueryContext,
 ): Promise<HttpAnswer> {
   const known = indexIn(query);
@@ -101,7 +101,7 @@ function needsCurrent(query: URLSearchParams, limit: WaitLimit): boolean {
 }
 
 function mayMislead(
-  answer: SharedAnswer,
+  answer: CachedResponse,
   { registry, contact }: Pick<QueryContext, "registry" | "contact">,
   mustBeCurrent: boolean,
 ): boolean {
@@ -109,7 +109,7 @@ function mayMislead(
   return answer.isEmpty || registry.awaitsPeers || (mustBeCurrent && contact.isCutOff);
 }
 
-function isNewsFor(answer: SharedAnswer, known: number, isWhole: boolean): boolean {
+function isNewsFor(answer: CachedResponse, known: number, isWhole: boolean): boolean {
   const isSure = answer.isComplete || (!answer.isEmpty && (isWhole || answer.hasHad(known)));
   return isSure && !answer.isAt(known);
 }
@@ -132,7 +132,7 @@ function indexIn(query: URLSearchParams): number {
 
 function waitIn(query: URLSearchParams): number {
   const text = query.get("wait") || "0s";
-  const ms = goDurationMs(text);
+  const ms = parseGoDurationMs(text);
   if (ms !== undefined) return Math.min(ms || DEFAULT_WAIT_MS, MAX_WAIT_MS);
   throw invalidArgument([{ field: "wait", description: "must be a duration like 2s or 5m" }]);
 }

@@ -2,12 +2,12 @@ import { z } from "zod";
 import { leaseOf } from "../../../../registry/attach-sessions.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
-import { type CheckDefinition, STATUSES } from "./check-definition.ts";
-import type { Sender } from "./consul-agent.ts";
-import { objectSchema, readJson, textSchema } from "./consul-json.ts";
-import { type ConsulApiOptions, type ConsulRoute, senderOf } from "./consul-route.ts";
+import { CHECK_STATUSES, type CheckDefinition } from "./check-definition.ts";
+import type { ConsulRequestSender } from "./consul-agent.ts";
+import { objectSchema, parseJsonBody, textSchema } from "./consul-json.ts";
+import { type ConsulApiOptions, type ConsulRoute, requestSenderOf } from "./consul-route.ts";
 import type { CatalogNode } from "./registration.ts";
-import { definitionOf, serviceShape } from "./service-definition.ts";
+import { serviceShape, toServiceDefinition } from "./service-definition.ts";
 
 const DONE: HttpAnswer = { status: 200, contentType: "application/json", body: "true" };
 
@@ -19,7 +19,7 @@ const check = objectSchema({
   name: textSchema,
   notes: textSchema,
   output: textSchema,
-  status: z.enum([...STATUSES, ""]).default(""),
+  status: z.enum([...CHECK_STATUSES, ""]).default(""),
   serviceid: z.string({ error: "is missing; Weir checks services, not machines" }).min(1),
 });
 
@@ -44,17 +44,21 @@ export function catalogRoutes(options: ConsulApiOptions): Record<string, ConsulR
   const { agent, registry } = options;
   return {
     "PUT catalog/register": async (request) => {
-      await register(options, senderOf(request, options), readJson(entry, request.body));
+      await register(
+        options,
+        requestSenderOf(request, options),
+        parseJsonBody(entry, request.body),
+      );
       return DONE;
     },
     "PUT catalog/deregister": async (request) => {
-      const { node, serviceid, checkid } = readJson(removal, request.body);
+      const { node, serviceid, checkid } = parseJsonBody(removal, request.body);
       for (const found of agent.ofNode(node)) {
         const { id, checks } = found.registration.definition;
         if (serviceid === id || serviceid + checkid === "")
           await registry.deregister(request.caller, leaseOf(found.record));
         else if (serviceid === "" && checks.some((one) => one.id === checkid)) {
-          await agent.changeCheck(senderOf(request, options), found, checkid);
+          await agent.changeCheck(requestSenderOf(request, options), found, checkid);
         }
       }
       return DONE;
@@ -64,7 +68,7 @@ export function catalogRoutes(options: ConsulApiOptions): Record<string, ConsulR
 
 async function register(
   { agent }: ConsulApiOptions,
-  sender: Sender,
+  sender: ConsulRequestSender,
   given: z.output<typeof entry>,
 ): Promise<void> {
   const {
@@ -78,7 +82,7 @@ async function register(
   const node: CatalogNode = { id, name, address, meta, taggedAddresses };
   const checks = given.check === undefined ? given.checks : [...given.checks, given.check];
   const present = agent.ofNode(name).map(({ registration }) => registration.definition);
-  const added = service && definitionOf({ ...service, name: service.service }, address, []);
+  const added = service && toServiceDefinition({ ...service, name: service.service }, address, []);
   const definitions = [...present.filter((one) => one.id !== added?.id), ...(added ? [added] : [])];
   const stray = checks.find(({ serviceid }) => !definitions.some((one) => one.id === serviceid));
   if (stray !== undefined || definitions.length === 0) {

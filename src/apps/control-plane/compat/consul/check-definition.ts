@@ -4,7 +4,7 @@ import { withoutBrackets } from "../../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../../shared/core/loopback.ts";
 import type { ProbeTarget } from "../../../../shared/probe/prober.ts";
 import { basicAuthFromUrl } from "../../url-login.ts";
-import { durationSchema, objectSchema, readJson, textSchema } from "./consul-json.ts";
+import { durationSchema, objectSchema, parseJsonBody, textSchema } from "./consul-json.ts";
 
 /** The maximum number of checks per service. Each check needs a timer and appears in every response. */
 export const MAX_CHECKS = 16;
@@ -14,10 +14,10 @@ const MIN_INTERVAL_MS = 1_000;
 const DEFAULT_TIMEOUT_MS = 10_000;
 const MIN_DEREGISTER_AFTER_MS = 60_000;
 
-export const STATUSES = ["passing", "warning", "critical"] as const;
+export const CHECK_STATUSES = ["passing", "warning", "critical"] as const;
 
 /** An instance in state `warning` still receives requests. */
-export type CheckStatus = (typeof STATUSES)[number];
+export type CheckStatus = (typeof CHECK_STATUSES)[number];
 
 export interface CheckDefinition {
   /** Unique among all checks of an agent; `""` for the default. */
@@ -49,7 +49,7 @@ const checkShape = {
   checkid: textSchema,
   name: textSchema,
   notes: textSchema,
-  status: z.enum([...STATUSES, ""]).default(""),
+  status: z.enum([...CHECK_STATUSES, ""]).default(""),
   http: textSchema,
   method: textSchema,
   header: z.record(z.string(), z.array(z.string())).default({}),
@@ -70,35 +70,35 @@ const checkShape = {
 
 type CheckFields = z.infer<z.ZodObject<typeof checkShape>>;
 
-export interface ProgramHost {
+export interface ApplicationHost {
   /** The address at which other machines reach the application. */
   readonly address: string;
   /** Whether the application runs on the same machine as this replica. */
   readonly isHere: boolean;
 }
 
-export function checkSchema(from: ProgramHost) {
+export function checkSchema(from: ApplicationHost) {
   return objectSchema(checkShape).transform((fields, context) => checkFrom(fields, from, context));
 }
 
 /** Reads the body of `/v1/agent/check/register`. @throws MeshError INVALID_ARGUMENT */
-export function parseCheckRequest(body: string, from: ProgramHost) {
+export function parseCheckRequest(body: string, from: ApplicationHost) {
   const serviceid = z.string({ error: "is missing; Weir checks services, not machines" });
   const schema = objectSchema({ ...checkShape, serviceid }).transform((fields, context) => {
     const check = checkFrom(fields, from, context);
     return { serviceId: fields.serviceid, check: { ...check, id: check.id || check.name } };
   });
-  return readJson(schema, body);
+  return parseJsonBody(schema, body);
 }
 
 /** Reads the body of `/v1/agent/check/update/ID`. @throws MeshError INVALID_ARGUMENT */
 export function parseCheckUpdate(body: string) {
-  return readJson(objectSchema({ status: z.enum(STATUSES), output: textSchema }), body);
+  return parseJsonBody(objectSchema({ status: z.enum(CHECK_STATUSES), output: textSchema }), body);
 }
 
 function checkFrom(
   fields: CheckFields & Readonly<Record<string, unknown>>,
-  from: ProgramHost,
+  from: ApplicationHost,
   context: z.RefinementCtx,
 ): CheckDefinition {
   const refuse = (field: string, message: string): never => {
@@ -143,7 +143,7 @@ function checkFrom(
 }
 
 /** @returns `undefined` if the probe target is missing or malformed */
-function targetOf(fields: CheckFields, from: ProgramHost): ProbeTarget | undefined {
+function targetOf(fields: CheckFields, from: ApplicationHost): ProbeTarget | undefined {
   const { http, tcp, grpc } = fields;
   if (http !== "") return httpTarget(fields, from);
   const url = URL.parse(`tcp://${tcp || grpc}`);
@@ -154,7 +154,7 @@ function targetOf(fields: CheckFields, from: ProgramHost): ProbeTarget | undefin
     : { kind: "tcp", ...at };
 }
 
-function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undefined {
+function httpTarget(fields: CheckFields, from: ApplicationHost): ProbeTarget | undefined {
   const { http, method, header, body, tlsservername, tlsskipverify } = fields;
   const url = URL.parse(http);
   const isSecure = url?.protocol === "https:";
@@ -180,6 +180,6 @@ function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undef
 }
 
 /** Returns the URL's host. For a remote application, replaces `localhost` with that application's address. */
-function hostIn({ hostname }: URL, { address, isHere }: ProgramHost): string {
+function hostIn({ hostname }: URL, { address, isHere }: ApplicationHost): string {
   return isLoopback(`${hostname}:0`) && !isHere ? address : withoutBrackets(hostname);
 }

@@ -1,31 +1,39 @@
 import { leaseOf } from "../../../../registry/attach-sessions.ts";
 import type { InstanceRecord } from "../../../../registry/core/record.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
-import { notSynced } from "../../../../registry/find-record.ts";
+import { notSyncedError } from "../../../../registry/find-record.ts";
 import { registeredConsulNameOf } from "../../../../shared/core/consul-metadata.ts";
 import {
+  consulIdToInstanceId,
+  consulNameToServiceKeys,
   hasNonAsciiCharacters,
-  instanceIdOf,
-  serviceKeysOf,
 } from "../../../../shared/core/consul-names.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
-import { serviceFor } from "../named-services.ts";
+import { chooseServiceKey } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
 import { type CallerMachine, isOfAnotherMachine, selectServiceForCaller } from "./machines.ts";
-import type { RegistryPlacement } from "./owned-consul-service.ts";
+import type { RegistryLocation } from "./owned-consul-service.ts";
 import type { TtlReportForwarder } from "./peer-reports.ts";
-import { callerOf, callerServicesOf, type Registration } from "./registration.ts";
+import {
+  type ConsulRegistration,
+  callerServicesToSave,
+  registeringCallerOf,
+} from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
 import { type ServiceDefinition, withDefaultCheckNames } from "./service-definition.ts";
 import type { ConsulServiceRecord } from "./service-index.ts";
-import { type ServiceManager, type ServiceManagerOptions, scopedId } from "./service-manager.ts";
+import {
+  type ConsulManagerOptions,
+  type ConsulServiceManager,
+  scopedId,
+} from "./service-manager.ts";
 
 /** The caller of a request, and the machine on whose behalf the request is made. */
-export interface Sender {
+export interface ConsulRequestSender {
   readonly caller: Principal;
   readonly origin: CallerMachine;
   readonly signal: AbortSignal;
@@ -34,17 +42,17 @@ export interface Sender {
 const UNSHARED_REPORT =
   "this replica has taken the report, but is cut off from the others and cannot tell them this status; report to another replica";
 
-type Maintenance = Pick<Registration, "maintenance" | "nodeMaintenance">;
+type Maintenance = Pick<ConsulRegistration, "maintenance" | "nodeMaintenance">;
 
 /** Emulates Consul's per-machine agent, for all machines and at any replica. Methods throw MeshError. */
 export class ConsulAgent {
-  readonly #options: ServiceManagerOptions;
-  readonly #serviceManager: ServiceManager;
+  readonly #options: ConsulManagerOptions;
+  readonly #serviceManager: ConsulServiceManager;
   readonly #reports: TtlReportForwarder;
 
   constructor(
-    options: ServiceManagerOptions,
-    serviceManager: ServiceManager,
+    options: ConsulManagerOptions,
+    serviceManager: ConsulServiceManager,
     reports: TtlReportForwarder,
   ) {
     this.#options = options;
@@ -54,7 +62,7 @@ export class ConsulAgent {
 
   /** Finds the service that the sender refers to by a service or check ID, with its current check results. */
   find(
-    { origin }: Pick<Sender, "origin">,
+    { origin }: Pick<ConsulRequestSender, "origin">,
     id: string,
     by: "id" | "check" = "id",
   ): ConsulServiceRecord | undefined {
@@ -62,7 +70,7 @@ export class ConsulAgent {
     return found && this.#serviceManager.withCurrentResults(found);
   }
 
-  ofMachine({ origin }: Pick<Sender, "origin">): ConsulServiceRecord[] {
+  ofMachine({ origin }: Pick<ConsulRequestSender, "origin">): ConsulServiceRecord[] {
     return this.#serviceManager.index
       .find("machine", origin.address)
       .map((found) => this.#serviceManager.withCurrentResults(found));
@@ -79,15 +87,15 @@ export class ConsulAgent {
    * Consul
    */
   async register(
-    sender: Sender,
-    given: Pick<Registration, "definition" | "node">,
+    sender: ConsulRequestSender,
+    given: Pick<ConsulRegistration, "definition" | "node">,
     isWhole: boolean,
   ): Promise<void> {
     const { definition, node } = given;
-    const next: Registration = {
+    const next: ConsulRegistration = {
       ...given,
       caller: sender.caller.name,
-      callerServices: callerServicesOf(sender.caller),
+      callerServices: callerServicesToSave(sender.caller),
       machine: sender.origin.address,
       results: [],
     };
@@ -130,7 +138,7 @@ export class ConsulAgent {
   }
 
   /** Deregisters a service, regardless of the replica or API through which it was registered. */
-  async deregister(sender: Sender, id: string): Promise<void> {
+  async deregister(sender: ConsulRequestSender, id: string): Promise<void> {
     const { registry } = this.#options;
     const { caller, origin } = sender;
     const found = this.find(sender, id);
@@ -148,17 +156,21 @@ export class ConsulAgent {
    * Drains or undrains a service, without waiting for agents to stop using it.
    * @param reason `undefined` ends the maintenance
    */
-  async setMaintenance(sender: Sender, id: string, reason: string | undefined): Promise<void> {
+  async setMaintenance(
+    sender: ConsulRequestSender,
+    id: string,
+    reason: string | undefined,
+  ): Promise<void> {
     const found = this.find(sender, id);
     if (found !== undefined) return this.#maintain(sender, found, { maintenance: reason });
     await this.#setDraining(sender, this.#leaseOf(sender, id), reason !== undefined);
   }
 
-  async setNodeMaintenance(sender: Sender, reason: string | undefined): Promise<void> {
+  async setNodeMaintenance(sender: ConsulRequestSender, reason: string | undefined): Promise<void> {
     const all = this.ofMachine(sender);
     if (all.length === 0 && reason !== undefined) {
       if (mayLackPeerServices(this.#options))
-        throw notSynced(`a service of ${sender.origin.address}`);
+        throw notSyncedError(`a service of ${sender.origin.address}`);
       const message = `no service is registered from ${sender.origin.address}; name another machine with ?node=ADDRESS`;
       throw new MeshError("INSTANCE_NOT_FOUND", message);
     }
@@ -171,7 +183,11 @@ export class ConsulAgent {
   }
 
   /** Adds a check to a service. An existing check with the same ID is replaced and keeps its result. */
-  async addCheck(sender: Sender, serviceId: string, check: CheckDefinition): Promise<void> {
+  async addCheck(
+    sender: ConsulRequestSender,
+    serviceId: string,
+    check: CheckDefinition,
+  ): Promise<void> {
     const found = this.find(sender, serviceId) ?? throwUnknownService(serviceId);
     const [added = check] = withDefaultCheckNames(
       [check],
@@ -183,7 +199,7 @@ export class ConsulAgent {
 
   /** @param check `undefined` removes the check */
   changeCheck(
-    sender: Sender,
+    sender: ConsulRequestSender,
     { record, registration }: ConsulServiceRecord,
     id: string,
     check?: CheckDefinition,
@@ -197,12 +213,12 @@ export class ConsulAgent {
     return this.#change(sender, { ...registration, definition, results }, leaseOf(record));
   }
 
-  async removeCheck(sender: Sender, checkId: string): Promise<void> {
+  async removeCheck(sender: ConsulRequestSender, checkId: string): Promise<void> {
     await this.changeCheck(sender, this.#withCheck(sender, checkId), checkId);
   }
 
   /** Records the reported result of a TTL check. Requires the same permission as a lease renewal. */
-  async report(sender: Sender, checkId: string, result: CheckResult): Promise<void> {
+  async report(sender: ConsulRequestSender, checkId: string, result: CheckResult): Promise<void> {
     const { record, registration } = this.#withCheck(sender, checkId);
     this.#options.registry.checkRight(sender.caller, "register", leaseOf(record));
     if (registration.definition.checks.find(({ id }) => id === checkId)?.ttlMs === undefined) {
@@ -229,9 +245,9 @@ export class ConsulAgent {
    * not fail the request: the journal logs the error, and the next snapshot includes the service.
    */
   async #change(
-    sender: Sender,
-    registration: Registration,
-    place: RegistryPlacement,
+    sender: ConsulRequestSender,
+    registration: ConsulRegistration,
+    place: RegistryLocation,
   ): Promise<void> {
     const { address, checks } = registration.definition;
     const probed = checks.flatMap(({ plan }) => plan?.target.host ?? []);
@@ -244,13 +260,13 @@ export class ConsulAgent {
   }
 
   async #maintain(
-    sender: Sender,
+    sender: ConsulRequestSender,
     { record, registration }: ConsulServiceRecord,
     change: Maintenance,
   ): Promise<void> {
     this.#options.registry.checkRight(sender.caller, "drain", leaseOf(record));
     const next = { ...registration, ...maintenanceIn({ record, registration }), ...change };
-    const owner = callerOf(registration);
+    const owner = registeringCallerOf(registration);
     // The reason is stored before draining, because the drain immediately triggers query responses.
     const saved = this.#options.records
       .save(this.#serviceManager.registerOwned(next, leaseOf(record), owner))
@@ -264,7 +280,7 @@ export class ConsulAgent {
   }
 
   async #setDraining(
-    { caller, signal }: Sender,
+    { caller, signal }: ConsulRequestSender,
     lease: LeaseKey,
     isDraining: boolean,
   ): Promise<void> {
@@ -272,14 +288,14 @@ export class ConsulAgent {
     await (isDraining ? registry.drain(caller, lease, 0, signal) : registry.undrain(caller, lease));
   }
 
-  #mayReplace({ caller }: Sender, { record }: ConsulServiceRecord): void {
+  #mayReplace({ caller }: ConsulRequestSender, { record }: ConsulServiceRecord): void {
     if (record.instance.registeredBy !== undefined && !record.isSuspect)
       this.#options.registry.checkRight(caller, "register", leaseOf(record));
   }
 
   #maintenanceOf(
-    { origin }: Sender,
-    next: Registration,
+    { origin }: ConsulRequestSender,
+    next: ConsulRegistration,
     former: ConsulServiceRecord | undefined,
   ): Maintenance {
     if (former !== undefined) return maintenanceIn(former);
@@ -290,7 +306,11 @@ export class ConsulAgent {
   }
 
   /** Detects an identical re-registration, and treats it as a heartbeat that does not restart the checks. */
-  #isRepeated({ caller }: Sender, record: InstanceRecord, registration: Registration): boolean {
+  #isRepeated(
+    { caller }: ConsulRequestSender,
+    record: InstanceRecord,
+    registration: ConsulRegistration,
+  ): boolean {
     const kept = this.#serviceManager.kept.get(record);
     if (kept === undefined || JSON.stringify(kept.registration) !== JSON.stringify(registration))
       return false;
@@ -299,13 +319,16 @@ export class ConsulAgent {
     return true;
   }
 
-  #placeOf(registration: Registration, former: ConsulServiceRecord | undefined): RegistryPlacement {
+  #placeOf(
+    registration: ConsulRegistration,
+    former: ConsulServiceRecord | undefined,
+  ): RegistryLocation {
     const service = this.#serviceOf(registration.definition, former);
     if (former?.record.service.key === service)
       return { service, instanceId: former.record.id, registrationId: "" };
     const plain = {
       service,
-      instanceId: instanceIdOf(registration.definition.id),
+      instanceId: consulIdToInstanceId(registration.definition.id),
       registrationId: "",
     } as const;
     const holder = this.#options.records.records.find(plain);
@@ -317,7 +340,7 @@ export class ConsulAgent {
   #serviceOf({ name }: ServiceDefinition, former: ConsulServiceRecord | undefined): ServiceKey {
     if (former?.registration.definition.name === name) return former.record.service.key;
     const { registry } = this.#options;
-    const [plain, hashed = plain] = serviceKeysOf(name);
+    const [plain, hashed = plain] = consulNameToServiceKeys(name);
     const isSame = (holder: InstanceRecord | undefined, otherwise: string): boolean =>
       (
         (holder && registeredConsulNameOf(holder.endpoint, holder.service.name)) ??
@@ -325,31 +348,31 @@ export class ConsulAgent {
       ).toLowerCase() === name.toLowerCase();
     // Non-ASCII names get a hashed label, unless release 0.1 already registered the name under the unhashed label.
     if (hasNonAsciiCharacters(name) && !isSame(registry.holderOf(plain), "")) return hashed;
-    return serviceFor(registry, [plain, hashed], (holder) => !isSame(holder, name));
+    return chooseServiceKey(registry, [plain, hashed], (holder) => !isSame(holder, name));
   }
 
-  #withCheck(sender: Sender, checkId: string): ConsulServiceRecord {
+  #withCheck(sender: ConsulRequestSender, checkId: string): ConsulServiceRecord {
     const found = this.find(sender, checkId, "check");
     // Only a starting replica returns NOT_SYNCED. Other replicas report an unknown check, so the client re-registers.
     if (found === undefined && this.#options.registry.awaitsPeers)
-      throw notSynced(quoteUntrusted(checkId));
+      throw notSyncedError(quoteUntrusted(checkId));
     return found ?? unknownCheck(checkId);
   }
 
   /** Finds the lease for a Consul service ID. The instance may have been registered through another API. */
-  #leaseOf(sender: Sender, id: string): LeaseKey {
+  #leaseOf(sender: ConsulRequestSender, id: string): LeaseKey {
     const own = this.find(sender, id);
     if (own !== undefined) return leaseOf(own.record);
     const { records } = this.#options.records;
     const others = [...records.services.values()]
       .flatMap(
         (service) =>
-          (service.namespace === "default" && service.records.get(instanceIdOf(id))) || [],
+          (service.namespace === "default" && service.records.get(consulIdToInstanceId(id))) || [],
       )
       .filter((record) => this.#serviceManager.index.registrationOf(record) === undefined);
     const [first, second] = others;
     if (first === undefined && mayLackPeerServices(this.#options))
-      throw notSynced(quoteUntrusted(id));
+      throw notSyncedError(quoteUntrusted(id));
     if (first === undefined)
       return throwUnknownService(
         id,
@@ -364,7 +387,7 @@ export class ConsulAgent {
 /** Selects the service with the same ID that a registration replaces, preferring one at the same address. */
 function sameMachine(
   twins: readonly ConsulServiceRecord[],
-  next: Registration,
+  next: ConsulRegistration,
   isLocal: boolean,
 ): ConsulServiceRecord | undefined {
   const { id, address } = next.definition;
@@ -395,7 +418,7 @@ export function throwUnknownService(id: string, machine = ""): never {
 export function mayLackPeerServices({
   contact,
   registry,
-}: Pick<ServiceManagerOptions, "contact" | "registry">): boolean {
+}: Pick<ConsulManagerOptions, "contact" | "registry">): boolean {
   return contact.isCutOff || registry.awaitsPeers;
 }
 

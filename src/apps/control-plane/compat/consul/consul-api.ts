@@ -1,17 +1,17 @@
-import type { RegistryApi } from "../http/registry-http.ts";
-import { agentQueries } from "./agent-queries.ts";
+import type { RegistryHttpHandler } from "../http/registry-http.ts";
+import { agentQueryRoutes } from "./agent-queries.ts";
 import { agentRoutes } from "./agent-routes.ts";
 import { catalogRoutes } from "./catalog-routes.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import { queryRoutes } from "./query-routes.ts";
-import { SharedAnswers } from "./shared-answers.ts";
+import { ConsulResponseCache } from "./shared-answers.ts";
 import { unsupportedPathResponse } from "./unsupported.ts";
 
 /** The maximum number of path segments in a route, excluding the trailing name or ID. */
 const MAX_WORDS = 4;
 
 /** Implements the registration and discovery parts of Consul's HTTP API. See docs/tasks/consul.md. */
-export function consulApi(options: ConsulApiOptions): RegistryApi {
+export function consulApi(options: ConsulApiOptions): RegistryHttpHandler {
   const routes = new Map(Object.entries(consulRoutes(options)));
   return (request) => {
     const { path } = request;
@@ -26,11 +26,11 @@ export function consulApi(options: ConsulApiOptions): RegistryApi {
 }
 
 export function consulRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
-  const answers = new SharedAnswers(options.registry, options.clock, options.contact);
+  const answers = new ConsulResponseCache(options.registry, options.clock, options.contact);
   return {
     ...agentRoutes(options),
     ...catalogRoutes(options),
-    ...agentQueries(options, answers),
+    ...agentQueryRoutes(options, answers),
     ...queryRoutes(options, answers),
   };
 }

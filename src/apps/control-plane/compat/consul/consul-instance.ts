@@ -24,12 +24,12 @@ import {
 } from "../../../../shared/core/validate-instance.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { CheckStatus } from "./check-definition.ts";
-import type { RegistryPlacement } from "./owned-consul-service.ts";
-import { type Registration, toNative } from "./registration.ts";
+import type { RegistryLocation } from "./owned-consul-service.ts";
+import { type ConsulRegistration, encodeConsulNative } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
 /** The lease of a Consul service. Shorter than the default, because adoption after a replica dies takes two leases. */
-export const LEASE_MS = 9_000;
+export const CONSUL_LEASE_MS = 9_000;
 
 /** The placeholder port for a service without a port, which gets weight 0. Source: RFC 863. */
 const DISCARD_PORT = 9;
@@ -41,9 +41,9 @@ const MAX_TAG_PIECES = 12;
  * @param agent the replica that runs the service's checks
  * @throws MeshError INVALID_ARGUMENT that names Consul's fields
  */
-export function consulRegisterInput(
-  registration: Registration,
-  place: RegistryPlacement,
+export function toRegisterInput(
+  registration: ConsulRegistration,
+  place: RegistryLocation,
   agent: string,
 ): RegisterInput {
   const { definition } = registration;
@@ -67,8 +67,8 @@ export function consulRegisterInput(
     health: statuses.includes("critical") ? "unhealthy" : "healthy",
     registrationId: place.registrationId as RegistrationId,
     generation: 0,
-    leaseMs: LEASE_MS,
-    native: toNative(registration),
+    leaseMs: CONSUL_LEASE_MS,
+    native: encodeConsulNative(registration),
   };
   const violations = instanceViolations(instance, "", (text) => isIP(text) !== 0);
   if (violations !== undefined) throw invalidArgument(violations.map(inConsulsWords));
@@ -89,7 +89,7 @@ function weightOf(definition: ServiceDefinition, statuses: readonly CheckStatus[
 /** Builds the instance metadata that agents, DNS and replicas of release 0.1 read. */
 function metadataOf(
   definition: ServiceDefinition,
-  place: RegistryPlacement,
+  place: RegistryLocation,
   agent: string,
   statuses: readonly CheckStatus[],
 ): Map<string, string> {

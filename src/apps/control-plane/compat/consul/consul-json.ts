@@ -2,7 +2,7 @@ import { z } from "zod";
 import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { goDurationMs } from "./go-duration.ts";
+import { parseGoDurationMs } from "./go-duration.ts";
 
 /** Parsers for Consul request bodies. Keys ignore case and underscores, and `null` counts as omitted. */
 
@@ -13,7 +13,7 @@ export const durationSchema = z
   .union([z.string(), z.number()])
   .transform((value, context) => {
     if (value === "") return 0;
-    const ms = typeof value === "number" ? value / 1e6 : goDurationMs(value);
+    const ms = typeof value === "number" ? value / 1e6 : parseGoDurationMs(value);
     if (ms !== undefined && ms >= 0) return ms;
     context.addIssue(`${value} is not a duration; write 500ms, 10s or 1m30s`);
     return z.NEVER;
@@ -29,7 +29,7 @@ export function objectSchema<Shape extends z.core.$ZodLooseShape>(shape: Shape) 
  * @param body an empty string counts as an empty object
  * @throws MeshError INVALID_ARGUMENT that names the invalid fields
  */
-export function readJson<T>(schema: z.ZodType<T>, body: string): T {
+export function parseJsonBody<T>(schema: z.ZodType<T>, body: string): T {
   const result = schema.safeParse(parsed(body));
   if (result.success) return result.data;
   throw invalidArgument(

@@ -6,7 +6,7 @@ import {
 } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
-import type { Verb } from "../../../../shared/listener/authorizer.ts";
+import type { PermissionVerb } from "../../../../shared/listener/authorizer.ts";
 import type { ControlPlane } from "../../start.ts";
 
 let clock: FakeClock;
@@ -219,14 +219,15 @@ test("a Consul service moves to the replica at which it registers again", async 
 test("each Consul request needs the same permission as its gRPC equivalent", async () => {
   let isRefused = false;
   const authorizer = {
-    refusal: (_caller: unknown, verb: Verb) => (isRefused ? `no right to ${verb}` : undefined),
+    refusal: (_caller: unknown, verb: PermissionVerb) =>
+      isRefused ? `no right to ${verb}` : undefined,
   };
   plane = aControlPlane(clock, { authorizer });
   consul = new TestConsul(plane, clock);
   const service = { Name: "web", Port: 80, Check: TTL };
   await consul.put(REGISTER, service);
   isRefused = true;
-  const calls: readonly (readonly ["GET" | "PUT", string, Verb, unknown?])[] = [
+  const calls: readonly (readonly ["GET" | "PUT", string, PermissionVerb, unknown?])[] = [
     ["PUT", REGISTER, "register", service],
     ["PUT", "/v1/agent/check/register", "register", { ServiceID: "web", Name: "b", TTL: "9s" }],
     ["PUT", "/v1/agent/check/pass/service:web", "register"],
@@ -261,11 +262,14 @@ test.each([
   ["PUT", "/v1/agent/check/pass/x", 404, /Unknown check ID/],
   ["GET", "/v1/unheard", 404, /does not have this path/],
   ["GET", "/", 404, /does not have this path/],
-] as const)("the Consul request %s %s fails with an explanatory error", async (method, target, status, message) => {
-  const answer = await consul.ask(method, target);
-  expect(answer.status).toBe(status);
-  expect(answer.body).toMatch(message);
-});
+] as const)(
+  "the Consul request %s %s fails with an explanatory error",
+  async (method, target, status, message) => {
+    const answer = await consul.ask(method, target);
+    expect(answer.status).toBe(status);
+    expect(answer.body).toMatch(message);
+  },
+);
 
 test.each([
   [{ Port: 1 }, /name: is missing/],

@@ -1,14 +1,14 @@
 import type { PersistedDocument } from "../../saved-body.ts";
-import type { RegistryApi } from "../http/registry-http.ts";
+import type { RegistryHttpHandler } from "../http/registry-http.ts";
 import { ConsulAgent } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
 import { migrateLegacyConsulFile, saveForRollback } from "./legacy-file.ts";
 import { type ConsulPeers, TtlReportForwarder } from "./peer-reports.ts";
-import { ServiceManager, type ServiceManagerOptions } from "./service-manager.ts";
+import { type ConsulManagerOptions, ConsulServiceManager } from "./service-manager.ts";
 
 export interface ConsulListenerOptions
-  extends ServiceManagerOptions,
+  extends ConsulManagerOptions,
     Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp"> {
   /** Omitted for a standalone replica. */
   readonly peers?: ConsulPeers | undefined;
@@ -17,7 +17,7 @@ export interface ConsulListenerOptions
 }
 
 export interface ConsulListener {
-  readonly api: RegistryApi;
+  readonly api: RegistryHttpHandler;
   stop(): Promise<void>;
 }
 
@@ -27,7 +27,7 @@ export function openConsulListener(options: ConsulListenerOptions): ConsulListen
   if ((memory ?? peers) === undefined) {
     log.warn({}, "programs register with Consul once: give --state-dir, or a restart forgets them");
   }
-  const serviceManager = new ServiceManager(options);
+  const serviceManager = new ConsulServiceManager(options);
   const cancelMigration = memory && migrateLegacyConsulFile(memory, serviceManager, options);
   const reports = new TtlReportForwarder(options, serviceManager, peers);
   const agent = new ConsulAgent(options, serviceManager, reports);

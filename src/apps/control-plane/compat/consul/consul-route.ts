@@ -1,29 +1,32 @@
 import type { ReplicaAddress } from "../../../../shared/grpc/client/destination.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
-import type { ConsulAgent, Sender } from "./consul-agent.ts";
-import { originOf } from "./machines.ts";
-import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
+import type { ConsulAgent, ConsulRequestSender } from "./consul-agent.ts";
+import { callerMachineOf } from "./machines.ts";
+import type { ConsulManagerOptions, ConsulServiceManager } from "./service-manager.ts";
 
 export interface ConsulApiOptions
-  extends Pick<ServiceManagerOptions, "registry" | "clock" | "contact"> {
+  extends Pick<ConsulManagerOptions, "registry" | "clock" | "contact"> {
   readonly softwareVersion: string;
   /** Returns the replicas that have an address. The API lists them as Consul servers. */
   readonly replicas: () => readonly ReplicaAddress[];
   /** Compiles a regular expression that runs in linear time, because the pattern comes from a client. */
   readonly linearRegExp: (source: string) => RegExp;
   readonly agent: ConsulAgent;
-  readonly serviceManager: Pick<ServiceManager, "kept">;
+  readonly serviceManager: Pick<ConsulServiceManager, "kept">;
   /** The host at which others reach this machine. */
   readonly host: string;
 }
 
 /** @param name the rest of the path: a name, an ID, or `""` */
 export type ConsulRoute = (
-  request: RegistryRequest,
+  request: RegistryHttpRequest,
   name: string,
 ) => HttpAnswer | Promise<HttpAnswer>;
 
-export function senderOf(request: RegistryRequest, { host }: ConsulApiOptions): Sender {
-  return { caller: request.caller, signal: request.signal, origin: originOf(request, host) };
+export function requestSenderOf(
+  request: RegistryHttpRequest,
+  { host }: ConsulApiOptions,
+): ConsulRequestSender {
+  return { caller: request.caller, signal: request.signal, origin: callerMachineOf(request, host) };
 }

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { isIPv4, isIPv6 } from "node:net";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
-import { asRegistered } from "../../../../discovery/core/weighted-endpoint.ts";
+import { withRegisteredWeight } from "../../../../discovery/core/weighted-endpoint.ts";
 import {
   CONSUL_CHECKS_KEY,
   CONSUL_ID_KEY,
@@ -15,7 +15,7 @@ import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
-import { type CatalogNode, fromNative, type Registration } from "./registration.ts";
+import { type CatalogNode, type ConsulRegistration, decodeConsulNative } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
 /** Consul's default datacenter name. Weir has no datacenters. */
@@ -30,8 +30,8 @@ export interface CheckView {
   readonly Type: string;
 }
 
-export interface InstanceView {
-  readonly node: ReturnType<typeof nodeView>;
+export interface ConsulInstanceView {
+  readonly node: ReturnType<typeof buildNodeView>;
   readonly service: ReturnType<typeof serviceView>;
   readonly nodeChecks: readonly CheckView[];
   readonly checks: readonly CheckView[];
@@ -59,9 +59,9 @@ const units = new WeakMap<
 export function toConsulInstance(
   { view, endpoint }: ServiceEndpointEntry,
   isWeighed: boolean,
-): InstanceView {
-  const instance = instanceView(
-    fromNative(endpoint.native) ?? deriveRegistration(view.service, endpoint),
+): ConsulInstanceView {
+  const instance = buildInstanceView(
+    decodeConsulNative(endpoint.native) ?? deriveRegistration(view.service, endpoint),
     endpoint,
   );
   const unit = isWeighed ? weightUnit(view) : undefined;
@@ -82,7 +82,7 @@ function weightUnit(view: ServiceView): number | undefined {
   if (known?.version === view.version) return known.unit;
   const endpoints = view.endpoints();
   const isAsGiven = endpoints.every(
-    (one) => one.native?.startsWith(CONSUL_NATIVE_PREFIX) && asRegistered(one) === one,
+    (one) => one.native?.startsWith(CONSUL_NATIVE_PREFIX) && withRegisteredWeight(one) === one,
   );
   const isWhole = endpoints.every(({ weight }) => weight % DEFAULT_WEIGHT === 0);
   const step = isWhole ? DEFAULT_WEIGHT : 1;
@@ -95,10 +95,10 @@ export function hostOfInstance({ kind, value }: Endpoint["address"]): string {
   return kind === "unix" ? "localhost" : value;
 }
 
-export function instanceView(
-  registration: Registration,
+export function buildInstanceView(
+  registration: ConsulRegistration,
   { state }: Pick<Endpoint, "state">,
-): InstanceView {
+): ConsulInstanceView {
   const { definition, node } = registration;
   const results = new Map(registration.results);
   const checks = definition.checks.map((check): CheckView => {
@@ -122,7 +122,7 @@ export function instanceView(
     );
   }
   return {
-    node: nodeView(node ?? hostOfInstance(definition.address)),
+    node: buildNodeView(node ?? hostOfInstance(definition.address)),
     service: serviceView(definition, node),
     nodeChecks,
     checks,
@@ -130,7 +130,7 @@ export function instanceView(
 }
 
 /** Describes a replica as an instance of the `consul` service, as Consul lists its own servers. */
-export function replicaInstanceView(host: string): InstanceView {
+export function replicaInstanceView(host: string): ConsulInstanceView {
   const address = { kind: "ip", value: host } as const;
   const definition = {
     id: "consul",
@@ -144,11 +144,14 @@ export function replicaInstanceView(host: string): InstanceView {
     zone: "",
     checks: [],
   };
-  return instanceView({ definition, caller: "", machine: "", results: [] }, { state: "healthy" });
+  return buildInstanceView(
+    { definition, caller: "", machine: "", results: [] },
+    { state: "healthy" },
+  );
 }
 
 /** An instance with every field that a filter can select, used to validate selectors. */
-export const SAMPLE_INSTANCE_VIEW: InstanceView = {
+export const SAMPLE_INSTANCE_VIEW: ConsulInstanceView = {
   ...replicaInstanceView("127.0.0.1"),
   service: {
     ...replicaInstanceView("127.0.0.1").service,
@@ -165,15 +168,15 @@ export function worstStatus(checks: readonly Pick<CheckView, "Status">[]): Check
 }
 
 /** An entry of `/v1/health/service/NAME`. */
-export function healthEntry(instance: InstanceView) {
-  return { Node: instance.node, Service: instance.service, Checks: allCheckEntries(instance) };
+export function toHealthEntry(instance: ConsulInstanceView) {
+  return { Node: instance.node, Service: instance.service, Checks: nodeAndServiceChecks(instance) };
 }
 
 /** An entry of `/v1/catalog/service/NAME`. */
-export function catalogEntry({
+export function toCatalogEntry({
   node: { Meta, ...node },
   service: { ID, Service, ...service },
-}: InstanceView) {
+}: ConsulInstanceView) {
   const fields = Object.entries(service).map(([name, value]) => [`Service${name}`, value]);
   return {
     ...node,
@@ -185,7 +188,7 @@ export function catalogEntry({
   };
 }
 
-export function checkEntries({ node, service, checks }: InstanceView) {
+export function serviceCheckEntries({ node, service, checks }: ConsulInstanceView) {
   const { ID: ServiceID, Service: ServiceName, Tags: ServiceTags } = service;
   return checks.map((check) => ({
     Node: node.Node,
@@ -196,16 +199,18 @@ export function checkEntries({ node, service, checks }: InstanceView) {
   }));
 }
 
-export function allCheckEntries(instance: InstanceView): ReturnType<typeof checkEntries> {
+export function nodeAndServiceChecks(
+  instance: ConsulInstanceView,
+): ReturnType<typeof serviceCheckEntries> {
   const service = { ...instance.service, ID: "", Service: "", Tags: [] };
   return [
-    ...checkEntries({ ...instance, service, checks: instance.nodeChecks }),
-    ...checkEntries(instance),
+    ...serviceCheckEntries({ ...instance, service, checks: instance.nodeChecks }),
+    ...serviceCheckEntries(instance),
   ];
 }
 
 /** Builds a Consul node from a catalog node, or from a host address at which instances run. */
-export function nodeView(node: string | CatalogNode) {
+export function buildNodeView(node: string | CatalogNode) {
   const { id, name, address, meta, taggedAddresses }: CatalogNode =
     typeof node === "string"
       ? {
@@ -261,7 +266,7 @@ function serviceView(definition: ServiceDefinition, node: CatalogNode | undefine
 function deriveRegistration(
   service: string,
   { id, address, ports, metadata, locality, weight, state }: Endpoint,
-): Registration {
+): ConsulRegistration {
   const [ownId, name] = [
     metadata.get(CONSUL_ID_KEY) ?? id,
     metadata.get(CONSUL_NAME_KEY) ?? service,

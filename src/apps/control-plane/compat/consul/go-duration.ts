@@ -12,7 +12,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Parses `1m30s`, `2s` or `120000ms`. Source: Go, time.ParseDuration. @returns `undefined` for anything else */
-export function goDurationMs(text: string): number | undefined {
+export function parseGoDurationMs(text: string): number | undefined {
   if (!/^(\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+$/.test(text)) return undefined;
   let ms = 0;
   for (const [, count, unit = ""] of text.matchAll(/([\d.]+)([a-zµ]+)/g)) {

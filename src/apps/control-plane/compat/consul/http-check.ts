@@ -5,7 +5,7 @@ import type { HttpProbeTarget, ProbeResult, Prober } from "../../../../shared/pr
 export const BUSY_HTTP_STATUS = 429;
 
 /** Probes by Consul's rules: redirects are followed, and only 2xx and 429 pass. */
-export function consulProber(prober: Prober): Prober {
+export function withConsulHttpRules(prober: Prober): Prober {
   const probe = async (
     first: HttpProbeTarget,
     timeoutMs: number,

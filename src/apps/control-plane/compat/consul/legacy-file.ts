@@ -1,12 +1,12 @@
 import {
-  instanceIdOf,
-  serviceKeysOf,
-  serviceNameOf,
+  consulIdToInstanceId,
+  consulNameToServiceKeys,
+  consulNameToServiceName,
 } from "../../../../shared/core/consul-names.ts";
 import type { RegistrationId } from "../../../../shared/core/names.ts";
 import type { PersistedDocument } from "../../saved-body.ts";
-import type { Registration } from "./registration.ts";
-import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
+import type { ConsulRegistration } from "./registration.ts";
+import type { ConsulManagerOptions, ConsulServiceManager } from "./service-manager.ts";
 
 /**
  * Release 0.1 stored Consul services in each replica's state file `consul`. The file is read at startup and written at
@@ -16,7 +16,8 @@ import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts
 /** How long to wait for peers to report that a saved service, missing from the registry, was removed or moved. */
 const PEERS_MS = 5_000;
 
-export interface SavedService extends Pick<Registration, "definition" | "caller" | "results"> {
+export interface SavedService
+  extends Pick<ConsulRegistration, "definition" | "caller" | "results"> {
   readonly registrationId: RegistrationId | "";
   readonly drainReason: string;
 }
@@ -27,8 +28,8 @@ export interface SavedService extends Pick<Registration, "definition" | "caller"
  */
 export function migrateLegacyConsulFile(
   file: PersistedDocument,
-  serviceManager: ServiceManager,
-  { records, clock, log }: ServiceManagerOptions,
+  serviceManager: ConsulServiceManager,
+  { records, clock, log }: ConsulManagerOptions,
 ): () => void {
   const body = file.load();
   const all: readonly SavedService[] =
@@ -41,7 +42,11 @@ export function migrateLegacyConsulFile(
     isLastTry: boolean,
   ): boolean => {
     const { name, id } = saved.definition;
-    const place = { service: serviceKeysOf(name)[0], instanceId: instanceIdOf(id), registrationId };
+    const place = {
+      service: consulNameToServiceKeys(name)[0],
+      instanceId: consulIdToInstanceId(id),
+      registrationId,
+    };
     const present = records.records.find({ ...place, registrationId: "" });
     if (present === undefined && !isLastTry) return true;
     const isTaken =
@@ -72,7 +77,7 @@ export function migrateLegacyConsulFile(
  */
 export async function saveForRollback(
   file: PersistedDocument,
-  serviceManager: ServiceManager,
+  serviceManager: ConsulServiceManager,
 ): Promise<void> {
   const all = Array.from(
     serviceManager.kept,
@@ -80,8 +85,11 @@ export async function saveForRollback(
       const { definition, caller, results, maintenance = "" } = registration;
       const placed = {
         ...definition,
-        name: serviceNameOf(definition.name) === service.name ? definition.name : service.name,
-        id: instanceIdOf(definition.id) === id ? definition.id : id,
+        name:
+          consulNameToServiceName(definition.name) === service.name
+            ? definition.name
+            : service.name,
+        id: consulIdToInstanceId(definition.id) === id ? definition.id : id,
       };
       return {
         definition: placed,

@@ -1,9 +1,9 @@
-import type { Catalog } from "../../../../api/registry-service.ts";
+import type { ServiceCatalog } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import {
   CONSUL_CHECKS_KEY,
+  consulTagsOf,
   registeredConsulNameOf,
-  tagsOf,
 } from "../../../../shared/core/consul-metadata.ts";
 import { hasNonAsciiCharacters } from "../../../../shared/core/consul-names.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
@@ -12,16 +12,19 @@ import {
   iterateServiceEndpoints,
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
-import { jsonObject } from "../../reads/long-text.ts";
-import { TurnPacer } from "../../reads/pace.ts";
-import { hostOfInstance, nodeView, toConsulInstance } from "./consul-views.ts";
-import { type CatalogNode, fromNative } from "./registration.ts";
+import { buildJsonObject } from "../../reads/long-text.ts";
+import { EventLoopPacer } from "../../reads/pace.ts";
+import { buildNodeView, hostOfInstance, toConsulInstance } from "./consul-views.ts";
+import { type CatalogNode, decodeConsulNative } from "./registration.ts";
 
 /** Indexes for Consul's cross-service lists, so that a query's cost is proportional to its response. */
 export class CatalogIndexes {
   /** Indexes each instance by a JSON array of its Consul name and its tags. */
   readonly #byName = new EndpointIndex(({ service }, endpoint) => [
-    JSON.stringify([registeredConsulNameOf(endpoint, service) ?? service, ...tagsOf(endpoint)]),
+    JSON.stringify([
+      registeredConsulNameOf(endpoint, service) ?? service,
+      ...consulTagsOf(endpoint),
+    ]),
   ]);
   readonly #byNode = new EndpointIndex((_view, endpoint) => [
     catalogNodeOf(endpoint)?.name ?? hostOfInstance(endpoint.address),
@@ -37,9 +40,9 @@ export class CatalogIndexes {
     );
   });
 
-  async names(catalog: Catalog): Promise<TagsByName> {
-    const names = new TagsByName();
-    await new TurnPacer().each(await this.#byName.terms(catalog), (term) => {
+  async names(catalog: ServiceCatalog): Promise<ServiceTagsResponse> {
+    const names = new ServiceTagsResponse();
+    await new EventLoopPacer().each(await this.#byName.terms(catalog), (term) => {
       const [name = "", ...tags] = JSON.parse(term) as string[];
       names.add(name, tags);
     });
@@ -48,17 +51,20 @@ export class CatalogIndexes {
 
   /** @returns the sorted node names, and a function that builds the entry for a name */
   async nodes(
-    catalog: Catalog,
-  ): Promise<[string[], (name: string) => ReturnType<typeof nodeView>]> {
+    catalog: ServiceCatalog,
+  ): Promise<[string[], (name: string) => ReturnType<typeof buildNodeView>]> {
     const given = (await this.#byCatalogNode.terms(catalog))
       .sort()
       .map((term) => JSON.parse(term) as CatalogNode);
     const byName = new Map(given.map((node) => [node.name, node]));
-    const names = await new TurnPacer().sorted(await this.#byNode.terms(catalog), (a, b) => a < b);
-    return [names, (name) => nodeView(byName.get(name) ?? name)];
+    const names = await new EventLoopPacer().sorted(
+      await this.#byNode.terms(catalog),
+      (a, b) => a < b,
+    );
+    return [names, (name) => buildNodeView(byName.get(name) ?? name)];
   }
 
-  at(catalog: Catalog, node: string): Promise<ServiceEndpointEntry[]> {
+  at(catalog: ServiceCatalog, node: string): Promise<ServiceEndpointEntry[]> {
     return this.#byNode.find(catalog, node);
   }
 
@@ -66,16 +72,19 @@ export class CatalogIndexes {
    * Returns a superset of the instances with a check in `status`, in the same order at every replica.
    * @param status a check status, or `any`
    */
-  async withStatus(catalog: Catalog, status: string): Promise<Iterable<ServiceEndpointEntry>> {
+  async withStatus(
+    catalog: ServiceCatalog,
+    status: string,
+  ): Promise<Iterable<ServiceEndpointEntry>> {
     if (status !== "any" && status !== "passing") return this.#byTrouble.find(catalog, status);
     return iterateServiceEndpoints(
-      await new TurnPacer().sorted(catalog.services(), (a, b) => a.key < b.key),
+      await new EventLoopPacer().sorted(catalog.services(), (a, b) => a.key < b.key),
     );
   }
 }
 
 /** The response of `/v1/catalog/services`. */
-export class TagsByName {
+export class ServiceTagsResponse {
   readonly #all = new Map<string, Set<string>>();
 
   add(name: string, tags: readonly string[]): void {
@@ -86,10 +95,10 @@ export class TagsByName {
 
   /** Serializes names and tags in sorted order, so that every replica returns the same body. */
   json(): Promise<Buffer> {
-    return jsonObject(
+    return buildJsonObject(
       [...this.#all.keys()].sort(),
       (name) => [[name, [...(this.#all.get(name) ?? [])].sort()]],
-      new TurnPacer(),
+      new EventLoopPacer(),
     );
   }
 }
@@ -98,7 +107,7 @@ export class TagsByName {
  * Returns the instances with this Consul name (case-insensitive), plus instances registered through other APIs. If no
  * instance has this Consul name, returns all instances of `views`.
  */
-export function instancesNamed(
+export function findByConsulName(
   views: readonly ServiceView[],
   name: string,
 ): ServiceEndpointEntry[] {
@@ -117,5 +126,5 @@ export function jsonBuffer(value: unknown): Buffer {
 }
 
 function catalogNodeOf({ native }: Endpoint): CatalogNode | undefined {
-  return native?.includes('"node":{') ? fromNative(native)?.node : undefined;
+  return native?.includes('"node":{') ? decodeConsulNative(native)?.node : undefined;
 }

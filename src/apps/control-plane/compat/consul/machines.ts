@@ -3,9 +3,9 @@ import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../../shared/core/loopback.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
-import type { ProgramHost } from "./check-definition.ts";
-import type { Registration } from "./registration.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
+import type { ApplicationHost } from "./check-definition.ts";
+import type { ConsulRegistration } from "./registration.ts";
 
 /**
  * In Consul, each machine has its own agent, and IDs are unique only per agent. In Weir, all machines share the
@@ -13,7 +13,7 @@ import type { Registration } from "./registration.ts";
  * any machine.
  */
 
-export interface CallerMachine extends ProgramHost {
+export interface CallerMachine extends ApplicationHost {
   /** Whether the caller runs on this replica's machine, or behind a proxy on that machine. */
   readonly isLocal: boolean;
   /** The request named the machine with `?node=`. */
@@ -23,8 +23,12 @@ export interface CallerMachine extends ProgramHost {
 const isLoopbackHost = (host: string): boolean => isLoopback(joinHostPort(host, 0));
 
 /** @param here the host at which others reach this machine */
-export function originOf(
-  { caller, forwardedFor = "", query }: Pick<RegistryRequest, "caller" | "forwardedFor" | "query">,
+export function callerMachineOf(
+  {
+    caller,
+    forwardedFor = "",
+    query,
+  }: Pick<RegistryHttpRequest, "caller" | "forwardedFor" | "query">,
   here: string,
 ): CallerMachine {
   const named = query.get("node") ?? "";
@@ -42,8 +46,8 @@ export function originOf(
 
 /** Whether two registrations with the same ID come from different machines. If so, `next` must not replace `former`. */
 export function isOfAnotherMachine(
-  former: Registration,
-  next: Registration,
+  former: ConsulRegistration,
+  next: ConsulRegistration,
   isLocal: boolean,
 ): boolean {
   if (former.node !== undefined || next.node !== undefined)
@@ -60,7 +64,7 @@ export function isOfAnotherMachine(
 }
 
 /** Whether at least one probed check may pass: it is not critical, or it has not run yet (empty output). */
-function mayPassProbes({ definition, results }: Registration): boolean {
+function mayPassProbes({ definition, results }: ConsulRegistration): boolean {
   const probed = new Set(
     definition.checks.flatMap(({ id, plan }) => (plan === undefined ? [] : id)),
   );
@@ -70,7 +74,7 @@ function mayPassProbes({ definition, results }: Registration): boolean {
 }
 
 export function belongsToMachine(
-  { machine, definition }: Registration,
+  { machine, definition }: ConsulRegistration,
   { address }: CallerMachine,
 ): boolean {
   return machine === address || definition.address.value === address;
@@ -81,7 +85,7 @@ export function belongsToMachine(
  * @returns `undefined` if there is no match, or the match belongs to another machine
  * @throws MeshError INVALID_ARGUMENT if the choice is ambiguous
  */
-export function selectServiceForCaller<Found extends { readonly registration: Registration }>(
+export function selectServiceForCaller<Found extends { readonly registration: ConsulRegistration }>(
   all: readonly Found[],
   origin: CallerMachine,
   id: string,

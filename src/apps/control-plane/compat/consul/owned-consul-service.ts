@@ -2,11 +2,11 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../../../../shared/
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import { MAX_CHECKS } from "./check-definition.ts";
-import { callerServicesOf, type Registration } from "./registration.ts";
-import { type CheckOptions, RunningCheck } from "./running-check.ts";
+import { type ConsulRegistration, callerServicesToSave } from "./registration.ts";
+import { RunningCheck, type RunningCheckOptions } from "./running-check.ts";
 
 /** The service and instance under which a Consul service is stored in the registry. */
-export interface RegistryPlacement {
+export interface RegistryLocation {
   readonly service: ServiceKey;
   readonly instanceId: InstanceId;
   /** `""` for a new registration. */
@@ -17,7 +17,7 @@ export interface RegistryPlacement {
 export class OwnedConsulService {
   readonly caller: Principal;
   readonly checks: ReadonlyMap<string, RunningCheck>;
-  place: RegistryPlacement;
+  place: RegistryLocation;
   /** The monotonic time of the last write of the service's record. */
   writtenAtMs = 0;
   /** The monotonic time of the registration at this replica, or of the last check status change. */
@@ -28,14 +28,14 @@ export class OwnedConsulService {
   takenAtMs: number | undefined;
   /** Whether a check's output has changed since the record was last written. */
   hasNewOutput = false;
-  readonly #registration: Registration;
+  readonly #registration: ConsulRegistration;
 
   /** @throws MeshError INVALID_ARGUMENT for too many checks */
   constructor(
-    registration: Registration,
-    place: RegistryPlacement,
+    registration: ConsulRegistration,
+    place: RegistryLocation,
     caller: Principal,
-    options: CheckOptions,
+    options: RunningCheckOptions,
   ) {
     const { checks } = registration.definition;
     if (checks.length > MAX_CHECKS) {
@@ -53,9 +53,9 @@ export class OwnedConsulService {
   }
 
   /** The registration with the current check results. */
-  get registration(): Registration {
+  get registration(): ConsulRegistration {
     const results = Array.from(this.checks, ([id, { result }]) => [id, result] as const);
-    const callerServices = callerServicesOf(this.caller);
+    const callerServices = callerServicesToSave(this.caller);
     return { ...this.#registration, caller: this.caller.name, callerServices, results };
   }
 

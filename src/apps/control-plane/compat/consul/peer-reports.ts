@@ -4,9 +4,9 @@ import type { InstanceRecord } from "../../../../registry/core/record.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
 import type { BusMessage } from "../../../../shared/nats/bus.ts";
 import { fromJsonBytes, jsonBytes, type TopicPeers } from "../../topic.ts";
-import { STATUSES } from "./check-definition.ts";
+import { CHECK_STATUSES } from "./check-definition.ts";
 import type { CheckResult } from "./running-check.ts";
-import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
+import type { ConsulManagerOptions, ConsulServiceManager } from "./service-manager.ts";
 
 /** The timeout for forwarding a report. It is short, because the application waits for the response. */
 const TIMEOUT_MS = 1_000;
@@ -16,7 +16,7 @@ const TAKEN = Uint8Array.of(1);
 const report = z.object({
   lease: z.object({ service: z.string(), instanceId: z.string(), registrationId: z.string() }),
   checkId: z.string(),
-  result: z.object({ status: z.enum(STATUSES), output: z.string() }),
+  result: z.object({ status: z.enum(CHECK_STATUSES), output: z.string() }),
 });
 
 export type ConsulPeers = TopicPeers;
@@ -27,8 +27,8 @@ export class TtlReportForwarder {
   readonly #peers: ConsulPeers | undefined;
 
   constructor(
-    { registry, records }: ServiceManagerOptions,
-    serviceManager: ServiceManager,
+    { registry, records }: ConsulManagerOptions,
+    serviceManager: ConsulServiceManager,
     peers: ConsulPeers | undefined,
   ) {
     this.#peers = peers;

@@ -16,7 +16,7 @@ export interface CatalogNode {
 }
 
 /** The full state of one Consul service. Replicated and saved as JSON, so field names are part of the format. */
-export interface Registration {
+export interface ConsulRegistration {
   readonly definition: ServiceDefinition;
   /** The name of the caller that registered the service. */
   readonly caller: string;
@@ -34,19 +34,25 @@ export interface Registration {
   readonly node?: CatalogNode | undefined;
 }
 
-export function callerServicesOf({ services = [] }: Principal): Registration["callerServices"] {
+export function callerServicesToSave({
+  services = [],
+}: Principal): ConsulRegistration["callerServices"] {
   return services.length > 1 ? services : undefined;
 }
 
 /** Reconstructs the principal that registered the service, so that this replica can act on its behalf. */
-export function callerOf({ caller, callerServices = [], machine }: Registration): Principal {
+export function registeringCallerOf({
+  caller,
+  callerServices = [],
+  machine,
+}: ConsulRegistration): Principal {
   return { name: caller, services: callerServices, peer: joinHostPort(machine, 0) };
 }
 
 /** The length to which check outputs are truncated when a registration exceeds the size limit. */
 const SHORT_OUTPUT = 100;
 
-export function toNative(registration: Registration): string {
+export function encodeConsulNative(registration: ConsulRegistration): string {
   const whole = CONSUL_NATIVE_PREFIX + JSON.stringify(registration);
   if (whole.length <= MAX_NATIVE_LENGTH) return whole;
   const results = registration.results.map(([id, { status, output }]) => [
@@ -57,7 +63,7 @@ export function toNative(registration: Registration): string {
 }
 
 /** Returns `undefined` for an instance registered through another API. */
-export function fromNative(native: string | undefined): Registration | undefined {
+export function decodeConsulNative(native: string | undefined): ConsulRegistration | undefined {
   return native?.startsWith(CONSUL_NATIVE_PREFIX)
     ? JSON.parse(native.slice(CONSUL_NATIVE_PREFIX.length))
     : undefined;

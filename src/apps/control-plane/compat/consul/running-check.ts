@@ -1,11 +1,11 @@
 import { HealthMonitor } from "../../../../client/health-monitor.ts";
-import { HEALTHY_PROBE_STATE, UNPROVEN_PROBE_STATE } from "../../../../shared/core/probe-state.ts";
+import { HEALTHY_PROBE_STATE, STARTING_PROBE_STATE } from "../../../../shared/core/probe-state.ts";
 import type { Random } from "../../../../shared/core/random.ts";
 import type { Prober } from "../../../../shared/probe/prober.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 
-import { BUSY_HTTP_STATUS, consulProber } from "./http-check.ts";
+import { BUSY_HTTP_STATUS, withConsulHttpRules } from "./http-check.ts";
 
 /** Consul's own limit. Source: hashicorp/consul, checks.DefaultBufSize. */
 const MAX_OUTPUT_CHARACTERS = 4_096;
@@ -13,7 +13,7 @@ const MAX_OUTPUT_CHARACTERS = 4_096;
 const IN_DOUBT =
   "no report within the TTL, but the program may be reporting to a replica that is out of reach; its port accepts connections";
 
-export interface CheckOptions {
+export interface RunningCheckOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober;
@@ -40,7 +40,7 @@ export interface CheckResult {
 /** A running health check that either probes the application or waits for its TTL reports. */
 export class RunningCheck {
   readonly definition: CheckDefinition;
-  readonly #options: CheckOptions;
+  readonly #options: RunningCheckOptions;
   readonly #monitor: HealthMonitor;
   #result: CheckResult;
   /** The timeout's failure and the result before it. Set while it is unclear whether the timeout is a real failure. */
@@ -52,13 +52,17 @@ export class RunningCheck {
   #cancelEnd = () => {};
 
   /** @param last the result from an earlier run, used until there is a new result */
-  constructor(definition: CheckDefinition, last: CheckResult | undefined, options: CheckOptions) {
+  constructor(
+    definition: CheckDefinition,
+    last: CheckResult | undefined,
+    options: RunningCheckOptions,
+  ) {
     this.definition = definition;
     this.#options = options;
     this.#result = last ?? { status: definition.status, output: definition.output ?? "" };
     this.#monitor = new HealthMonitor({
       ...options,
-      prober: consulProber(options.prober),
+      prober: withConsulHttpRules(options.prober),
       onChange: () => undefined,
       onResult: ({ ok, status, detail, isRefused }) => {
         const passing = status === BUSY_HTTP_STATUS ? "warning" : "passing";
@@ -78,7 +82,7 @@ export class RunningCheck {
     const { plan } = this.definition;
     const { clock, random } = this.#options;
     if (plan !== undefined) {
-      const state = this.#result.status === "critical" ? UNPROVEN_PROBE_STATE : HEALTHY_PROBE_STATE;
+      const state = this.#result.status === "critical" ? STARTING_PROBE_STATE : HEALTHY_PROBE_STATE;
       const probe = (): void => this.#monitor.add("", plan, state);
       if (isTakenOver) this.#cancelStart = clock.after(random() * plan.intervalMs, probe);
       else probe();

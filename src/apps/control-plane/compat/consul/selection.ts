@@ -1,11 +1,11 @@
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
-import { type InstanceView, SAMPLE_INSTANCE_VIEW, worstStatus } from "./consul-views.ts";
+import { type ConsulInstanceView, SAMPLE_INSTANCE_VIEW, worstStatus } from "./consul-views.ts";
 import { parseFilter } from "./filter.ts";
 
 const PARAMETERS = ["tag", "passing", "node-meta", "filter"];
 
-export class QuerySelection {
+export class QueryFilters {
   /** A cache key that is equal for queries with the same filters; `""` without filters. */
   readonly key: string;
   readonly #query: URLSearchParams;
@@ -24,9 +24,9 @@ export class QuerySelection {
    * @throws MeshError INVALID_ARGUMENT
    */
   entries<Entry extends object>(
-    entriesOf: (instance: InstanceView) => Entry | Entry[],
+    entriesOf: (instance: ConsulInstanceView) => Entry | Entry[],
     isOfService = false,
-  ): (instance: InstanceView) => Entry[] {
+  ): (instance: ConsulInstanceView) => Entry[] {
     const query = this.#query;
     const tags = isOfService ? query.getAll("tag").filter(Boolean).map(lowerCase) : [];
     const isPassing = isOfService && parseBooleanParameter(query, "passing");

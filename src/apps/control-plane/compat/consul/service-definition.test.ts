@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readService } from "./service-definition.ts";
+import { parseServiceRequest } from "./service-definition.ts";
 
 const HERE = { address: "127.0.0.1", isHere: true };
 const ELSEWHERE = { address: "10.0.0.7", isHere: false };
@@ -90,13 +90,16 @@ test.each([
     },
     { id: "web", tags: [], meta: {}, checks: [], weight: 300 },
   ],
-])("readService parses a registration from %s", (_, body, expected) => {
-  expect(readService(JSON.stringify(body), HERE)).toMatchObject(expected);
+])("parseServiceRequest parses a registration from %s", (_, body, expected) => {
+  expect(parseServiceRequest(JSON.stringify(body), HERE)).toMatchObject(expected);
 });
 
 test("in a remote caller's registration, localhost and an omitted address mean the caller's machine", () => {
   const check = { GRPC: "localhost:80/shop", Interval: 1e9 };
-  const service = readService(JSON.stringify({ Name: "web", Port: 80, Check: check }), ELSEWHERE);
+  const service = parseServiceRequest(
+    JSON.stringify({ Name: "web", Port: 80, Check: check }),
+    ELSEWHERE,
+  );
   expect(service.address).toEqual({ kind: "ip", value: "10.0.0.7" });
   const target = { kind: "grpc", host: "10.0.0.7", port: 80, service: "shop" };
   expect(service.checks[0]?.plan).toMatchObject({ target, intervalMs: 1_000 });
@@ -115,15 +118,17 @@ test.each([
   [{ name: "a", check: { args: ["rm"], interval: "1s" } }, /^check.args: Weir does not run/],
   [{ name: "a", kind: "connect-proxy" }, /^kind: Weir has no proxies/],
   [{ name: "a", connect: { sidecar_service: {} } }, /^connect.sidecarservice: Weir starts no/],
-])("readService rejects %j with a descriptive error", (body, message) => {
+])("parseServiceRequest rejects %j with a descriptive error", (body, message) => {
   const text = typeof body === "string" ? body : JSON.stringify(body);
-  expect(() => readService(text, HERE)).toThrow(message);
+  expect(() => parseServiceRequest(text, HERE)).toThrow(message);
 });
 
 test("credentials in a check's URL are sent as basic authentication", () => {
   const check = { http: "http://weir:p%40ss@127.0.0.1:5000/api/data", interval: "10s" };
   const headers = { authorization: [`Basic ${btoa("weir:p@ss")}`] };
-  expect(readService(JSON.stringify({ name: "web", port: 5000, check }), HERE)).toMatchObject({
+  expect(
+    parseServiceRequest(JSON.stringify({ name: "web", port: 5000, check }), HERE),
+  ).toMatchObject({
     checks: [{ plan: { target: { ...HTTP, headers } } }],
   });
 });

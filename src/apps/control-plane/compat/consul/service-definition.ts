@@ -3,8 +3,8 @@ import { z } from "zod";
 import { isReservedConsulKey } from "../../../../shared/core/consul-metadata.ts";
 import { type Address, DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
 import { MAX_WEIGHT } from "../../../../shared/core/validate-instance.ts";
-import { type CheckDefinition, checkSchema, type ProgramHost } from "./check-definition.ts";
-import { objectSchema, readJson, textSchema } from "./consul-json.ts";
+import { type ApplicationHost, type CheckDefinition, checkSchema } from "./check-definition.ts";
+import { objectSchema, parseJsonBody, textSchema } from "./consul-json.ts";
 
 /** Consul's limits. Source: hashicorp/consul, agent/structs/structs.go. */
 const MAX_CONSUL_WEIGHT = 65_535;
@@ -80,7 +80,7 @@ type ServiceFields = z.output<z.ZodObject<typeof serviceShape>> & { readonly nam
  * @param from supplies the default address, and replaces `localhost` in checks
  * @throws MeshError INVALID_ARGUMENT
  */
-export function readService(body: string, from: ProgramHost): ServiceDefinition {
+export function parseServiceRequest(body: string, from: ApplicationHost): ServiceDefinition {
   const check = checkSchema(from);
   const isSaid = (value: unknown) => value !== null && Object.keys(value ?? {}).length > 0;
   const schema = objectSchema({
@@ -92,12 +92,16 @@ export function readService(body: string, from: ProgramHost): ServiceDefinition 
       z.array(check).default([]),
     ),
   });
-  const { check: first, checks, ...given } = readJson(schema, body);
-  return definitionOf(given, from.address, first === undefined ? checks : [first, ...checks]);
+  const { check: first, checks, ...given } = parseJsonBody(schema, body);
+  return toServiceDefinition(
+    given,
+    from.address,
+    first === undefined ? checks : [first, ...checks],
+  );
 }
 
 /** @param host the default for a service without an address */
-export function definitionOf(
+export function toServiceDefinition(
   given: ServiceFields,
   host: string,
   checks: readonly CheckDefinition[],

@@ -1,16 +1,16 @@
 import type { InstanceRecord } from "../../../../registry/core/record.ts";
 import { CONSUL_NATIVE_PREFIX } from "../../../../shared/core/consul-metadata.ts";
-import { fromNative, type Registration } from "./registration.ts";
+import { type ConsulRegistration, decodeConsulNative } from "./registration.ts";
 
 /** A registry record with its decoded Consul registration. Any replica may own the record. */
 export interface ConsulServiceRecord {
   readonly record: InstanceRecord;
-  readonly registration: Registration;
+  readonly registration: ConsulRegistration;
 }
 
 type Key = "id" | "check" | "machine" | "node";
 
-export class ServiceIndex {
+export class ConsulServiceIndex {
   /** Each record's `native` field (the encoded Consul registration) at the time when the record was indexed. */
   readonly #natives = new Map<InstanceRecord, string>();
   readonly #byKey = new Map<string, Set<InstanceRecord>>();
@@ -44,8 +44,8 @@ export class ServiceIndex {
     return this.#natives.has(record);
   }
 
-  registrationOf(record: InstanceRecord): Registration | undefined {
-    return fromNative(this.#natives.get(record));
+  registrationOf(record: InstanceRecord): ConsulRegistration | undefined {
+    return decodeConsulNative(this.#natives.get(record));
   }
 
   first(by: Key, text: string): ConsulServiceRecord | undefined {
@@ -64,7 +64,7 @@ export class ServiceIndex {
 }
 
 function keysOf(native: string | undefined): string[] {
-  const registration = fromNative(native);
+  const registration = decodeConsulNative(native);
   if (registration === undefined) return [];
   const { definition, machine, node } = registration;
   if (node !== undefined) return [`node ${node.name}`];

@@ -4,7 +4,7 @@ import type { AttachSink } from "../../../../registry/attach-sink.ts";
 import type { PeerContact } from "../../../../registry/contact.ts";
 import type { InstanceRecord } from "../../../../registry/core/record.ts";
 import type { JournaledRegistry } from "../../../../registry/journaled-registry.ts";
-import { scopedIdOf } from "../../../../shared/core/consul-names.ts";
+import { machineScopedId } from "../../../../shared/core/consul-names.ts";
 import type { RemovalReason } from "../../../../shared/core/endpoint.ts";
 import { hostOf } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -13,17 +13,21 @@ import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Prober } from "../../../../shared/probe/prober.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { repeat } from "../../../../shared/timing/repeat.ts";
-import { consulRegisterInput, LEASE_MS } from "./consul-instance.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
+import { CONSUL_LEASE_MS, toRegisterInput } from "./consul-instance.ts";
 import { InconclusiveCheckProber } from "./inconclusive-check-prober.ts";
 import { isOfAnotherMachine } from "./machines.ts";
-import { OwnedConsulService, type RegistryPlacement } from "./owned-consul-service.ts";
-import { callerOf, callerServicesOf, type Registration } from "./registration.ts";
+import { OwnedConsulService, type RegistryLocation } from "./owned-consul-service.ts";
+import {
+  type ConsulRegistration,
+  callerServicesToSave,
+  registeringCallerOf,
+} from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
-import { type ConsulServiceRecord, ServiceIndex } from "./service-index.ts";
+import { ConsulServiceIndex, type ConsulServiceRecord } from "./service-index.ts";
 
 /** The heartbeat interval. A lease survives two late heartbeats. */
-const BEAT_MS = LEASE_MS / 3;
+const BEAT_MS = CONSUL_LEASE_MS / 3;
 
 /** Delays a write that only changes a check's output, because each write reaches every agent. Consul waits five minutes. */
 const OUTPUT_DELAY_MS = 60_000;
@@ -31,7 +35,7 @@ const OUTPUT_DELAY_MS = 60_000;
 /** A no-op sink, because the manager observes changes directly in the registry. */
 const SINK: AttachSink = { isLocal: true, notice() {}, drain() {}, end() {} };
 
-export interface ServiceManagerOptions {
+export interface ConsulManagerOptions {
   readonly registry: RegistryService;
   readonly records: Pick<JournaledRegistry, "records" | "observe" | "save" | "expire">;
   readonly contact: PeerContact;
@@ -47,10 +51,10 @@ export interface ServiceManagerOptions {
  * Renews the leases and runs the checks of the Consul services that this replica owns, whether they were registered
  * here, restored from disk, or adopted from a dead replica.
  */
-export class ServiceManager {
-  readonly index = new ServiceIndex();
+export class ConsulServiceManager {
+  readonly index = new ConsulServiceIndex();
   readonly host: string;
-  readonly #options: ServiceManagerOptions;
+  readonly #options: ConsulManagerOptions;
   readonly #kept = new Map<InstanceRecord, OwnedConsulService>();
   /** One Attach session per caller, so that writes use that caller's rights. */
   readonly #sessions = new Map<string, AttachSession>();
@@ -61,7 +65,7 @@ export class ServiceManager {
   #isStopped = false;
   #heardAll = true;
 
-  constructor(options: ServiceManagerOptions) {
+  constructor(options: ConsulManagerOptions) {
     this.#options = options;
     const { records, clock, advertise = "127.0.0.1:0" } = options;
     this.host = hostOf(advertise);
@@ -74,7 +78,7 @@ export class ServiceManager {
       removed: (record, reason) => this.#removed(record, reason),
       handedOver: (record) => this.#drop(record),
     });
-    this.#stopBeats = repeat(clock, BEAT_MS, () => this.#beat());
+    this.#stopBeats = repeatEvery(clock, BEAT_MS, () => this.#beat());
     this.#takeUnkept();
   }
 
@@ -93,8 +97,8 @@ export class ServiceManager {
    * @throws MeshError if the registration is rejected, in which case the existing one remains
    */
   registerOwned(
-    registration: Registration,
-    place: RegistryPlacement,
+    registration: ConsulRegistration,
+    place: RegistryLocation,
     caller: Principal,
     isTakenOver = false,
   ): InstanceRecord {
@@ -133,8 +137,8 @@ export class ServiceManager {
   }
 
   /** Makes this replica the owner of a service, without changing it. On rejection, logs and returns `undefined`. */
-  takeOver(registration: Registration, place: RegistryPlacement): InstanceRecord | undefined {
-    const caller = callerOf(registration);
+  takeOver(registration: ConsulRegistration, place: RegistryLocation): InstanceRecord | undefined {
+    const caller = registeringCallerOf(registration);
     return this.#attempt(registration, () => this.registerOwned(registration, place, caller, true));
   }
 
@@ -254,7 +258,7 @@ export class ServiceManager {
       this.#sessions.get(key) ?? registry.attach(caller, "consul", { ...SINK, revoke });
     this.#sessions.set(key, session);
     const [result] = session.register([kept], () => ({
-      ...consulRegisterInput(registration, place, registry.replicaId),
+      ...toRegisterInput(registration, place, registry.replicaId),
       isProvisional,
     }));
     if (result === undefined || result instanceof MeshError) throw result;
@@ -274,7 +278,7 @@ export class ServiceManager {
     }
   }
 
-  #attempt<T>({ definition }: Registration, write: () => T): T | undefined {
+  #attempt<T>({ definition }: ConsulRegistration, write: () => T): T | undefined {
     try {
       return this.#isStopped ? undefined : write();
     } catch (err) {
@@ -346,7 +350,7 @@ export class ServiceManager {
 }
 
 function sessionKey(caller: Principal): string {
-  return `${caller.name} ${callerServicesOf(caller) ?? ""}`;
+  return `${caller.name} ${callerServicesToSave(caller) ?? ""}`;
 }
 
 /** Returns a machine-scoped instance id, used when another machine's service holds the unscoped id. */
@@ -354,9 +358,9 @@ export function scopedId({
   definition,
   node,
   machine,
-}: Registration): RegistryPlacement["instanceId"] {
+}: ConsulRegistration): RegistryLocation["instanceId"] {
   const { value } = definition.address;
   const isShared =
     definition.address.kind === "unix" || /^(127\.0\.0\.1|::1|localhost)$/.test(value);
-  return scopedIdOf(definition.id, node?.name ?? (isShared ? machine : value));
+  return machineScopedId(definition.id, node?.name ?? (isShared ? machine : value));
 }

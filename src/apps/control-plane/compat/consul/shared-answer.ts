@@ -1,7 +1,7 @@
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
-import { SharedRuns } from "../../reads/pace.ts";
+import { CoalescingRunner } from "../../reads/pace.ts";
 import { bodyHashOfIndex, buildConsulIndex, hashOfBody } from "./consul-index.ts";
 
 /** The pause between rebuilds as a multiple of the build time, so that building uses at most a sixth of the time. */
@@ -21,19 +21,19 @@ const EMPTY = /^(\[\]|\{\}|null|\{"consul":\[\]\})$/;
 /** A constant abort reason, because `abort()` without a reason allocates an error with a stack trace. */
 const UNWANTED = "no query waits any more";
 
-export interface AnswerState {
+export interface ResponseSnapshot {
   make(): Promise<Buffer>;
   readonly version: number;
   /** Whether the data is authoritative: an instance that is not listed does not exist. */
   readonly isComplete: boolean;
 }
 
-export interface AnswerSource {
+export interface ResponseSource {
   /**
    * Resolves immediately if `version` is outdated, and otherwise at the next change or when `signal` aborts.
    * @throws MeshError if the caller may not read the services
    */
-  since(caller: Principal, version: number, signal: AbortSignal): Promise<AnswerState>;
+  since(caller: Principal, version: number, signal: AbortSignal): Promise<ResponseSnapshot>;
   /**
    * Set for the routes under `/v1/agent`. Their responses always count as complete, and are rebuilt for each query,
    * because a check's output can change without a new version.
@@ -42,12 +42,12 @@ export interface AnswerSource {
 }
 
 /** A response shared by identical blocking queries. It is built once per change, and a new body wakes the queries. */
-export class SharedAnswer {
+export class CachedResponse {
   readonly #clock: Clock;
-  readonly #source: AnswerSource;
+  readonly #source: ResponseSource;
   /** The hashes of the most recent bodies, oldest first. */
   #hashes: number[] = [];
-  readonly #updates = new SharedRuns((state: AnswerState) => this.#update(state));
+  readonly #updates = new CoalescingRunner((state: ResponseSnapshot) => this.#update(state));
   readonly #waits = new Set<() => void>();
   /** Aborted when no more queries are waiting for a change. */
   #stop = AbortSignal.abort();
@@ -59,7 +59,7 @@ export class SharedAnswer {
   #index = 0;
   isComplete = false;
 
-  constructor(clock: Clock, source: AnswerSource) {
+  constructor(clock: Clock, source: ResponseSource) {
     this.#clock = clock;
     this.#source = source;
   }
@@ -146,15 +146,15 @@ export class SharedAnswer {
     this.#waits.clear();
   }
 
-  #isCurrent({ version }: AnswerState): boolean {
+  #isCurrent({ version }: ResponseSnapshot): boolean {
     return version === this.#version && !this.#source.isOwn;
   }
 
-  #noteComplete({ isComplete }: AnswerState): void {
+  #noteComplete({ isComplete }: ResponseSnapshot): void {
     this.isComplete = isComplete || this.#source.isOwn === true;
   }
 
-  async #update(state: AnswerState): Promise<void> {
+  async #update(state: ResponseSnapshot): Promise<void> {
     if (this.#isCurrent(state)) return this.#noteComplete(state);
     const { version } = state;
     const startedAtMs = this.#clock.nowMs();

@@ -1,16 +1,16 @@
-import type { Catalog, RegistryService } from "../../../../api/registry-service.ts";
+import type { RegistryService, ServiceCatalog } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import type { PeerContact } from "../../../../registry/contact.ts";
-import { serviceKeysOf } from "../../../../shared/core/consul-names.ts";
+import { consulNameToServiceKeys } from "../../../../shared/core/consul-names.ts";
 import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { WaitingQueries } from "../../waiting-queries.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
-import { viewsSince } from "../named-services.ts";
+import { LongPollLimiter } from "../../waiting-queries.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
+import { longPollServiceViews } from "../named-services.ts";
 import { answerBlockingQuery } from "./blocking-query.ts";
 import { jsonBuffer } from "./lists.ts";
-import { type AnswerSource, SharedAnswer } from "./shared-answer.ts";
+import { CachedResponse, type ResponseSource } from "./shared-answer.ts";
 
 /** The maximum number of cached responses. Only queries for made-up names exceed it. */
 const MAX_ANSWERS = 2_000;
@@ -18,15 +18,15 @@ const MAX_ANSWERS = 2_000;
 /** The maximum number of concurrent blocking queries: half of the port's connection limit. */
 const MAX_WAITING = 4_096;
 
-type Since = AnswerSource["since"];
+type Since = ResponseSource["since"];
 
 /** An LRU cache of responses, shared by identical Consul queries. */
-export class SharedAnswers {
+export class ConsulResponseCache {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
   readonly #contact: PeerContact;
-  readonly #answers = new Map<string, SharedAnswer>();
-  readonly #waiting = new WaitingQueries(MAX_WAITING);
+  readonly #answers = new Map<string, CachedResponse>();
+  readonly #waiting = new LongPollLimiter(MAX_WAITING);
 
   constructor(registry: RegistryService, clock: Clock, contact: PeerContact) {
     this.#contact = contact;
@@ -35,7 +35,11 @@ export class SharedAnswers {
   }
 
   /** Answers a query, and blocks if it is a blocking query. @param variant is added to the path in the cache key */
-  answer(request: RegistryRequest, variant: string, source: AnswerSource): Promise<HttpAnswer> {
+  answer(
+    request: RegistryHttpRequest,
+    variant: string,
+    source: ResponseSource,
+  ): Promise<HttpAnswer> {
     const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
     return answerBlockingQuery(answer, request, {
       clock: this.#clock,
@@ -45,11 +49,11 @@ export class SharedAnswers {
     });
   }
 
-  constant(request: RegistryRequest, body: unknown): Promise<HttpAnswer> {
+  constant(request: RegistryHttpRequest, body: unknown): Promise<HttpAnswer> {
     return this.answer(request, "", { since: ofNothing(jsonBuffer(body)) });
   }
 
-  #of(name: string, source: AnswerSource): SharedAnswer {
+  #of(name: string, source: ResponseSource): CachedResponse {
     const known = this.#answers.get(name);
     if (known !== undefined) {
       // Reinserts the entry to mark it as most recently used.
@@ -58,12 +62,12 @@ export class SharedAnswers {
       return known;
     }
     if (this.#answers.size >= MAX_ANSWERS) this.#dropOldest();
-    const answer = new SharedAnswer(this.#clock, source);
+    const answer = new CachedResponse(this.#clock, source);
     this.#answers.set(name, answer);
     return answer;
   }
 
-  ofAll(list: (catalog: Catalog) => Promise<Buffer>): Since {
+  ofAll(list: (catalog: ServiceCatalog) => Promise<Buffer>): Since {
     return async (caller, known, signal) => {
       const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
       const isComplete = catalog.isWhole && !catalog.isCutOff;
@@ -73,9 +77,9 @@ export class SharedAnswers {
 
   /** Creates the data source for a response about one Consul name. The service need not exist. */
   ofService(name: string, list: (views: readonly ServiceView[]) => Promise<Buffer>): Since {
-    const candidates = serviceKeysOf(name);
+    const candidates = consulNameToServiceKeys(name);
     return async (caller, known, signal) => {
-      const { views, ...state } = await viewsSince(
+      const { views, ...state } = await longPollServiceViews(
         this.#registry,
         caller,
         candidates,

@@ -1,11 +1,15 @@
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { Catalog } from "../../../../api/registry-service.ts";
+import type { ServiceCatalog } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
-import { SharedRuns, TurnPacer } from "../../reads/pace.ts";
-import { type Application, applicationsDocument, applicationsOf } from "./applications.ts";
+import { CoalescingRunner, EventLoopPacer } from "../../reads/pace.ts";
+import {
+  type EurekaApplication,
+  encodeApplications,
+  groupIntoApplications,
+} from "./applications.ts";
 import type { EurekaFormat } from "./formats.ts";
 
 const zip = promisify(gzip);
@@ -15,7 +19,7 @@ const ZIP_LEVEL = 3;
 
 interface Part {
   readonly version: number;
-  readonly applications: readonly Application[];
+  readonly applications: readonly EurekaApplication[];
 }
 
 interface Encoded {
@@ -34,17 +38,17 @@ interface Encoded {
  * Without changes, one request suffices. Eureka's own deltas cover only a few minutes, so a client that was offline for
  * longer can keep a replaced instance, because the hash only counts statuses.
  */
-export class ApplicationList {
+export class EurekaListCache {
   readonly #format: EurekaFormat;
   readonly #parts = new WeakMap<ServiceView, Part>();
-  readonly #updates = new SharedRuns((catalog: Catalog) => this.#update(catalog));
+  readonly #updates = new CoalescingRunner((catalog: ServiceCatalog) => this.#update(catalog));
   #encoded: Encoded | undefined;
 
   constructor(format: EurekaFormat) {
     this.#format = format;
   }
 
-  answer(catalog: Catalog, acceptsGzip: boolean): HttpAnswer | Promise<HttpAnswer> {
+  answer(catalog: ServiceCatalog, acceptsGzip: boolean): HttpAnswer | Promise<HttpAnswer> {
     if (this.#encoded?.version === catalog.version)
       return this.#answerWith(this.#encoded, acceptsGzip);
     return this.#updates.run(catalog).then((latest) => this.#answerWith(latest, acceptsGzip));
@@ -60,23 +64,27 @@ export class ApplicationList {
     return latest.zipped;
   }
 
-  async #update(catalog: Catalog): Promise<Encoded> {
+  async #update(catalog: ServiceCatalog): Promise<Encoded> {
     if (this.#encoded?.version === catalog.version) return this.#encoded;
-    const pace = new TurnPacer();
-    const applications: Application[] = [];
+    const pace = new EventLoopPacer();
+    const applications: EurekaApplication[] = [];
     for (const view of catalog.services()) {
       const { version } = view;
       let part = this.#parts.get(view);
       if (part?.version !== version) {
         part = {
           version,
-          applications: await applicationsOf(iterateServiceEndpoints([view]), this.#format, pace),
+          applications: await groupIntoApplications(
+            iterateServiceEndpoints([view]),
+            this.#format,
+            pace,
+          ),
         };
         this.#parts.set(view, part);
       }
       for (const application of part.applications) applications.push(application);
     }
-    const body = await applicationsDocument(catalog, applications, this.#format, pace);
+    const body = await encodeApplications(catalog, applications, this.#format, pace);
     this.#encoded = { version: catalog.version, body };
     return this.#encoded;
   }

@@ -1,15 +1,15 @@
-import type { Catalog } from "../../../../api/registry-service.ts";
+import type { ServiceCatalog } from "../../../../api/registry-service.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
-import { LongText } from "../../reads/long-text.ts";
-import type { TurnPacer } from "../../reads/pace.ts";
-import { eurekaInstanceOf } from "./entry.ts";
+import { LargeTextBuilder } from "../../reads/long-text.ts";
+import type { EventLoopPacer } from "../../reads/pace.ts";
+import { toEurekaInstance } from "./entry.ts";
 import type { EurekaStatus } from "./fields.ts";
 import type { EnclosingText, EurekaFormat } from "./formats.ts";
 
 /** A Eureka application: the encoded instances that share a name. */
-export interface Application {
+export interface EurekaApplication {
   readonly name: string;
-  readonly instances: LongText;
+  readonly instances: LargeTextBuilder;
   readonly counts: Map<EurekaStatus, number>;
 }
 
@@ -19,17 +19,21 @@ export function isForEureka({ endpoint }: ServiceEndpointEntry): boolean {
 }
 
 /** Groups instances into applications. One service can yield several, such as `ORDER_SERVICE` and `ORDER-SERVICE`. */
-export async function applicationsOf(
+export async function groupIntoApplications(
   listed: Iterable<ServiceEndpointEntry>,
   format: EurekaFormat,
-  pace: TurnPacer,
-): Promise<Application[]> {
-  const byName = new Map<string, Application>();
+  pace: EventLoopPacer,
+): Promise<EurekaApplication[]> {
+  const byName = new Map<string, EurekaApplication>();
   await pace.each(listed, (one) => {
     if (!isForEureka(one)) return;
-    const entry = eurekaInstanceOf(one.view.service, one.endpoint);
+    const entry = toEurekaInstance(one.view.service, one.endpoint);
     const { app: name, status } = entry;
-    const application = byName.get(name) ?? { name, instances: new LongText(), counts: new Map() };
+    const application = byName.get(name) ?? {
+      name,
+      instances: new LargeTextBuilder(),
+      counts: new Map(),
+    };
     byName.set(name, application);
     const { instances, counts } = application;
     instances.add(`${instances.isEmpty ? "" : format.separator}${format.instance(entry)}`);
@@ -38,19 +42,19 @@ export async function applicationsOf(
   return [...byName.values()];
 }
 
-export function applicationDocument(
-  application: Application,
+export function encodeApplication(
+  application: EurekaApplication,
   format: EurekaFormat,
-  pace: TurnPacer,
+  pace: EventLoopPacer,
 ): Promise<Buffer> {
   return written(format.document("application"), [application], format, pace);
 }
 
-export function applicationsDocument(
-  catalog: Catalog,
-  applications: readonly Application[],
+export function encodeApplications(
+  catalog: ServiceCatalog,
+  applications: readonly EurekaApplication[],
   format: EurekaFormat,
-  pace: TurnPacer,
+  pace: EventLoopPacer,
 ): Promise<Buffer> {
   const [outer, inner] = [
     format.document("applications"),
@@ -61,11 +65,11 @@ export function applicationsDocument(
 
 async function written(
   [open, close]: EnclosingText,
-  applications: readonly Application[],
+  applications: readonly EurekaApplication[],
   format: EurekaFormat,
-  pace: TurnPacer,
+  pace: EventLoopPacer,
 ): Promise<Buffer> {
-  const text = new LongText();
+  const text = new LargeTextBuilder();
   text.add(open);
   // Merges applications with the same name from several services, because clients keep one entry per name.
   const byName = Map.groupBy(applications, ({ name }) => name);
@@ -86,8 +90,8 @@ async function written(
 
 /** Builds the version and hash fields that clients compare with their cached list. */
 function headerOf(
-  { epoch, version }: Catalog,
-  applications: readonly Application[],
+  { epoch, version }: ServiceCatalog,
+  applications: readonly EurekaApplication[],
 ): Record<string, string> {
   const sums = new Map<EurekaStatus, number>();
   for (const { counts } of applications) {

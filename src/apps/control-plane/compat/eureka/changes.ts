@@ -3,13 +3,13 @@ import type { LeaseKey, LeaseResult } from "../../../../registry/core/registry.t
 import { renewsAtAnyReplica } from "../../../../shared/core/eureka-native.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
-import { eurekaInstanceOf, statusOf } from "./entry.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
+import { eurekaStatusOf, toEurekaInstance } from "./entry.ts";
 import { EUREKA_STATUSES, parseEurekaStatus } from "./fields.ts";
-import { splitMetadata } from "./kept-fields.ts";
-import { instanceIdOf, serviceOf } from "./names.ts";
-import { fromNative } from "./native.ts";
-import { registrationOf } from "./registration.ts";
+import { splitEurekaMetadata } from "./kept-fields.ts";
+import { eurekaServiceKeyOf, toInstanceId } from "./names.ts";
+import { decodeEurekaNative } from "./native.ts";
+import { parseEurekaRegistration } from "./registration.ts";
 
 const DONE: HttpAnswer = { status: 200, body: "" };
 
@@ -29,19 +29,19 @@ const REGISTER_AGAIN: HttpAnswer = {
  */
 export function handleEurekaChange(
   registry: RegistryService,
-  request: RegistryRequest,
+  request: RegistryHttpRequest,
   [resource, application, id, part, ...more]: readonly string[],
 ): HttpAnswer | Promise<HttpAnswer> | undefined {
   if (resource !== "apps" || application === undefined || more.length > 0) return undefined;
   const { method, caller, body } = request;
   if (id === undefined) {
     if (method !== "POST") return undefined;
-    registry.register(caller, () => registrationOf(registry, application, body));
+    registry.register(caller, () => parseEurekaRegistration(registry, application, body));
     return REGISTERED;
   }
-  const instanceId = instanceIdOf(id);
+  const instanceId = toInstanceId(id);
   const lease: LeaseKey = {
-    service: serviceOf(registry, application, instanceId),
+    service: eurekaServiceKeyOf(registry, application, instanceId),
     instanceId,
     registrationId: "",
   };
@@ -53,7 +53,7 @@ export function handleEurekaChange(
 
 type Call = (
   registry: RegistryService,
-  request: RegistryRequest,
+  request: RegistryHttpRequest,
   lease: LeaseKey,
 ) => HttpAnswer | Promise<HttpAnswer>;
 
@@ -77,18 +77,18 @@ export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
   "PUT metadata"(registry, { caller, query }, lease) {
     const record = registry.find(caller, lease);
     if (record === undefined || !renewsAtAnyReplica(record.instance)) return REGISTER_AGAIN;
-    const entry = eurekaInstanceOf(record.service.name, record.endpoint);
+    const entry = toEurekaInstance(record.service.name, record.endpoint);
     // Keeps the status that the instance reported, ignoring an operator's override.
     const status =
-      splitMetadata(record.endpoint).kept.status ??
+      splitEurekaMetadata(record.endpoint).kept.status ??
       (record.instance.health === "healthy" ? "UP" : "DOWN");
     const metadata = {
       ...entry.metadata,
       ...Object.fromEntries([...query].filter(([key]) => key !== "token")),
     };
-    const lastDirtyTimestamp = fromNative(record.instance.native).dirtyMs;
+    const lastDirtyTimestamp = decodeEurekaNative(record.instance.native).dirtyMs;
     const body = JSON.stringify({ instance: { ...entry, status, metadata, lastDirtyTimestamp } });
-    registry.register(caller, () => registrationOf(registry, entry.app, body));
+    registry.register(caller, () => parseEurekaRegistration(registry, entry.app, body));
     return DONE;
   },
   async "DELETE status"(registry, { caller }, lease) {
@@ -103,7 +103,7 @@ export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
  */
 function heartbeat(
   registry: RegistryService,
-  { caller, query }: RegistryRequest,
+  { caller, query }: RegistryHttpRequest,
   lease: LeaseKey,
 ): HttpAnswer | Promise<HttpAnswer> {
   const answerTo = ([result]: readonly LeaseResult[]): HttpAnswer => {
@@ -111,10 +111,10 @@ function heartbeat(
     const status = query.get("status");
     const record = status === null ? undefined : registry.find(caller, lease);
     if (status === null || record === undefined) return DONE;
-    const { dirtyMs } = fromNative(record.instance.native);
+    const { dirtyMs } = decodeEurekaNative(record.instance.native);
     if (dirtyMs > 0 && Number(query.get("lastDirtyTimestamp")) > dirtyMs) return REGISTER_AGAIN;
     if (record.isDraining) return DONE;
-    return statusOf(record.endpoint) === parseEurekaStatus(status) ? DONE : REGISTER_AGAIN;
+    return eurekaStatusOf(record.endpoint) === parseEurekaStatus(status) ? DONE : REGISTER_AGAIN;
   };
   const results = registry.renew(caller, [lease]);
   return results instanceof Promise ? results.then(answerTo) : answerTo(results);

@@ -1,8 +1,8 @@
 import { hlcWallMs } from "../../../../registry/core/hlc.ts";
 import type { Endpoint, EndpointState } from "../../../../shared/core/endpoint.ts";
 import type { EurekaFields, EurekaStatus } from "./fields.ts";
-import { splitMetadata } from "./kept-fields.ts";
-import { applicationOf } from "./names.ts";
+import { splitEurekaMetadata } from "./kept-fields.ts";
+import { eurekaAppNameOf } from "./names.ts";
 
 /** The name of an instance's TLS port. The first port with another name is the plaintext port. */
 export const SECURE_PORT = "https";
@@ -11,16 +11,16 @@ export const SECURE_PORT = "https";
 const USUAL_PORT = 80;
 const USUAL_SECURE_PORT = 443;
 
-export type EurekaInstance = ReturnType<typeof eurekaInstanceOf>;
+export type EurekaInstance = ReturnType<typeof toEurekaInstance>;
 
-export function eurekaInstanceOf(service: string, endpoint: Endpoint) {
-  const { pairs, kept, dirtyMs } = splitMetadata(endpoint);
+export function toEurekaInstance(service: string, endpoint: Endpoint) {
+  const { pairs, kept, dirtyMs } = splitEurekaMetadata(endpoint);
   const { dataCenterInfo, ...fields } = Object.assign(defaultEurekaFields(service, endpoint), kept);
   const { zone } = endpoint.locality;
   const sinceMs = String(hlcWallMs(endpoint.firstRegistered ?? 0));
   return {
     ...fields,
-    status: statusOf(endpoint),
+    status: eurekaStatusOf(endpoint),
     overriddenstatus: endpoint.state === "draining" ? "OUT_OF_SERVICE" : "UNKNOWN",
     dataCenterInfo: { "@class": CLASSES[dataCenterInfo.name], ...dataCenterInfo },
     // Spring clients use the `zone` metadata to prefer instances in their own zone.
@@ -48,7 +48,7 @@ export function defaultEurekaFields(
   const plain = ports.find((port) => port !== secure);
   return {
     instanceId: id as string,
-    app: applicationOf(service),
+    app: eurekaAppNameOf(service),
     hostName: address.value,
     ipAddr: address.value,
     port: { $: plain?.port ?? USUAL_PORT, "@enabled": String(plain !== undefined) },
@@ -68,10 +68,10 @@ const STATUS: Readonly<Record<EndpointState, EurekaStatus>> = {
   draining: "OUT_OF_SERVICE",
 };
 
-export function statusOf(endpoint: Endpoint): EurekaStatus {
+export function eurekaStatusOf(endpoint: Endpoint): EurekaStatus {
   const { state, weight } = endpoint;
   if (weight === 0) return "OUT_OF_SERVICE";
   // The status that the instance reported, such as `STARTING`, is more specific than `DOWN`.
-  const said = state === "unhealthy" ? splitMetadata(endpoint).kept.status : undefined;
+  const said = state === "unhealthy" ? splitEurekaMetadata(endpoint).kept.status : undefined;
   return said ?? STATUS[state];
 }

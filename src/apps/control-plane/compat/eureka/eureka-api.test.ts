@@ -8,12 +8,12 @@ import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts
 import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { ControlPlane } from "../../start.ts";
-import type { RegistryApi, RegistryRequest } from "../http/registry-http.ts";
+import type { RegistryHttpHandler, RegistryHttpRequest } from "../http/registry-http.ts";
 import { eurekaApi } from "./eureka-api.ts";
 
 let clock: FakeClock;
 let plane: ControlPlane;
-let api: RegistryApi;
+let api: RegistryHttpHandler;
 
 beforeEach(() => {
   clock = new FakeClock();
@@ -23,7 +23,7 @@ beforeEach(() => {
 });
 
 /** @param call the method and path, such as `GET /eureka/apps` */
-async function ask(call: string, more: Partial<RegistryRequest> = {}): Promise<HttpAnswer> {
+async function ask(call: string, more: Partial<RegistryHttpRequest> = {}): Promise<HttpAnswer> {
   const [method = "", target = ""] = call.split(" ");
   const { pathname, searchParams: query } = new URL(target, "http://localhost");
   const path = pathname.split("/").filter(Boolean).map(decodeURIComponent);
@@ -105,17 +105,20 @@ describe("Eureka registration", () => {
     ["an id of any text", { instanceId: "host/orders (2)" }],
     ["its group", { appGroupName: "SHOP", asgName: "shop-1" }],
     ["its lease", { leaseInfo: { renewalIntervalInSecs: 5, durationInSecs: 15 } }],
-  ])("the Eureka list returns an instance exactly as it was registered, including %s", async (_, of) => {
-    await register(of);
-    const { application } = await applications();
-    const { instance: sent } = JSON.parse(anInstance(of));
-    const { overriddenStatus: _1, metadata, leaseInfo, ...rest } = sent;
-    const { "@class": _2, ...pairs } = metadata;
-    const { registrationTimestamp: _3, ...lease } = leaseInfo;
-    expect(application).toHaveLength(1);
-    expect(application[0].instance[0]).toMatchObject({ ...rest, leaseInfo: lease });
-    expect(application[0].instance[0].metadata).toEqual(pairs);
-  });
+  ])(
+    "the Eureka list returns an instance exactly as it was registered, including %s",
+    async (_, of) => {
+      await register(of);
+      const { application } = await applications();
+      const { instance: sent } = JSON.parse(anInstance(of));
+      const { overriddenStatus: _1, metadata, leaseInfo, ...rest } = sent;
+      const { "@class": _2, ...pairs } = metadata;
+      const { registrationTimestamp: _3, ...lease } = leaseInfo;
+      expect(application).toHaveLength(1);
+      expect(application[0].instance[0]).toMatchObject({ ...rest, leaseInfo: lease });
+      expect(application[0].instance[0].metadata).toEqual(pairs);
+    },
+  );
 
   test.each([
     ["UP", "healthy"],
@@ -133,17 +136,14 @@ describe("Eureka registration", () => {
     ["ORDERS", "orders"],
     ["order_service", "order-service"],
     ["com.example.Orders", "com-example-orders"],
-  ])(
-    "the Eureka application %s is stored as the service %s",
-    async (application, service) => {
-      await register({ app: application }, application);
-      expect(recordOf(service, "pc-7:orders:5000")).toBeDefined();
-      const [found] = (await applications()).application;
-      expect(found.name).toBe(application.toUpperCase());
-      const one = await ask(`GET /eureka/apps/${application}/pc-7%3Aorders%3A5000`);
-      expect(JSON.parse(String(one.body)).instance.app).toBe(application.toUpperCase());
-    },
-  );
+  ])("the Eureka application %s is stored as the service %s", async (application, service) => {
+    await register({ app: application }, application);
+    expect(recordOf(service, "pc-7:orders:5000")).toBeDefined();
+    const [found] = (await applications()).application;
+    expect(found.name).toBe(application.toUpperCase());
+    const one = await ask(`GET /eureka/apps/${application}/pc-7%3Aorders%3A5000`);
+    expect(JSON.parse(String(one.body)).instance.app).toBe(application.toUpperCase());
+  });
 
   test.each<[string, string, RegExp]>([
     ["no JSON", "<instance/>", /body: is not JSON/],

@@ -1,10 +1,10 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
-import type { RegistryApi } from "../http/registry-http.ts";
+import type { RegistryHttpHandler } from "../http/registry-http.ts";
 import { handleEurekaChange } from "./changes.ts";
 import { createEurekaReadHandler } from "./reads.ts";
 
 /** Netflix' Eureka API at `http://HOST:PORT/eureka/`. Source: github.com/Netflix/eureka/wiki/Eureka-REST-operations. */
-export function eurekaApi(registry: RegistryService): RegistryApi {
+export function eurekaApi(registry: RegistryService): RegistryHttpHandler {
   const read = createEurekaReadHandler(registry);
   return (request) => {
     const { method, path } = request;

@@ -40,7 +40,7 @@ const pairs = z.custom<Record<string, unknown>>(isObject, "must be an object").t
  * The instance fields that Eureka clients send. Only these are served back, in normalized form, because one invalid
  * field makes a client reject the whole list. Source: com.netflix.appinfo.InstanceInfo.
  */
-export const fieldsSchema = z
+export const eurekaFieldsSchema = z
   .object({
     instanceId: text,
     app: text,
@@ -71,7 +71,7 @@ export const fieldsSchema = z
   })
   .partial();
 
-export type EurekaFields = z.infer<typeof fieldsSchema>;
+export type EurekaFields = z.infer<typeof eurekaFieldsSchema>;
 
 function isObject(value: unknown): boolean {
   return typeof value === "object" && value !== null && !Array.isArray(value);

@@ -1,5 +1,5 @@
 import type { EurekaInstance } from "./entry.ts";
-import { xmlOf } from "./xml.ts";
+import { encodeXml } from "./xml.ts";
 
 export type EnclosingText = readonly [open: string, close: string];
 
@@ -29,10 +29,10 @@ export const XML_FORMAT: EurekaFormat = {
   contentType: "application/xml",
   separator: "",
   document: () => ["", ""],
-  instance: (entry) => xmlOf("instance", entry),
-  application: (name) => [`<application>${xmlOf("name", name)}`, "</application>"],
+  instance: (entry) => encodeXml("instance", entry),
+  application: (name) => [`<application>${encodeXml("name", name)}`, "</application>"],
   applications(header) {
-    const fields = Object.entries(header).map(([name, value]) => xmlOf(name, value));
+    const fields = Object.entries(header).map(([name, value]) => encodeXml(name, value));
     return [`<applications>${fields.join("")}`, "</applications>"];
   },
 };

@@ -1,10 +1,10 @@
 import { z } from "zod";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
-import { partsOfMetadata } from "../../../../shared/core/eureka-metadata.ts";
-import { type EurekaFields, fieldsSchema } from "./fields.ts";
-import { fromNative } from "./native.ts";
+import { decodeEurekaMetadata } from "../../../../shared/core/eureka-metadata.ts";
+import { type EurekaFields, eurekaFieldsSchema } from "./fields.ts";
+import { decodeEurekaNative } from "./native.ts";
 
-const keptSchema = z.compile(fieldsSchema);
+const keptSchema = z.compile(eurekaFieldsSchema);
 
 /**
  * Returns the client's fields that differ from the derived defaults in `own`; the others are `undefined`. Written field
@@ -53,15 +53,15 @@ function unlessOwnPort(
   return said?.$ === own?.$ && said?.["@enabled"] === own?.["@enabled"] ? undefined : said;
 }
 
-/** The reverse of `joinMetadata`. Also accepts instances that were not registered through Eureka. */
-export function splitMetadata({ metadata, native }: Pick<Endpoint, "metadata" | "native">): {
+/** The reverse of `encodeEurekaMetadata`. Also accepts instances that were not registered through Eureka. */
+export function splitEurekaMetadata({ metadata, native }: Pick<Endpoint, "metadata" | "native">): {
   readonly pairs: Readonly<Record<string, string>>;
   readonly kept: Omit<EurekaFields, "metadata">;
   /** 0 when the client gave no `lastDirtyTimestamp`. */
   readonly dirtyMs: number;
 } {
-  const { dirtyMs, overflow } = fromNative(native);
-  const { pairs, text } = partsOfMetadata(metadata);
+  const { dirtyMs, overflow } = decodeEurekaNative(native);
+  const { pairs, text } = decodeEurekaMetadata(metadata);
   const { metadata: others, ...kept } = (overflow as EurekaFields | undefined) ?? fieldsIn(text);
   return { pairs: { ...pairs, ...others }, kept, dirtyMs };
 }

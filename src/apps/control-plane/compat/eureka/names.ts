@@ -11,7 +11,7 @@ import {
   type ServiceKey,
   serviceKey,
 } from "../../../../shared/core/names.ts";
-import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
+import { chooseServiceKey, type ServiceKeyCandidates } from "../named-services.ts";
 import { isOfOtherApplication } from "./native.ts";
 
 /** A service name must be a valid host name: `ORDERS` becomes `orders`, and `ORDER_SERVICE` becomes `order-service`. */
@@ -29,7 +29,7 @@ export function eurekaServiceCandidates(application: string): ServiceKeyCandidat
 }
 
 /** Returns the key of the service under which a Eureka instance is registered, or should be registered. */
-export function serviceOf(
+export function eurekaServiceKeyOf(
   registry: RegistryService,
   application: string,
   id: InstanceId,
@@ -42,16 +42,16 @@ export function serviceOf(
   const present = plain && registry.holderOf(plain, id);
   return present && !isOther(present)
     ? present.service.key
-    : serviceFor(registry, eurekaServiceCandidates(application), isOther);
+    : chooseServiceKey(registry, eurekaServiceCandidates(application), isOther);
 }
 
 /** Clients look applications up by upper-case names. */
-export function applicationOf(service: string): string {
+export function eurekaAppNameOf(service: string): string {
   return service.toUpperCase();
 }
 
 /** A Eureka id can be any text. One that is not a valid instance id is sanitized and gets a hash suffix. */
-export function instanceIdOf(text: string): InstanceId {
+export function toInstanceId(text: string): InstanceId {
   if (isInstanceId(text)) return text as InstanceId;
   return `${hostPartOfId(text, "instance")}-${hash64(text).toString(36)}` as InstanceId;
 }

@@ -1,11 +1,15 @@
 import { EUREKA_PREFIX } from "../../../../shared/core/eureka-native.ts";
 
 /** Encodes a JSON array: the application, `lastDirtyTimestamp`, and the fields that do not fit into the metadata. */
-export function toNative(application: string, dirtyMs: number, overflow?: object): string {
+export function encodeEurekaNative(
+  application: string,
+  dirtyMs: number,
+  overflow?: object,
+): string {
   return `${prefixOf(application)}${dirtyMs}${overflow ? `,${JSON.stringify(overflow)}` : ""}]`;
 }
 
-export function fromNative(native: string | undefined): {
+export function decodeEurekaNative(native: string | undefined): {
   readonly dirtyMs: number;
   readonly overflow?: unknown;
 } {

@@ -1,4 +1,4 @@
-import type { Catalog, RegistryService } from "../../../../api/registry-service.ts";
+import type { RegistryService, ServiceCatalog } from "../../../../api/registry-service.ts";
 import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import {
@@ -6,18 +6,18 @@ import {
   iterateServiceEndpoints,
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
-import { TurnPacer } from "../../reads/pace.ts";
-import type { RegistryRequest } from "../http/registry-http.ts";
-import { ApplicationList } from "./application-list.ts";
+import { EventLoopPacer } from "../../reads/pace.ts";
+import type { RegistryHttpRequest } from "../http/registry-http.ts";
+import { EurekaListCache } from "./application-list.ts";
 import {
-  applicationDocument,
-  applicationsDocument,
-  applicationsOf,
+  encodeApplication,
+  encodeApplications,
+  groupIntoApplications,
   isForEureka,
 } from "./applications.ts";
-import { eurekaInstanceOf } from "./entry.ts";
+import { toEurekaInstance } from "./entry.ts";
 import { type EurekaFormat, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
-import { splitMetadata } from "./kept-fields.ts";
+import { splitEurekaMetadata } from "./kept-fields.ts";
 import { eurekaServiceCandidates } from "./names.ts";
 
 /** Clients keep their cached list after an error, but would replace it with an incomplete list. */
@@ -32,11 +32,11 @@ const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application
 export function createEurekaReadHandler(
   registry: RegistryService,
 ): (
-  request: RegistryRequest,
+  request: RegistryHttpRequest,
   names: readonly string[],
 ) => HttpAnswer | Promise<HttpAnswer> | undefined {
   const lists = new Map(
-    [JSON_FORMAT, XML_FORMAT].map((format) => [format, new ApplicationList(format)]),
+    [JSON_FORMAT, XML_FORMAT].map((format) => [format, new EurekaListCache(format)]),
   );
   const lookUps = createEurekaLookups();
   return ({ caller, accept, acceptsGzip }, [resource = "", name = "", id]) => {
@@ -57,7 +57,7 @@ export function createEurekaReadHandler(
 }
 
 interface Question {
-  readonly catalog: Catalog;
+  readonly catalog: ServiceCatalog;
   readonly format: EurekaFormat;
   readonly name: string;
   readonly id: string | undefined;
@@ -68,7 +68,7 @@ type LookUp = (question: Question) => Promise<Buffer | string | undefined>;
 
 export function createEurekaLookups(): Readonly<Record<string, LookUp>> {
   const byId = new EndpointIndex((_view, endpoint) => [
-    splitMetadata(endpoint).kept.instanceId ?? endpoint.id,
+    splitEurekaMetadata(endpoint).kept.instanceId ?? endpoint.id,
   ]);
   return {
     async apps({ catalog, format, name, id }) {
@@ -79,10 +79,14 @@ export function createEurekaLookups(): Readonly<Record<string, LookUp>> {
         const inService = (await byId.find(catalog, id)).filter((one) => views.includes(one.view));
         return instanceDocument(inService, format, name.toUpperCase());
       }
-      const pace = new TurnPacer();
-      const applications = await applicationsOf(iterateServiceEndpoints(views), format, pace);
+      const pace = new EventLoopPacer();
+      const applications = await groupIntoApplications(
+        iterateServiceEndpoints(views),
+        format,
+        pace,
+      );
       const application = applications.find((one) => one.name === name.toUpperCase());
-      return application && applicationDocument(application, format, pace);
+      return application && encodeApplication(application, format, pace);
     },
     instances: async ({ catalog, format, name }) =>
       instanceDocument(await byId.find(catalog, name), format),
@@ -99,7 +103,7 @@ function instanceDocument(
 ): string | undefined {
   const entries = listed
     .filter(isForEureka)
-    .map(({ view, endpoint }) => eurekaInstanceOf(view.service, endpoint));
+    .map(({ view, endpoint }) => toEurekaInstance(view.service, endpoint));
   const entry = entries.find(({ app }) => application === undefined || app === application);
   return entry && format.document("instance").join(format.instance(entry));
 }
@@ -107,12 +111,12 @@ function instanceDocument(
 /** An instance may have several virtual addresses, separated by commas. */
 function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
   const index = new EndpointIndex(({ service }, endpoint) =>
-    (splitMetadata(endpoint).kept[field] ?? service).split(","),
+    (splitEurekaMetadata(endpoint).kept[field] ?? service).split(","),
   );
   return async ({ catalog, format, name }) => {
-    const pace = new TurnPacer();
-    const applications = await applicationsOf(await index.find(catalog, name), format, pace);
+    const pace = new EventLoopPacer();
+    const applications = await groupIntoApplications(await index.find(catalog, name), format, pace);
     if (applications.length === 0 && catalog.isCutOff) return undefined;
-    return applicationsDocument(catalog, applications, format, pace);
+    return encodeApplications(catalog, applications, format, pace);
   };
 }

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { z } from "zod";
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
-import { joinMetadata } from "../../../../shared/core/eureka-metadata.ts";
+import { encodeEurekaMetadata } from "../../../../shared/core/eureka-metadata.ts";
 import { addMetadataWithinLimits } from "../../../../shared/core/fitting-metadata.ts";
 import {
   type Address,
@@ -29,12 +29,12 @@ import {
 import { checkMetadata } from "../../../../shared/core/validate-metadata.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { defaultEurekaFields, SECURE_PORT } from "./entry.ts";
-import { type EurekaFields, fieldsSchema } from "./fields.ts";
+import { type EurekaFields, eurekaFieldsSchema } from "./fields.ts";
 import { nonDefaultEurekaFields } from "./kept-fields.ts";
-import { instanceIdOf, serviceOf } from "./names.ts";
-import { fromNative, toNative } from "./native.ts";
+import { eurekaServiceKeyOf, toInstanceId } from "./names.ts";
+import { decodeEurekaNative, encodeEurekaNative } from "./native.ts";
 
-const bodySchema = z.compile(z.object({ instance: fieldsSchema }));
+const bodySchema = z.compile(z.object({ instance: eurekaFieldsSchema }));
 
 /** Eureka's default lease duration, in seconds. */
 const USUAL_LEASE_S = 90;
@@ -44,7 +44,7 @@ const USUAL_LEASE_S = 90;
  * @param application the application name from the path, which heartbeats also use
  * @throws MeshError INVALID_ARGUMENT that names the invalid fields
  */
-export function registrationOf(
+export function parseEurekaRegistration(
   registry: RegistryService,
   application: string,
   body: string,
@@ -52,13 +52,17 @@ export function registrationOf(
   const fields = fieldsIn(body);
   const { hostName = "", ipAddr = "", leaseInfo, metadata = {}, status = "UP" } = fields;
   const leaseMs = 1_000 * (leaseInfo?.durationInSecs ?? USUAL_LEASE_S);
-  const id = instanceIdOf(idIn(fields));
-  const key = serviceOf(registry, application, id);
+  const id = toInstanceId(idIn(fields));
+  const key = eurekaServiceKeyOf(registry, application, id);
   const { service } = splitServiceKey(key);
   const dirtyMs = fields.lastDirtyTimestamp ?? 0;
   const present = registry.holderOf(key, id)?.instance;
   // As in Eureka, a registration older than the stored one counts only as a heartbeat.
-  if (present !== undefined && dirtyMs > 0 && dirtyMs < fromNative(present.native).dirtyMs) {
+  if (
+    present !== undefined &&
+    dirtyMs > 0 &&
+    dirtyMs < decodeEurekaNative(present.native).dirtyMs
+  ) {
     return {
       instance: { ...present, registrationId: "", generation: 0 } as ValidInstance,
       defaults: undefined,
@@ -71,7 +75,7 @@ export function registrationOf(
     application,
     defaultEurekaFields(service, { id, address, ports }),
   );
-  const joined = joinMetadata(metadata, kept);
+  const joined = encodeEurekaMetadata(metadata, kept);
   const fits = checkMetadata(undefined, "", joined) === undefined;
   const instance: Instance = {
     namespace: DEFAULT_NAMESPACE,
@@ -83,7 +87,7 @@ export function registrationOf(
     priority: 0,
     locality: localityOf(metadata["zone"]),
     metadata: fits ? joined : addMetadataWithinLimits(new Map(), Object.entries(metadata)),
-    native: toNative(application, dirtyMs, fits ? undefined : { ...kept, metadata }),
+    native: encodeEurekaNative(application, dirtyMs, fits ? undefined : { ...kept, metadata }),
     health: status === "UP" ? "healthy" : "unhealthy",
     // The registry derives the registration id and generation, so a restarted process is accepted immediately.
     registrationId: "" as RegistrationId,

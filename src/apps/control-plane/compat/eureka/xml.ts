@@ -8,9 +8,9 @@ const SPECIAL = /([\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff])|[&<>"\r]/g;
  * Writes a value as Eureka does: fields become elements, `@name` an attribute, `$` the text of its element, and a list
  * one element for each member. `undefined` is left out.
  */
-export function xmlOf(name: string, value: unknown): string {
+export function encodeXml(name: string, value: unknown): string {
   if (value === undefined) return "";
-  if (Array.isArray(value)) return value.map((member) => xmlOf(name, member)).join("");
+  if (Array.isArray(value)) return value.map((member) => encodeXml(name, member)).join("");
   const tag = NAME.test(name) ? name : nameOf(name);
   if (typeof value !== "object" || value === null) return `<${tag}>${escaped(value)}</${tag}>`;
   let attributes = "";
@@ -18,7 +18,7 @@ export function xmlOf(name: string, value: unknown): string {
   for (const [key, field] of Object.entries(value)) {
     if (key === "$") content += escaped(field);
     else if (key.startsWith("@")) attributes += ` ${key.slice(1)}="${escaped(field)}"`;
-    else content += xmlOf(key, field);
+    else content += encodeXml(key, field);
   }
   return `<${tag}${attributes}>${content}</${tag}>`;
 }

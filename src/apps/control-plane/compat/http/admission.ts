@@ -5,10 +5,13 @@ import { hostOf } from "../../../../shared/core/host-port.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { runHttpHandler } from "../../../../shared/http/http-caller.ts";
 import { Authenticator } from "../../../../shared/listener/authenticator.ts";
-import { bearerOrBasicToken, type Peer } from "../../../../shared/listener/credentials.ts";
+import {
+  bearerOrBasicToken,
+  type ConnectionPeer,
+} from "../../../../shared/listener/credentials.ts";
 import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
 import { isOwnHost } from "../../../../shared/listener/own-host.ts";
-import type { RegistryApi } from "./registry-http.ts";
+import type { RegistryHttpHandler } from "./registry-http.ts";
 
 /**
  * Matches domains that no public web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`,
@@ -26,11 +29,14 @@ export type AdmittedRequestHandler = (
  * Admits or rejects a request by its head alone, so that unauthenticated bodies are never buffered.
  * @returns an error response, or the handler to call once the body has arrived
  */
-export type AdmissionCheck = (head: RequestHead, peer: Peer) => HttpAnswer | AdmittedRequestHandler;
+export type AdmissionCheck = (
+  head: RequestHead,
+  peer: ConnectionPeer,
+) => HttpAnswer | AdmittedRequestHandler;
 
 /** Clients may send their token as a Bearer token, as the password in the URL, in `X-Consul-Token`, or as `?token=`. */
 export function createAdmissionCheck(
-  api: RegistryApi,
+  api: RegistryHttpHandler,
   listen: string,
   security: ListenerSecurity,
   hostNames: readonly string[] = [],

@@ -1,18 +1,18 @@
 import type { Socket } from "node:net";
 import {
-  type HeadFault,
+  type HeadParseError,
   MAX_HEAD_BYTES,
   RequestHead,
 } from "../../../../proxy/http1-parser/request-head.ts";
 import { invariant } from "../../../../shared/core/invariant.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { CALLER_DISCONNECTED } from "../../../../shared/http/http-caller.ts";
-import { type Peer, peerOf } from "../../../../shared/listener/credentials.ts";
+import { type ConnectionPeer, identifyPeer } from "../../../../shared/listener/credentials.ts";
 import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
 import type { AdmissionCheck, AdmittedRequestHandler } from "./admission.ts";
 import type { BatchedConnection, ConnectionBatcher } from "./batches.ts";
 import { RequestReader } from "./request-reader.ts";
-import { writeAnswer, writePart } from "./write-answer.ts";
+import { writeBodyPart, writeHttpResponse } from "./write-answer.ts";
 
 export interface ConnectionTimeouts {
   readonly idleMs: number;
@@ -29,16 +29,16 @@ export interface ConnectionContext {
   readonly timeouts: ConnectionTimeouts;
 }
 
-const TOO_SLOW: HeadFault = { status: 408, message: "it did not arrive in time" };
+const TOO_SLOW: HeadParseError = { status: 408, message: "it did not arrive in time" };
 
 /** A connection's phases, in order. `waiting` means that the handler is pending, as for a blocking query. */
 type Phase = "idle" | "reading" | "complete" | "waiting" | "sending" | "closing";
 
 /** A client's HTTP/1.1 connection. Reads the next request only after the previous response is flushed. */
-export class RegistryConnection implements BatchedConnection {
+export class RegistryHttpConnection implements BatchedConnection {
   readonly #context: ConnectionContext;
   readonly #socket: Socket;
-  readonly #peer: Peer;
+  readonly #peer: ConnectionPeer;
   readonly #keepLines: string;
   readonly #reader = new RequestReader();
   #phase: Phase = "idle";
@@ -57,7 +57,7 @@ export class RegistryConnection implements BatchedConnection {
   constructor(context: ConnectionContext, socket: Socket) {
     this.#context = context;
     this.#socket = socket;
-    this.#peer = peerOf(socket, context.security);
+    this.#peer = identifyPeer(socket, context.security);
     const seconds = Math.floor(context.timeouts.idleMs / 1_000);
     this.#keepLines = `connection: keep-alive\r\nkeep-alive: timeout=${seconds}\r\n`;
     socket.on("data", (bytes: Buffer) => this.#received(bytes));
@@ -91,7 +91,7 @@ export class RegistryConnection implements BatchedConnection {
     this.#isLast ||= isClosing;
     const usual = this.#isLast ? "connection: close\r\n" : this.#keepLines;
     const lines = isClosing ? "" : usual;
-    this.#sendOn(writeAnswer(this.#socket, answer, this.#isHead, lines));
+    this.#sendOn(writeHttpResponse(this.#socket, answer, this.#isHead, lines));
   }
 
   checkTimeouts(elapsedMs: number): void {
@@ -175,7 +175,7 @@ export class RegistryConnection implements BatchedConnection {
     socket.write("", (error) => {
       if (error || socket.destroyed) return;
       this.#waitedMs = 0;
-      this.#sendOn(rest && writePart(socket, rest));
+      this.#sendOn(rest && writeBodyPart(socket, rest));
     });
   }
 
@@ -204,6 +204,6 @@ export class RegistryConnection implements BatchedConnection {
   }
 }
 
-function badRequest({ status, message }: HeadFault): HttpAnswer {
+function badRequest({ status, message }: HeadParseError): HttpAnswer {
   return { status, body: `bad request: ${message}\n` };
 }

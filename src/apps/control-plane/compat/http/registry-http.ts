@@ -1,7 +1,7 @@
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 
-export interface RegistryRequest {
+export interface RegistryHttpRequest {
   readonly method: string;
   /** The percent-decoded path segments: `/v1/agent/services` has three. */
   readonly path: readonly string[];
@@ -20,4 +20,6 @@ export interface RegistryRequest {
 }
 
 /** Implements another registry's HTTP API. A thrown MeshError determines the response's status and text. */
-export type RegistryApi = (request: RegistryRequest) => HttpAnswer | Promise<HttpAnswer>;
+export type RegistryHttpHandler = (
+  request: RegistryHttpRequest,
+) => HttpAnswer | Promise<HttpAnswer>;

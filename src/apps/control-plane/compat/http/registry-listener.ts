@@ -4,14 +4,14 @@ import {
   type Listener,
   type ListenOptions,
   listen,
-  sweepEvery,
+  startTimeoutSweep,
 } from "../../../../shared/listener/listen.ts";
 import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
-import { portSecurity } from "../../../../shared/listener/port-security.ts";
+import { portTlsOptions } from "../../../../shared/listener/port-security.ts";
 import { createAdmissionCheck } from "./admission.ts";
 import { ConnectionBatcher } from "./batches.ts";
-import { type ConnectionTimeouts, RegistryConnection } from "./registry-connection.ts";
-import type { RegistryApi } from "./registry-http.ts";
+import { type ConnectionTimeouts, RegistryHttpConnection } from "./registry-connection.ts";
+import type { RegistryHttpHandler } from "./registry-http.ts";
 
 /** Twice the limit on blocking queries, so that connections remain free for heartbeats. */
 const MAX_CONNECTIONS = 8_192;
@@ -38,7 +38,7 @@ export interface RegistryListenerOptions extends Pick<ListenOptions, "name" | "f
  */
 export async function startRegistryHttp(
   address: string,
-  api: RegistryApi,
+  api: RegistryHttpHandler,
   options: RegistryListenerOptions,
 ): Promise<Listener> {
   const { name, flag, security } = options;
@@ -50,20 +50,20 @@ export async function startRegistryHttp(
     security,
   };
   const refusing = { ...context, admit: () => portFullAnswer(MAX_CONNECTIONS) };
-  const connections = new Set<RegistryConnection>();
+  const connections = new Set<RegistryHttpConnection>();
   const port = {
     name,
     flag,
-    ...portSecurity(security),
+    ...portTlsOptions(security),
     protocols: ["http/1.1"],
     maxConnections: MAX_CONNECTIONS,
   };
   const listener = await listen(address, port, (socket, isFull) => {
-    const connection = new RegistryConnection(isFull ? refusing : context, socket);
+    const connection = new RegistryHttpConnection(isFull ? refusing : context, socket);
     connections.add(connection);
     socket.once("close", () => connections.delete(connection));
   });
-  const stopSweep = sweepEvery(Math.min(...Object.values(timeouts)), (elapsedMs) => {
+  const stopSweep = startTimeoutSweep(Math.min(...Object.values(timeouts)), (elapsedMs) => {
     for (const connection of connections) connection.checkTimeouts(elapsedMs);
   });
   return { ...listener, stop: () => listener.stop().then(stopSweep) };

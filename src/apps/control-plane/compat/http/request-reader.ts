@@ -1,6 +1,6 @@
 import { NO_BODY } from "../../../../proxy/http1-parser/body-framing.ts";
 import {
-  type HeadFault,
+  type HeadParseError,
   RequestHead,
   readHeadText,
   skipLeadingEmptyLines,
@@ -9,7 +9,7 @@ import {
 /** The body size limit. Even a registration with all of its metadata and checks takes only a few kilobytes. */
 export const MAX_BODY_BYTES = 256 * 1_024;
 
-const TOO_LARGE: HeadFault = {
+const TOO_LARGE: HeadParseError = {
   status: 413,
   message: `the body is longer than ${MAX_BODY_BYTES} bytes`,
 };
@@ -36,7 +36,7 @@ export class RequestReader {
   }
 
   /** Parses the next request head. @returns `undefined` while the head is incomplete */
-  head(): RequestHead | HeadFault | undefined {
+  head(): RequestHead | HeadParseError | undefined {
     this.#moveTo(skipLeadingEmptyLines(this.#bytes, this.#at));
     const text = readHeadText(this.#bytes, this.#at);
     if (typeof text !== "string") return text;
@@ -49,7 +49,7 @@ export class RequestReader {
   }
 
   /** Reads the current request's body as UTF-8. @returns `undefined` while the body is incomplete */
-  body(): string | HeadFault | undefined {
+  body(): string | HeadParseError | undefined {
     const framing = this.#framing;
     if (framing.isDone) return "";
     const bytes = this.#bytes;

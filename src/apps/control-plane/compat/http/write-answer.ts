@@ -6,9 +6,9 @@ import { STATUS_CODES } from "../../../../shared/http/node-http.ts";
 /**
  * Writes a response's head and first body part in one system call, without copying: many clients share a body.
  * @param moreLines additional header lines, each with CRLF
- * @returns the unwritten rest of the body, for `writePart`
+ * @returns the unwritten rest of the body, for `writeBodyPart`
  */
-export function writeAnswer(
+export function writeHttpResponse(
   socket: Socket,
   answer: HttpAnswer,
   isHead: boolean,
@@ -24,13 +24,13 @@ export function writeAnswer(
   }
   socket.cork();
   socket.write(head, "latin1");
-  const rest = writePart(socket, content);
+  const rest = writeBodyPart(socket, content);
   socket.uncork();
   return rest;
 }
 
 /** Writes the next part of a response body. @returns the unwritten rest, or `undefined` after the last part */
-export function writePart(socket: Socket, content: Buffer): Buffer | undefined {
+export function writeBodyPart(socket: Socket, content: Buffer): Buffer | undefined {
   const isLast = content.length <= RESPONSE_PART_BYTES;
   socket.write(isLast ? content : content.subarray(0, RESPONSE_PART_BYTES));
   return isLast ? undefined : content.subarray(RESPONSE_PART_BYTES);

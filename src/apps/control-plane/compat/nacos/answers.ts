@@ -1,10 +1,10 @@
 import type { z } from "zod";
 import type { RegistryService } from "../../../../api/registry-service.ts";
-import { notSynced } from "../../../../registry/find-record.ts";
+import { notSyncedError } from "../../../../registry/find-record.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
-import { fromNative, groupPrefixOf, namespaceOf, serviceOf } from "./names.ts";
-import type { Registrations } from "./registrations.ts";
+import { decodeNativeField, groupPrefixOf, serviceForNacosName, toWeirNamespace } from "./names.ts";
+import type { NacosRegistrations } from "./registrations.ts";
 import {
   batchRequest,
   instanceRequest,
@@ -13,14 +13,14 @@ import {
   queryRequest,
   subscribeRequest,
 } from "./requests.ts";
-import type { Subscriptions } from "./subscriptions.ts";
+import type { NacosSubscriptions } from "./subscriptions.ts";
 
 /** The server-side state of a Nacos client with an open stream. */
 export interface NacosClient {
   readonly registry: RegistryService;
   readonly caller: Principal;
-  readonly registrations: Registrations;
-  readonly subscriptions: Subscriptions;
+  readonly registrations: NacosRegistrations;
+  readonly subscriptions: NacosSubscriptions;
 }
 
 interface Answer {
@@ -58,7 +58,7 @@ async function changeInstance(
     throw invalidArgument([{ field: "type", description }]);
   }
   await registrations.publish(
-    serviceOf(registry, name),
+    serviceForNacosName(registry, name),
     name,
     type === "registerInstance" ? [instance] : [],
   );
@@ -70,7 +70,7 @@ async function changeInstances(
   body: unknown,
 ): Promise<object> {
   const { instances, ...name } = parseNacosRequest(batchRequest, body);
-  await registrations.publish(serviceOf(registry, name), name, instances);
+  await registrations.publish(serviceForNacosName(registry, name), name, instances);
   return { type: "batchRegisterInstance" };
 }
 
@@ -92,19 +92,19 @@ export function listServiceNames(
   { namespace, groupName, pageNo, pageSize }: z.output<typeof listRequest>,
 ): { readonly count: number; readonly serviceNames: readonly string[] } {
   const prefix = groupPrefixOf(groupName);
-  const catalog = registry.catalog(caller, namespaceOf(namespace));
+  const catalog = registry.catalog(caller, toWeirNamespace(namespace));
   const names = catalog
     .services()
     .filter(({ size }) => size > 0)
     .flatMap(({ key, service }) => {
-      const own = fromNative(registry.holderOf(key)?.instance.native);
+      const own = decodeNativeField(registry.holderOf(key)?.instance.native);
       if (own === undefined) return service.startsWith(prefix) ? service.slice(prefix.length) : [];
       return own.groupName === groupName && own.namespace === (namespace || "public")
         ? own.serviceName
         : [];
     })
     .sort();
-  if (names.length === 0 && catalog.isCutOff) throw notSynced("any service");
+  if (names.length === 0 && catalog.isCutOff) throw notSyncedError("any service");
   const start = (pageNo - 1) * pageSize;
   return { count: names.length, serviceNames: names.slice(start, start + pageSize) };
 }

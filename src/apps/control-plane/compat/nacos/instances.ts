@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
-import { instanceIdOf } from "../../../../shared/core/consul-names.ts";
+import { consulIdToInstanceId } from "../../../../shared/core/consul-names.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { addMetadataWithinLimits } from "../../../../shared/core/fitting-metadata.ts";
 import {
@@ -25,21 +25,21 @@ import {
 } from "../../../../shared/core/validate-instance.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
-import { TurnPacer } from "../../reads/pace.ts";
-import type { CandidateViews } from "../named-services.ts";
+import { EventLoopPacer } from "../../reads/pace.ts";
+import type { CandidateServiceViews } from "../named-services.ts";
 import {
-  fromNative,
-  isOfOtherNacosName,
+  decodeNativeField,
+  encodeNativeField,
+  hasOtherNacosName,
   type NacosName,
   nativePrefixOf,
-  toNative,
 } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
 const DEFAULT_CLUSTER = "DEFAULT";
 
-export function idOf({ ip, port }: Pick<NacosInstance, "ip" | "port">): InstanceId {
-  return instanceIdOf(formatAddress({ kind: "ip", value: ip }, port));
+export function nacosInstanceId({ ip, port }: Pick<NacosInstance, "ip" | "port">): InstanceId {
+  return consulIdToInstanceId(formatAddress({ kind: "ip", value: ip }, port));
 }
 
 /** The registered values that a Weir instance cannot represent exactly. */
@@ -75,14 +75,14 @@ export function registrationOf(
   };
   const instance: Instance = {
     ...splitServiceKey(service),
-    id: idOf(sent),
+    id: nacosInstanceId(sent),
     address,
     ports: [{ name: "http", port, protocol: "http1" }],
     weight: enabled ? weightOf(weight) : 0,
     priority: 0,
     locality: isZone ? locality : NO_LOCALITY,
     metadata: fitting,
-    native: toNative(name, overflow),
+    native: encodeNativeField(name, overflow),
     health: healthy ? "healthy" : "unhealthy",
     registrationId,
     generation: 0,
@@ -104,17 +104,17 @@ export interface NacosServiceQuery extends NacosName {
  * registry is incomplete, `hosts` is `null` instead of empty, so that clients keep their list.
  * @param nowMs Unix time; clients ignore a response that is not newer than the previous one
  */
-export async function serviceInfoOf(
+export async function buildNacosServiceInfo(
   wanted: NacosServiceQuery,
-  { views, isComplete }: CandidateViews,
+  { views, isComplete }: CandidateServiceViews,
   nowMs: number,
 ) {
   const { serviceName: name, groupName, clusters, isHealthyOnly = false } = wanted;
   const names = clusters.split(",").filter(Boolean);
   const prefix = nativePrefixOf(wanted);
   const hosts: ReturnType<typeof hostOf>[] = [];
-  await new TurnPacer().each(iterateServiceEndpoints(views), ({ endpoint }) => {
-    if (isOfOtherNacosName(endpoint.native, prefix)) return;
+  await new EventLoopPacer().each(iterateServiceEndpoints(views), ({ endpoint }) => {
+    if (hasOtherNacosName(endpoint.native, prefix)) return;
     const { address, state, weight } = endpoint;
     if (address.kind === "unix" || state === "draining" || weight === 0) return;
     const host = hostOf(endpoint, `${groupName}@@${name}`);
@@ -139,7 +139,7 @@ export async function serviceInfoOf(
 
 function hostOf(endpoint: Endpoint, serviceName: string) {
   const { id, address, ports, weight, locality, state, metadata, native } = endpoint;
-  const said: Overflow = fromNative(native)?.overflow ?? {};
+  const said: Overflow = decodeNativeField(native)?.overflow ?? {};
   const isAsSaid = said.weight !== undefined && weightOf(said.weight) === weight;
   return {
     instanceId: id,

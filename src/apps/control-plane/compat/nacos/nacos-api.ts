@@ -6,8 +6,8 @@ import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { NACOS_REQUEST_HANDLERS, type NacosClient } from "./answers.ts";
 import type { NacosApi, NacosConnection, NacosSink } from "./nacos-service.ts";
-import { Registrations } from "./registrations.ts";
-import { Subscriptions } from "./subscriptions.ts";
+import { NacosRegistrations } from "./registrations.ts";
+import { NacosSubscriptions } from "./subscriptions.ts";
 
 /** The error code that makes clients reconnect. Source: nacos-client 3.2.1, NacosException.UN_REGISTER. */
 const NOT_CONNECTED = 301;
@@ -25,7 +25,7 @@ export function nacosApi(
   const clients = new Map<string, NacosClient>();
   return {
     async request(caller, { type, body }) {
-      registry.checkCaller(atNacosPort(caller));
+      registry.checkCaller(asNacosCaller(caller));
       if (type === "ServerCheckRequest") {
         const answer = { ...OK, connectionId: caller.peer, supportAbilityNegotiation: false };
         return { type: "ServerCheckResponse", body: answer };
@@ -46,7 +46,7 @@ export function nacosApi(
     },
     connect(caller, sink) {
       const { peer } = caller;
-      const { client, connection } = connect(registry, clock, atNacosPort(caller), sink);
+      const { client, connection } = connect(registry, clock, asNacosCaller(caller), sink);
       clients.set(peer, client);
       return {
         message: connection.message,
@@ -62,7 +62,7 @@ export function nacosApi(
 }
 
 /** Marks a caller as connected through a Nacos port, whose clients cannot present a token. */
-export function atNacosPort(caller: Principal): Principal {
+export function asNacosCaller(caller: Principal): Principal {
   // Copy the fields by name, because a spread would miss `peer` if it is a getter on the prototype.
   const { name, peer, holder, services } = caller;
   return { name, peer, port: "nacos", ...(holder && { holder }), ...(services && { services }) };
@@ -81,8 +81,8 @@ function connect(
     drain: sendAway,
     end: sendAway,
   });
-  const registrations = new Registrations(session);
-  const subscriptions = new Subscriptions(registry, clock, caller, sink);
+  const registrations = new NacosRegistrations(session);
+  const subscriptions = new NacosSubscriptions(registry, clock, caller, sink);
   const connection: NacosConnection = {
     message: () => registrations.beat(),
     closed(hasLeft) {

@@ -7,12 +7,17 @@ import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { RegistryApi } from "../http/registry-http.ts";
-import { viewsSince } from "../named-services.ts";
+import type { RegistryHttpHandler } from "../http/registry-http.ts";
+import { longPollServiceViews } from "../named-services.ts";
 import { listServiceNames } from "./answers.ts";
-import { idOf, registrationOf, serviceInfoOf } from "./instances.ts";
-import { atNacosPort } from "./nacos-api.ts";
-import { DEFAULT_GROUP, type NacosName, nacosServiceCandidates, serviceOf } from "./names.ts";
+import { buildNacosServiceInfo, nacosInstanceId, registrationOf } from "./instances.ts";
+import { asNacosCaller } from "./nacos-api.ts";
+import {
+  DEFAULT_GROUP,
+  type NacosName,
+  nacosServiceCandidates,
+  serviceForNacosName,
+} from "./names.ts";
 import { instanceRequest, listRequest, type NacosInstance, parseNacosRequest } from "./requests.ts";
 
 /** The heartbeat interval: a third of the lease, as in Nacos. */
@@ -45,9 +50,9 @@ const ROUTES = new Map<string, (call: Call) => HttpAnswer | Promise<HttpAnswer>>
 ]);
 
 /** Version 1 of Nacos' HTTP API for naming, which clients without gRPC use. Source: nacos.io/docs/v1/open-api. */
-export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryApi {
+export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryHttpHandler {
   return ({ method, path, query, body, caller: sender, signal }) => {
-    const caller = atNacosPort(sender);
+    const caller = asNacosCaller(sender);
     registry.checkCaller(caller);
     const route = ROUTES.get(`${method} ${path.join("/").replace(/^(nacos\/)?v1\/ns\//, "")}`);
     if (route === undefined)
@@ -71,7 +76,7 @@ export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryA
 
 function register({ registry, caller, name }: Call, instance: NacosInstance): HttpAnswer {
   registry.register(caller, () =>
-    registrationOf(serviceOf(registry, name), name, "" as RegistrationId, instance),
+    registrationOf(serviceForNacosName(registry, name), name, "" as RegistrationId, instance),
   );
   return OK;
 }
@@ -103,8 +108,14 @@ async function instances({
   parameters,
 }: Call): Promise<HttpAnswer> {
   const { clusters = "", healthyOnly } = parameters;
-  const known = await viewsSince(registry, caller, nacosServiceCandidates(name), -1, signal);
-  const info = await serviceInfoOf(
+  const known = await longPollServiceViews(
+    registry,
+    caller,
+    nacosServiceCandidates(name),
+    -1,
+    signal,
+  );
+  const info = await buildNacosServiceInfo(
     { ...name, clusters, isHealthyOnly: healthyOnly === "true" },
     known,
     Math.floor(clock.wallMs()),
@@ -133,7 +144,11 @@ function services({
 }
 
 function leaseOf({ registry, name }: Call, instance: NacosInstance): LeaseKey {
-  return { service: serviceOf(registry, name), instanceId: idOf(instance), registrationId: "" };
+  return {
+    service: serviceForNacosName(registry, name),
+    instanceId: nacosInstanceId(instance),
+    registrationId: "",
+  };
 }
 
 function instanceIn(call: Call): NacosInstance {

@@ -1,8 +1,8 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import {
+  consulNameToServiceName,
   hashedNameOf,
   hasNonAsciiCharacters,
-  serviceNameOf,
 } from "../../../../shared/core/consul-names.ts";
 import {
   DEFAULT_NAMESPACE,
@@ -11,7 +11,7 @@ import {
   serviceKey,
 } from "../../../../shared/core/names.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { type ServiceKeyCandidates, serviceFor } from "../named-services.ts";
+import { chooseServiceKey, type ServiceKeyCandidates } from "../named-services.ts";
 
 export interface NacosName {
   /** `public`, or empty, is Weir's default namespace. */
@@ -37,28 +37,28 @@ export function nacosServiceCandidates(name: NacosName): ServiceKeyCandidates {
     ]);
   }
   const [namespace, label] = [
-    namespaceOf(name.namespace),
-    groupPrefixOf(groupName) + serviceNameOf(serviceName),
+    toWeirNamespace(name.namespace),
+    groupPrefixOf(groupName) + consulNameToServiceName(serviceName),
   ];
   const hashed = serviceKey(namespace, hashedNameOf(label, nativePrefixOf(name)));
   const isUsable = isName(label) && !hasNonAsciiCharacters(groupName + serviceName);
   return isUsable ? [serviceKey(namespace, label), hashed] : [hashed];
 }
 
-export function serviceOf(registry: RegistryService, name: NacosName): ServiceKey {
-  return serviceFor(registry, nacosServiceCandidates(name), ({ instance }) =>
-    isOfOtherNacosName(instance.native, nativePrefixOf(name)),
+export function serviceForNacosName(registry: RegistryService, name: NacosName): ServiceKey {
+  return chooseServiceKey(registry, nacosServiceCandidates(name), ({ instance }) =>
+    hasOtherNacosName(instance.native, nativePrefixOf(name)),
   );
 }
 
-export function namespaceOf(namespace: string): string {
+export function toWeirNamespace(namespace: string): string {
   if (namespace === "" || namespace === "public") return DEFAULT_NAMESPACE;
-  const label = serviceNameOf(namespace);
+  const label = consulNameToServiceName(namespace);
   return isName(label) && !hasNonAsciiCharacters(namespace) ? label : hashedNameOf(namespace);
 }
 
 export function groupPrefixOf(groupName: string): string {
-  return groupName === DEFAULT_GROUP ? "" : `${serviceNameOf(groupName)}-`;
+  return groupName === DEFAULT_GROUP ? "" : `${consulNameToServiceName(groupName)}-`;
 }
 
 export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName): string {
@@ -68,16 +68,16 @@ export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName)
 }
 
 /** Whether an instance was registered under another Nacos name. @param prefix the result of `nativePrefixOf` */
-export function isOfOtherNacosName(native: string | undefined, prefix: string): boolean {
+export function hasOtherNacosName(native: string | undefined, prefix: string): boolean {
   return native?.startsWith(NATIVE_PREFIX) === true && !native.startsWith(prefix);
 }
 
-export function toNative(name: NacosName, overflow: object): string {
+export function encodeNativeField(name: NacosName, overflow: object): string {
   return `${nativePrefixOf(name)},${JSON.stringify(overflow)}]`;
 }
 
 /** Returns `undefined` for an instance from another API. */
-export function fromNative(
+export function decodeNativeField(
   native: string | undefined,
 ): (NacosName & { readonly overflow: object }) | undefined {
   if (!native?.startsWith(NATIVE_PREFIX)) return undefined;

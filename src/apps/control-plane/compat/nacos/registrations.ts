@@ -4,14 +4,14 @@ import type { RegisterInput } from "../../../../registry/core/admission.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../../../shared/core/names.ts";
-import { idOf, registrationOf } from "./instances.ts";
+import { nacosInstanceId, registrationOf } from "./instances.ts";
 import type { NacosName } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
 type Published = Map<InstanceId, RegisterInput>;
 
 /** The instances that one Nacos client registered. Every message from the client renews their leases. */
-export class Registrations {
+export class NacosRegistrations {
   readonly #session: AttachSession;
   readonly #published = new Map<ServiceKey, Published>();
   /** The leases that this replica lost. They are registered again at the client's next message. */
@@ -29,7 +29,7 @@ export class Registrations {
   ): Promise<void> {
     const known: Published = this.#published.get(service) ?? new Map();
     const wanted = instances.map((instance) => {
-      const process = known.get(idOf(instance))?.instance.registrationId;
+      const process = known.get(nacosInstanceId(instance))?.instance.registrationId;
       return registrationOf(
         service,
         name,

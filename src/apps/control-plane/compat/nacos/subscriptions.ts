@@ -2,15 +2,15 @@ import type { RegistryService } from "../../../../api/registry-service.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { type CandidateViews, viewsSince } from "../named-services.ts";
-import { type NacosServiceQuery, serviceInfoOf } from "./instances.ts";
+import { type CandidateServiceViews, longPollServiceViews } from "../named-services.ts";
+import { buildNacosServiceInfo, type NacosServiceQuery } from "./instances.ts";
 import type { NacosSink } from "./nacos-service.ts";
 import { nacosServiceCandidates } from "./names.ts";
 
 /** The limit per client, far more services than one application should call. */
 const MAX_SUBSCRIPTIONS = 1_000;
 
-export class Subscriptions {
+export class NacosSubscriptions {
   readonly #registry: RegistryService;
   readonly #clock: Clock;
   readonly #caller: Principal;
@@ -72,8 +72,12 @@ export class Subscriptions {
     }
   }
 
-  #since(wanted: NacosServiceQuery, version: number, signal: AbortSignal): Promise<CandidateViews> {
-    return viewsSince(
+  #since(
+    wanted: NacosServiceQuery,
+    version: number,
+    signal: AbortSignal,
+  ): Promise<CandidateServiceViews> {
+    return longPollServiceViews(
       this.#registry,
       this.#caller,
       nacosServiceCandidates(wanted),
@@ -82,9 +86,9 @@ export class Subscriptions {
     );
   }
 
-  #infoOf(wanted: NacosServiceQuery, known: CandidateViews) {
+  #infoOf(wanted: NacosServiceQuery, known: CandidateServiceViews) {
     this.#lastMs = Math.max(Math.floor(this.#clock.wallMs()), this.#lastMs + 1);
-    return serviceInfoOf(wanted, known, this.#lastMs);
+    return buildNacosServiceInfo(wanted, known, this.#lastMs);
   }
 }
 

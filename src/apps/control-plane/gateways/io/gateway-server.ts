@@ -2,13 +2,13 @@ import {
   type GatewayServiceServer,
   GatewayServiceService,
 } from "../../../../gen/weir/v1/gateway.ts";
-import { unary } from "../../../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import type { GatewayService } from "../gateway-service.ts";
 
 export function gatewayService(gateways: GatewayService): GrpcService {
   const handlers: GatewayServiceServer = {
-    reportGateway: unary((request, { principal }) => {
+    reportGateway: unaryHandler((request, { principal }) => {
       const { notes, complete } = gateways.report(principal, request);
       return { notes: [...notes], complete };
     }),

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { accountOf, grantOf } from "./accounts.ts";
+import { accountOf, roleAndNamesOfAccount } from "./accounts.ts";
 
 const USER = { username: "system:serviceaccount:shop:orders" };
 const REVIEWED = { authenticated: true, audiences: ["weir"], user: USER };
@@ -37,15 +37,21 @@ it.each([
   [inPod("ci", "view"), "", { role: "service", names: ["ci/view"] }],
   [inPod("ci", "viewer"), "", { role: "reader", names: ["ci.viewer"] }],
   [inPod("weir", "server"), "server-0", { role: "replica", names: [] }],
-])("the Kubernetes service account %j gets the role that the role rules specify", (account, replicaId, grant) => {
-  expect(grantOf(account, RULES, replicaId)).toEqual(grant);
-});
+])(
+  "the Kubernetes service account %j gets the role that the role rules specify",
+  (account, replicaId, grant) => {
+    expect(roleAndNamesOfAccount(account, RULES, replicaId)).toEqual(grant);
+  },
+);
 
 it.each([
   [inPod("shop", "orders"), "server-0", "is no replica's"],
   [inPod("weir", "server"), "server-1", "whose --replica-id is their pod's name"],
   [inPod("weir", "server"), "", "is for replicas"],
   [inPod("shop", "orders.v2"), "", "cannot name a service"],
-])("the Kubernetes service account %j is rejected if it does not fit the replica id %j", (account, replicaId, message) => {
-  expect(() => grantOf(account, RULES, replicaId)).toThrow(message);
-});
+])(
+  "the Kubernetes service account %j is rejected if it does not fit the replica id %j",
+  (account, replicaId, message) => {
+    expect(() => roleAndNamesOfAccount(account, RULES, replicaId)).toThrow(message);
+  },
+);

@@ -1,11 +1,11 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../shared/core/names.ts";
-import type { Role } from "../../../../shared/core/spiffe-id.ts";
+import type { IdentityRole } from "../../../../shared/core/spiffe-id.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
-import type { Token } from "./authority.ts";
+import type { TokenRecord } from "./authority.ts";
 
 /** A Kubernetes service account, as confirmed by the API server. */
-export interface Account {
+export interface ServiceAccount {
   readonly namespace: string;
   readonly name: string;
   /** `undefined` for a token that is bound to no pod. */
@@ -13,7 +13,7 @@ export interface Account {
 }
 
 /** The `status` of a TokenReview. */
-export interface ReviewStatus {
+export interface TokenReviewStatus {
   readonly authenticated?: boolean;
   readonly audiences?: readonly string[];
   readonly error?: string;
@@ -27,7 +27,7 @@ export interface ReviewStatus {
 export const ROLE_RULE = /^[a-z0-9-]+\/[a-z0-9.-]+=(operator|reader|replica|controller)$/;
 
 /** @throws MeshError UNAUTHENTICATED */
-export function accountOf(status: ReviewStatus, audience: string): Account {
+export function accountOf(status: TokenReviewStatus, audience: string): ServiceAccount {
   const { authenticated, audiences = [], error = "it gave no reason", user = {} } = status;
   if (authenticated !== true) throw refused(`Kubernetes refused the token: ${error}`);
   // An authenticator that ignores audiences would accept any Kubernetes API token.
@@ -54,14 +54,15 @@ export function controllerNames(rules: readonly string[]): string[] {
  * @param replicaId `""` unless the caller is a joining replica
  * @throws MeshError UNAUTHENTICATED
  */
-export function grantOf(
-  { namespace, name, pod }: Account,
+export function roleAndNamesOfAccount(
+  { namespace, name, pod }: ServiceAccount,
   rules: readonly string[],
   replicaId: string,
-): Pick<Token, "role" | "names"> {
+): Pick<TokenRecord, "role" | "names"> {
   const key = `${namespace}/${name}`;
   const rule = rules.find((one) => one.startsWith(`${key}=`));
-  const role = (rule?.slice(key.length + 1).replace("controller", "reader") ?? "service") as Role;
+  const role = (rule?.slice(key.length + 1).replace("controller", "reader") ??
+    "service") as IdentityRole;
   if (role === "replica") {
     if (replicaId === pod?.name) return { role, names: [] };
     throw refused(

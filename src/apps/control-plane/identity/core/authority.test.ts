@@ -7,23 +7,23 @@ import {
 } from "../../../../../test/support/identity/authorities.ts";
 import {
   type Authority,
-  chainOf,
+  chainAboveIssuer,
   DAY_MS,
-  GRACE_MS,
   issuingRoot,
   MAX_REPLICAS,
   MAX_REVOKED,
-  type Token,
+  RENEWAL_GRACE_MS,
+  type TokenRecord,
   withoutExpiredEntries as tidiedBy,
   trustOf,
+  withNameRevoked,
   withNextVersion,
   withReplica,
-  withRevoked,
 } from "./authority.ts";
 import {
+  withNewActiveRoot,
   withNewGeneration,
-  withRoot,
-  withRootAnnounced,
+  withRootSwitchDelayed,
   withRotationFinished,
 } from "./rotation.ts";
 import {
@@ -37,24 +37,24 @@ import {
 
 const HOUR_MS = 3_600_000;
 
-const holding = (...tokens: Token[]): Authority => ({ ...BASE_AUTHORITY, tokens });
+const holding = (...tokens: TokenRecord[]): Authority => ({ ...BASE_AUTHORITY, tokens });
 const tidied = (authority: Authority, nowMs: number) => tidiedBy(authority, nowMs, nowMs);
 const statesOf = ({ roots }: Authority) => roots.map(({ state }) => state);
 
 describe("CA roots", () => {
-  const rotated = withRoot(holding(aToken()), anActiveRoot("B"), 0, false);
+  const rotated = withNewActiveRoot(holding(aToken()), anActiveRoot("B"), 0, false);
 
   test("after a rotation, the previous root is trusted until its last leaf certificate expires", () => {
-    expect([trustOf(rotated).roots, chainOf(rotated)]).toEqual(["AB", "B-cross"]);
+    expect([trustOf(rotated).roots, chainAboveIssuer(rotated)]).toEqual(["AB", "B-cross"]);
     expect(statesOf(tidied(rotated, DAY_MS))).toEqual(["trusted", "active"]);
     const retired = tidied(rotated, DAY_MS + 60_000);
-    expect([trustOf(retired).roots, chainOf(retired)]).toEqual(["B", ""]);
-    expect(tidied(retired, DAY_MS + GRACE_MS).roots[0]?.state).toBe("retired");
-    expect(statesOf(tidied(retired, 2 * DAY_MS + GRACE_MS))).toEqual(["dead", "active"]);
+    expect([trustOf(retired).roots, chainAboveIssuer(retired)]).toEqual(["B", ""]);
+    expect(tidied(retired, DAY_MS + RENEWAL_GRACE_MS).roots[0]?.state).toBe("retired");
+    expect(statesOf(tidied(retired, 2 * DAY_MS + RENEWAL_GRACE_MS))).toEqual(["dead", "active"]);
   });
 
   test("after the leaf lifetime is shortened, a rotation still trusts the old root until the longer-lived leaves expire", () => {
-    const shortened = withRoot(
+    const shortened = withNewActiveRoot(
       withNewGeneration(BASE_AUTHORITY, 0, HOUR_MS),
       anActiveRoot("B"),
       0,
@@ -64,20 +64,18 @@ describe("CA roots", () => {
   });
 
   test("only one root rotation runs at a time, and a rotation can be finished early", () => {
-    expect(() => withRoot(rotated, anActiveRoot("C"), 0, false)).toThrow("--finish");
+    expect(() => withNewActiveRoot(rotated, anActiveRoot("C"), 0, false)).toThrow("--finish");
     expect(() => withRotationFinished(BASE_AUTHORITY, 0)).toThrow("no rotation is under way");
-    const next = withRoot(withRotationFinished(rotated, 0), anActiveRoot("C"), 0, false);
+    const next = withNewActiveRoot(withRotationFinished(rotated, 0), anActiveRoot("C"), 0, false);
     expect(statesOf(next)).toEqual(["retired", "trusted", "active"]);
   });
 
   test("a root that is not cross-signed issues certificates only after all members have received it", () => {
-    const waiting = withRootAnnounced(rotated, 0);
+    const waiting = withRootSwitchDelayed(rotated, 0);
     const pinAt = (authority: Authority, nowMs: number) => issuingRoot(authority, nowMs).pin;
-    expect([pinAt(waiting, DAY_MS - 1), pinAt(waiting, DAY_MS), chainOf(waiting)]).toEqual([
-      "A",
-      "B",
-      "",
-    ]);
+    expect([pinAt(waiting, DAY_MS - 1), pinAt(waiting, DAY_MS), chainAboveIssuer(waiting)]).toEqual(
+      ["A", "B", ""],
+    );
     expect(trustOf(tidied(waiting, 2 * DAY_MS)).roots).toBe("AB");
     expect(trustOf(tidied(withNewGeneration(waiting, 0, 7 * DAY_MS), 8 * DAY_MS)).roots).toBe("AB");
     const finished = withRotationFinished(waiting, 0);
@@ -87,11 +85,11 @@ describe("CA roots", () => {
       "AB",
     ]);
     expect(trustOf(withRotationFinished(finished, 0)).roots).toBe("B");
-    expect(withRootAnnounced(rotated, Number.POSITIVE_INFINITY)).toBe(rotated);
+    expect(withRootSwitchDelayed(rotated, Number.POSITIVE_INFINITY)).toBe(rotated);
   });
 
   test("a rotation after a compromise invalidates all earlier roots and tokens immediately", () => {
-    const next = withRoot(rotated, anActiveRoot("C"), 0, true);
+    const next = withNewActiveRoot(rotated, anActiveRoot("C"), 0, true);
     expect([statesOf(next), next.tokens]).toEqual([["dead", "dead", "active"], []]);
   });
 
@@ -113,25 +111,27 @@ describe("CA roots", () => {
 
 describe("revocations", () => {
   test("a revocation lasts as long as the revoked holder could renew its certificate", () => {
-    const revoked = withRevoked(withRevoked(holding(aToken()), "t", 0), "t", 0);
+    const revoked = withNameRevoked(withNameRevoked(holding(aToken()), "t", 0), "t", 0);
     expect([trustOf(revoked).revoked, revoked.tokens]).toEqual([["t"], []]);
-    expect(tidied(revoked, DAY_MS + GRACE_MS).revoked).toHaveLength(1);
-    expect(tidied(revoked, 3 * DAY_MS + GRACE_MS).revoked).toEqual([]);
+    expect(tidied(revoked, DAY_MS + RENEWAL_GRACE_MS).revoked).toHaveLength(1);
+    expect(tidied(revoked, 3 * DAY_MS + RENEWAL_GRACE_MS).revoked).toEqual([]);
   });
 
   test("the last replica cannot be revoked", () => {
-    expect(() => withRevoked(BASE_AUTHORITY, "one.k", 0)).toThrow("no replica would be left");
+    expect(() => withNameRevoked(BASE_AUTHORITY, "one.k", 0)).toThrow("no replica would be left");
     const two = withReplica(
       withReplica(BASE_AUTHORITY, anAuthorityReplica("two")),
       anAuthorityReplica("two"),
     );
-    expect(withRevoked(two, "one", 0).replicas).toEqual([anAuthorityReplica("two")]);
+    expect(withNameRevoked(two, "one", 0).replicas).toEqual([anAuthorityReplica("two")]);
   });
 
   test("the numbers of revocations and replicas are limited", () => {
     const revoked = Array.from({ length: MAX_REVOKED }, (_, i) => ({ name: `${i}`, untilMs: 1 }));
-    expect(() => withRevoked({ ...BASE_AUTHORITY, revoked }, "t", 0)).toThrow("are the limit");
-    expect(withRevoked({ ...BASE_AUTHORITY, revoked }, "t", 1).revoked).toHaveLength(MAX_REVOKED);
+    expect(() => withNameRevoked({ ...BASE_AUTHORITY, revoked }, "t", 0)).toThrow("are the limit");
+    expect(withNameRevoked({ ...BASE_AUTHORITY, revoked }, "t", 1).revoked).toHaveLength(
+      MAX_REVOKED,
+    );
     const replicas = Array.from({ length: MAX_REPLICAS }, (_, i) => anAuthorityReplica(`${i}`));
     expect(() => withReplica({ ...BASE_AUTHORITY, replicas }, anAuthorityReplica("more"))).toThrow(
       "are the limit",
@@ -190,19 +190,16 @@ describe("tokens", () => {
   test.each([
     [1, "once"],
     [2, "2 times"],
-  ])(
-    "a join token with %i uses admits that many distinct keys",
-    (uses, times) => {
-      let authority = holding(aToken({ uses }), aToken({}, "other"));
-      const join = (key: string) => {
-        authority = withTokenUsed(authority, authority.tokens[0] as Token, key);
-      };
-      for (const key of ["a", "b"].slice(0, uses)) join(key);
-      join("a");
-      expect(authority.tokens.map(({ used }) => used)).toEqual([uses, 0]);
-      expect(() => join("c")).toThrow(`already used ${times}`);
-    },
-  );
+  ])("a join token with %i uses admits that many distinct keys", (uses, times) => {
+    let authority = holding(aToken({ uses }), aToken({}, "other"));
+    const join = (key: string) => {
+      authority = withTokenUsed(authority, authority.tokens[0] as TokenRecord, key);
+    };
+    for (const key of ["a", "b"].slice(0, uses)) join(key);
+    join("a");
+    expect(authority.tokens.map(({ used }) => used)).toEqual([uses, 0]);
+    expect(() => join("c")).toThrow(`already used ${times}`);
+  });
 
   test("at the token limit, used-up and expired tokens are dropped, but valid tokens never are", () => {
     const valid = Array.from({ length: MAX_TOKENS - 1 }, (_, i) => aToken({}, `${i}`));

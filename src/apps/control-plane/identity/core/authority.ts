@@ -1,5 +1,5 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
-import type { Role } from "../../../../shared/core/spiffe-id.ts";
+import type { IdentityRole } from "../../../../shared/core/spiffe-id.ts";
 import {
   isRevoked,
   type MemberTrust,
@@ -12,7 +12,7 @@ export const AUTHORITY_KIND = "Authority";
 export const DAY_MS = 86_400_000;
 
 /** How long after expiry a holder may still renew its certificate, for machines that were switched off. */
-export const GRACE_MS = 30 * DAY_MS;
+export const RENEWAL_GRACE_MS = 30 * DAY_MS;
 
 export const LEAF_LIFE = { minMs: 5_000, defaultMs: DAY_MS, maxMs: 30 * DAY_MS } as const;
 
@@ -21,7 +21,7 @@ export const MAX_ROOTS = 6;
 export const MAX_REPLICAS = 16;
 export const MAX_REVOKED = 1_000;
 
-export interface Root extends RootCertificateLink {
+export interface CaRoot extends RootCertificateLink {
   readonly pin: string;
   /** The certificate chain from an issuer to `anchor`; `""` when `cert` is the anchor. */
   readonly chain: string;
@@ -66,10 +66,10 @@ export interface OwnNatsState {
   readonly names: readonly string[];
 }
 
-export interface Token {
+export interface TokenRecord {
   readonly id: string;
   readonly secretHash: string;
-  readonly role: Role;
+  readonly role: IdentityRole;
   readonly names: readonly string[];
   readonly isBearer: boolean;
   readonly uses: number;
@@ -84,7 +84,7 @@ export interface Token {
 }
 
 /** The record of a machine that has joined the cluster. */
-export interface Holder extends Pick<Token, "role" | "names" | "createdBy" | "makers"> {
+export interface Holder extends Pick<TokenRecord, "role" | "names" | "createdBy" | "makers"> {
   readonly holder: string;
   readonly machine: string;
   /** The time of the join, or 0 if unknown. */
@@ -97,7 +97,7 @@ export interface Holder extends Pick<Token, "role" | "names" | "createdBy" | "ma
 }
 
 /** A revoked or deleted name, and the time by which all credentials with that name have expired. */
-export interface RefusedName {
+export interface BlockedName {
   readonly name: string;
   readonly untilMs: number;
 }
@@ -125,12 +125,12 @@ export interface Authority {
   /** The time until which leaves issued under an earlier, longer lifetime may be valid. */
   readonly longLeavesUntilMs: number;
   /** Oldest first. The last root is the active one. */
-  readonly roots: readonly Root[];
+  readonly roots: readonly CaRoot[];
   readonly replicas: readonly Replica[];
-  readonly tokens: readonly Token[];
-  readonly revoked: readonly RefusedName[];
+  readonly tokens: readonly TokenRecord[];
+  readonly revoked: readonly BlockedName[];
   /** Deleted tokens, recorded so that a restore cannot bring them back. */
-  readonly deleted?: readonly RefusedName[];
+  readonly deleted?: readonly BlockedName[];
   /** When the cluster last became strict. Kept in permissive mode, so that a merge cannot restore strict mode. */
   readonly strictSinceMs?: number;
   /** A lower bound on the current time that does not depend on the wall clock; see `RunningTime`. */
@@ -150,15 +150,15 @@ export interface Authority {
   readonly recoveredAtMs?: number;
 }
 
-export function activeRoot({ roots }: Authority): Root {
-  return roots.at(-1) as Root;
+export function activeRoot({ roots }: Authority): CaRoot {
+  return roots.at(-1) as CaRoot;
 }
 
-export function issuerNameSuffix({ pin }: Root): string {
+export function issuerNameSuffix({ pin }: CaRoot): string {
   return ` of ${pin.slice(0, 12)}`;
 }
 
-export function trustedRoots({ roots }: Authority): Root[] {
+export function trustedRoots({ roots }: Authority): CaRoot[] {
   return roots.filter(({ state }) => state === "active" || state === "trusted");
 }
 
@@ -169,13 +169,16 @@ export function trustOf(authority: Authority): MemberTrust {
   return { trustDomain, version, roots, mode, revoked, generation, pin: activeRoot(authority).pin };
 }
 
-export function issuingRoot(authority: Authority, nowMs: number): Root {
+export function issuingRoot(authority: Authority, nowMs: number): CaRoot {
   const active = activeRoot(authority);
   return nowMs < (active.waitsUntilMs ?? 0) ? (trustedRoots(authority)[0] ?? active) : active;
 }
 
 /** Returns the certificates that follow the issuer in a leaf's chain. */
-export function chainOf(authority: Authority, { chain, cross } = activeRoot(authority)): string {
+export function chainAboveIssuer(
+  authority: Authority,
+  { chain, cross } = activeRoot(authority),
+): string {
   return trustedRoots(authority).length > 1 ? chain + cross : chain;
 }
 
@@ -199,12 +202,15 @@ export function withNextVersion(
 }
 
 /** Returns the time from which new deadlines are computed, so that a slow wall clock cannot make them expire early. */
-export function changeTimeMs({ passedMs = 0 }: Authority, wallMs: number): number {
+export function deadlineBaseTimeMs({ passedMs = 0 }: Authority, wallMs: number): number {
   return Math.max(wallMs, passedMs);
 }
 
 /** Returns the time by which all leaves issued so far have expired. */
-export function leavesEndMs({ leafLifeMs, longLeavesUntilMs }: Authority, nowMs: number): number {
+export function lastLeafExpiryMs(
+  { leafLifeMs, longLeavesUntilMs }: Authority,
+  nowMs: number,
+): number {
   return Math.max(nowMs + leafLifeMs, longLeavesUntilMs);
 }
 
@@ -224,12 +230,12 @@ export function withAccessChangeCount(
 }
 
 /** Retires a root. During the grace period, certificates from that root can still be renewed. */
-export function retireRoot(root: Root): Root {
-  return { ...root, state: "retired", untilMs: root.untilMs + GRACE_MS };
+export function retireRoot(root: CaRoot): CaRoot {
+  return { ...root, state: "retired", untilMs: root.untilMs + RENEWAL_GRACE_MS };
 }
 
 /** Revokes a holder or token id, and removes the matching token and replicas. @throws MeshError */
-export function withRevoked(authority: Authority, name: string, nowMs: number): Authority {
+export function withNameRevoked(authority: Authority, name: string, nowMs: number): Authority {
   const others = authority.revoked.filter((one) => one.name !== name);
   const over = others.length >= MAX_REVOKED && others.find(({ untilMs }) => untilMs <= nowMs);
   if (over === undefined) {
@@ -243,7 +249,8 @@ export function withRevoked(authority: Authority, name: string, nowMs: number): 
     const message = `no replica would be left that holds the CA; join another one before you revoke ${name}`;
     throw new MeshError("INVALID_ARGUMENT", message);
   }
-  const untilMs = leavesEndMs(authority, changeTimeMs(authority, nowMs)) + GRACE_MS + DAY_MS;
+  const untilMs =
+    lastLeafExpiryMs(authority, deadlineBaseTimeMs(authority, nowMs)) + RENEWAL_GRACE_MS + DAY_MS;
   const tokens = authority.tokens.filter(({ id }) => id !== name);
   return {
     ...authority,
@@ -273,10 +280,10 @@ export function withoutExpiredEntries(
   nowMs: number,
   passedMs: number,
 ): Authority {
-  const isCurrent = ({ untilMs }: RefusedName) => untilMs > passedMs;
+  const isCurrent = ({ untilMs }: BlockedName) => untilMs > passedMs;
   const rotatedMs = Math.min(nowMs, passedMs + (authority.lagMs ?? Number.POSITIVE_INFINITY));
   const lists = {
-    roots: authority.roots.map((root): Root => {
+    roots: authority.roots.map((root): CaRoot => {
       if (root.state === "trusted" && root.untilMs <= rotatedMs) return retireRoot(root);
       const isOver = root.state === "retired" && root.untilMs <= passedMs;
       return isOver ? { ...root, state: "dead" } : root;

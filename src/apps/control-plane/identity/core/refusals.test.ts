@@ -9,8 +9,8 @@ import {
   type Authority,
   DAY_MS,
   expiryCheckTimeMs,
+  withNameRevoked,
   withoutExpiredEntries,
-  withRevoked,
 } from "./authority.ts";
 import { mergeRevocationState, revocationStateOf, withTokensDeleted } from "./refusals.ts";
 import { RunningTime } from "./running-time.ts";
@@ -23,7 +23,7 @@ const BACKUP: Authority = {
 };
 
 const LOST: Authority = {
-  ...withTokensDeleted(withRevoked(withRevoked(BACKUP, "revoked", 0), "two", 0), [
+  ...withTokensDeleted(withNameRevoked(withNameRevoked(BACKUP, "revoked", 0), "two", 0), [
     { name: "deleted", untilMs: DAY_MS },
   ]),
   mode: "strict",
@@ -38,7 +38,8 @@ test("a CA state restored from a backup regains later revocations by merging a r
   expect(mergeRevocationState(healed, revocationStateOf(BACKUP))).toBe(healed);
   expect(mergeRevocationState(BACKUP, { ...revocationStateOf(LOST), id: "another" })).toBe(BACKUP);
   expect(
-    mergeRevocationState(BASE_AUTHORITY, revocationStateOf(withRevoked(BACKUP, "one", 0))).replicas,
+    mergeRevocationState(BASE_AUTHORITY, revocationStateOf(withNameRevoked(BACKUP, "one", 0)))
+      .replicas,
   ).toHaveLength(1);
 });
 
@@ -54,7 +55,7 @@ test("merging an outdated revocation list does not change a newer CA state", () 
 
 test("a revocation stays in force even if it was made with a clock that was months behind", () => {
   const passedMs = 99 * DAY_MS;
-  const revoked = withRevoked({ ...BASE_AUTHORITY, passedMs }, "t", 0);
+  const revoked = withNameRevoked({ ...BASE_AUTHORITY, passedMs }, "t", 0);
   expect(withoutExpiredEntries(revoked, passedMs, passedMs + 30 * DAY_MS).revoked).toHaveLength(1);
 });
 

@@ -1,5 +1,5 @@
 import { isRevoked } from "../../../../shared/core/trust.ts";
-import type { Authority, RefusedName } from "./authority.ts";
+import type { Authority, BlockedName } from "./authority.ts";
 
 /** The maximum number of deleted tokens on record. Beyond it, the earliest to expire are dropped. */
 const MAX_DELETED = 200;
@@ -7,7 +7,7 @@ const MAX_DELETED = 200;
 /** The revocations and restrictions of a CA state. They only grow, so they can be merged in any order. */
 export interface RevocationState
   extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked" | "recoveredAtMs"> {
-  readonly deleted: readonly RefusedName[];
+  readonly deleted: readonly BlockedName[];
   /** When the cluster became strict, or 0 in permissive mode. */
   readonly strictSinceMs: number;
 }
@@ -27,7 +27,7 @@ export function revocationStateOf(authority: Authority): RevocationState {
 }
 
 /** Deletes tokens permanently. Holders that joined with the tokens stay valid. */
-export function withTokensDeleted(authority: Authority, ended: readonly RefusedName[]): Authority {
+export function withTokensDeleted(authority: Authority, ended: readonly BlockedName[]): Authority {
   const deleted = [...(authority.deleted ?? []), ...ended]
     .sort((a, b) => b.untilMs - a.untilMs || (a.name < b.name ? -1 : 1))
     .slice(0, MAX_DELETED);
@@ -40,9 +40,9 @@ export function mergeRevocationState(authority: Authority, other: RevocationStat
   if (other.id !== authority.id) return authority;
   const overMs = authority.passedMs ?? 0;
   const missing = (
-    theirs: readonly RefusedName[],
-    own: readonly RefusedName[] = [],
-  ): RefusedName[] => {
+    theirs: readonly BlockedName[],
+    own: readonly BlockedName[] = [],
+  ): BlockedName[] => {
     const known = new Set(own.map(({ name }) => name));
     return theirs.filter(({ name, untilMs }) => untilMs > overMs && !known.has(name));
   };
@@ -64,14 +64,14 @@ export function mergeRevocationState(authority: Authority, other: RevocationStat
 function applicableRevocations(
   authority: Authority,
   other: RevocationState,
-): readonly RefusedName[] {
+): readonly BlockedName[] {
   if ((other.recoveredAtMs ?? 0) >= (authority.recoveredAtMs ?? 0)) return other.revoked;
   return other.revoked.filter(
     ({ name }) => !authority.replicas.some(({ holder }) => isRevoked({ revoked: [name] }, holder)),
   );
 }
 
-function withLostRevocations(authority: Authority, lost: readonly RefusedName[]): Authority {
+function withLostRevocations(authority: Authority, lost: readonly BlockedName[]): Authority {
   const names = { revoked: lost.map(({ name }) => name) };
   const replicas = authority.replicas.filter(({ holder }) => !isRevoked(names, holder));
   return {

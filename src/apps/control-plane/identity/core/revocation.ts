@@ -2,7 +2,7 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { isRevoked } from "../../../../shared/core/trust.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { type Authority, type Holder, type Token, withRevoked } from "./authority.ts";
+import { type Authority, type Holder, type TokenRecord, withNameRevoked } from "./authority.ts";
 import { holdersOf, revokedHoldersOf } from "./holders.ts";
 import { withTokensDeleted } from "./refusals.ts";
 import { idsOfHolder, isUsedUp, spiffeIdsOfGrant } from "./tokens.ts";
@@ -11,13 +11,13 @@ const HOLDER = /^(k8s-)?[0-9a-f]{10}(\.[0-9a-f]{16})?$/;
 const NAMED = /^(operator|reader|replica|service|machine)\/([\w./-]{1,255})$/;
 
 /** The targets of a revocation, and the related credentials that would stay valid. */
-export interface Revocation {
+export interface RevocationPlan {
   /** The holders and token ids to revoke. */
   readonly names: readonly string[];
   /** The SPIFFE IDs of the targets, where known. */
   readonly ids: readonly string[];
   /** Still-valid tokens that the targets joined with or created. */
-  readonly tokens: readonly Token[];
+  readonly tokens: readonly TokenRecord[];
   /** The holders that joined with a token created by a revocation target. */
   readonly holders: readonly Holder[];
   /** The ids of the used tokens that the targets created. */
@@ -25,7 +25,7 @@ export interface Revocation {
 }
 
 /** @throws MeshError INVALID_ARGUMENT, RESOURCE_NOT_FOUND */
-export function planRevocation(authority: Authority, name: string, nowMs: number): Revocation {
+export function planRevocation(authority: Authority, name: string, nowMs: number): RevocationPlan {
   const [, kind, rest = ""] = NAMED.exec(name) ?? [];
   if (kind === undefined && !HOLDER.test(name)) {
     const description =
@@ -40,7 +40,7 @@ export function planRevocation(authority: Authority, name: string, nowMs: number
   const found = known.flatMap((one) => spiffeIdsOfGrant(authority.trustDomain, one));
   const ids = [...new Set(found.length > 0 ? found : idsOfHolder(authority, name))];
   // Holders may share a name, so match the creator by name only for an operator, or if no creator chain exists.
-  const isIssued = ({ createdBy, makers }: Token | Holder): boolean =>
+  const isIssued = ({ createdBy, makers }: TokenRecord | Holder): boolean =>
     makers?.some(isMeant) === true ||
     ((makers === undefined || kind === "operator") && ids.includes(createdBy));
   const others = authority.tokens.filter(({ id }) => !isMeant(id));
@@ -54,7 +54,8 @@ export function planRevocation(authority: Authority, name: string, nowMs: number
 }
 
 function namesFor(authority: Authority, kind: string, name: string): string[] {
-  const isIt = ({ role, names }: Token | Holder): boolean => role === kind && names.includes(name);
+  const isIt = ({ role, names }: TokenRecord | Holder): boolean =>
+    role === kind && names.includes(name);
   const holders = [...holdersOf(authority), ...revokedHoldersOf(authority)]
     .filter((one) => (kind === "machine" ? one.machine === name : isIt(one)))
     .map(({ holder }) => holder);
@@ -75,12 +76,13 @@ function tokenIdOf(holder: string): string {
 /** @param isAll also invalidates the related tokens and their holders @throws MeshError */
 export function withRevocation(
   authority: Authority,
-  { names, issued, tokens }: Revocation,
+  { names, issued, tokens }: RevocationPlan,
   isAll: boolean,
   nowMs: number,
 ): Authority {
   let next = authority;
-  for (const name of isAll ? [...names, ...issued] : names) next = withRevoked(next, name, nowMs);
+  for (const name of isAll ? [...names, ...issued] : names)
+    next = withNameRevoked(next, name, nowMs);
   const ended = tokens.map(({ id: name, expiresAtMs: untilMs }) => ({ name, untilMs }));
   return isAll ? withTokensDeleted(next, ended) : next;
 }

@@ -2,10 +2,10 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
   type Authority,
   activeRoot,
+  type CaRoot,
   issuingRoot,
-  leavesEndMs,
+  lastLeafExpiryMs,
   MAX_ROOTS,
-  type Root,
   retireRoot,
   trustedRoots,
 } from "./authority.ts";
@@ -22,7 +22,7 @@ export function withNewGeneration(
   nowMs: number,
   leafLifeMs = authority.leafLifeMs,
 ): Authority {
-  const longLeavesUntilMs = leavesEndMs(authority, nowMs);
+  const longLeavesUntilMs = lastLeafExpiryMs(authority, nowMs);
   const next = {
     ...authority,
     generation: authority.generation + 1,
@@ -34,16 +34,16 @@ export function withNewGeneration(
 }
 
 /** Keeps the previous root issuing until all members know the new root, or until the previous root nears expiry. */
-export function withRootAnnounced(authority: Authority, nowMs: number): Authority {
+export function withRootSwitchDelayed(authority: Authority, nowMs: number): Authority {
   const [former = activeRoot(authority)] = trustedRoots(authority);
   const lastMs = former.expiresAtMs - authority.leafLifeMs;
-  const waitsUntilMs = Math.min(leavesEndMs(authority, nowMs), lastMs);
+  const waitsUntilMs = Math.min(lastLeafExpiryMs(authority, nowMs), lastMs);
   return nowMs < waitsUntilMs ? withWait(authority, waitsUntilMs) : authority;
 }
 
 function withWait(authority: Authority, waitsUntilMs: number): Authority {
-  const endMs = leavesEndMs(authority, waitsUntilMs) + Math.min(authority.leafLifeMs, LATE_MS);
-  const roots = authority.roots.map((one): Root => {
+  const endMs = lastLeafExpiryMs(authority, waitsUntilMs) + Math.min(authority.leafLifeMs, LATE_MS);
+  const roots = authority.roots.map((one): CaRoot => {
     if (one.state === "trusted") return { ...one, untilMs: Math.max(one.untilMs, endMs) };
     return one.state === "active" ? { ...one, cross: "", waitsUntilMs } : one;
   });
@@ -51,9 +51,9 @@ function withWait(authority: Authority, waitsUntilMs: number): Authority {
 }
 
 /** @param isCompromised distrusts all earlier roots at once @throws MeshError during another rotation */
-export function withRoot(
+export function withNewActiveRoot(
   authority: Authority,
-  root: Root,
+  root: CaRoot,
   nowMs: number,
   isCompromised: boolean,
 ): Authority {
@@ -62,8 +62,8 @@ export function withRoot(
       "the last rotation has not ended; wait for the time that `weir ca status` shows, or end it with `weir ca rotate --finish`";
     throw new MeshError("INVALID_ARGUMENT", message);
   }
-  const untilMs = leavesEndMs(authority, nowMs) + Math.min(authority.leafLifeMs, LATE_MS);
-  const former = authority.roots.map((one): Root => {
+  const untilMs = lastLeafExpiryMs(authority, nowMs) + Math.min(authority.leafLifeMs, LATE_MS);
+  const former = authority.roots.map((one): CaRoot => {
     if (one.state === "active" && !isCompromised)
       return { ...one, state: "trusted", untilMs, cross: "" };
     return { ...one, ...(isCompromised && { state: "dead" }), chain: "", cross: "" };
@@ -80,7 +80,7 @@ export function withRotationFinished(authority: Authority, nowMs: number): Autho
   if (trustedRoots(authority).length === 1)
     throw new MeshError("INVALID_ARGUMENT", "no rotation is under way: only one root is trusted");
   const isWaiting = issuingRoot(authority, nowMs) !== activeRoot(authority);
-  const roots = authority.roots.map((one): Root => {
+  const roots = authority.roots.map((one): CaRoot => {
     if (one.state !== "trusted") return one.waitsUntilMs ? { ...one, waitsUntilMs: 0 } : one;
     return isWaiting ? { ...one, untilMs: nowMs + RENEWED_AFTER_MS } : retireRoot(one);
   });

@@ -1,4 +1,4 @@
-import { type Authority, DAY_MS, GRACE_MS, LEAF_LIFE } from "./authority.ts";
+import { type Authority, DAY_MS, LEAF_LIFE, RENEWAL_GRACE_MS } from "./authority.ts";
 
 /**
  * The clock by which the CA drops expired entries. It advances only while a replica runs, and never passes the wall
@@ -22,7 +22,7 @@ export class RunningTime {
 function firstMs({ tokens, revoked }: Authority, wallMs: number): number {
   const times = [
     ...tokens.map(({ createdAtMs }) => createdAtMs),
-    ...revoked.map(({ untilMs }) => untilMs - LEAF_LIFE.maxMs - GRACE_MS - DAY_MS),
+    ...revoked.map(({ untilMs }) => untilMs - LEAF_LIFE.maxMs - RENEWAL_GRACE_MS - DAY_MS),
   ];
   return times.length === 0 ? wallMs : Math.min(wallMs, Math.max(...times));
 }

@@ -1,10 +1,15 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../shared/core/names.ts";
-import { isIdSegment, ROLES, type Role, spiffeId } from "../../../../shared/core/spiffe-id.ts";
+import {
+  IDENTITY_ROLES,
+  type IdentityRole,
+  isSpiffeIdSegment,
+  spiffeId,
+} from "../../../../shared/core/spiffe-id.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { isRevoked } from "../../../../shared/core/trust.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { type Authority, DAY_MS, type Token } from "./authority.ts";
+import { type Authority, DAY_MS, type TokenRecord } from "./authority.ts";
 
 /** Limits on the number and JSON size of usable tokens, because the CA state must fit in one resource. */
 export const MAX_TOKENS = 400;
@@ -27,9 +32,9 @@ export interface TokenOptions {
 /** @throws MeshError INVALID_ARGUMENT */
 export function newToken(
   params: TokenOptions,
-  made: Pick<Token, "id" | "secretHash" | "createdBy" | "makers">,
+  made: Pick<TokenRecord, "id" | "secretHash" | "createdBy" | "makers">,
   nowMs: number,
-): Token {
+): TokenRecord {
   const { role, isBearer, ttlMs = isBearer ? 30 * DAY_MS : 3_600_000 } = params;
   const names = [...new Set(params.names)];
   const problems = {
@@ -48,12 +53,19 @@ export function newToken(
     lastKeys: [],
     createdAtMs: nowMs,
   };
-  return { ...made, ...counts, role: role as Role, names, isBearer, expiresAtMs: nowMs + ttlMs };
+  return {
+    ...made,
+    ...counts,
+    role: role as IdentityRole,
+    names,
+    isBearer,
+    expiresAtMs: nowMs + ttlMs,
+  };
 }
 
 function problemOfRole(role: string, isBearer: boolean): string {
-  if (!ROLES.includes(role as Role))
-    return `${quoteUntrusted(role)} is none of ${ROLES.join(", ")}`;
+  if (!IDENTITY_ROLES.includes(role as IdentityRole))
+    return `${quoteUntrusted(role)} is none of ${IDENTITY_ROLES.join(", ")}`;
   return isBearer && role === "replica" ? "a replica joins, and has no bearer token" : "";
 }
 
@@ -65,7 +77,7 @@ function problemOfUses({ uses, isBearer }: TokenOptions): string {
 function problemOfNames(role: string, names: readonly string[], isBearer: boolean): string {
   if (role === "replica") return names.length === 0 ? "" : "a replica is named by its --replica-id";
   if (role !== "service") {
-    const isOne = names.length === 1 && isIdSegment(names[0] ?? "");
+    const isOne = names.length === 1 && isSpiffeIdSegment(names[0] ?? "");
     return isOne ? "" : "give one name of 1..128 letters, digits and . _ -";
   }
   const most = isBearer ? 1 : MAX_SERVICES;
@@ -78,7 +90,7 @@ function problemOfNames(role: string, names: readonly string[], isBearer: boolea
 }
 
 /** Adds a token. At the limit, drops expired and used-up tokens, oldest first. @throws MeshError LIMIT_REACHED */
-export function withToken(authority: Authority, token: Token, nowMs: number): Authority {
+export function withToken(authority: Authority, token: TokenRecord, nowMs: number): Authority {
   let tokens = [...authority.tokens, token];
   const isFull = (): boolean =>
     tokens.length > MAX_TOKENS || JSON.stringify(tokens).length > MAX_TOKEN_CHARACTERS;
@@ -93,13 +105,13 @@ export function withToken(authority: Authority, token: Token, nowMs: number): Au
   return { ...authority, tokens };
 }
 
-export function isUsedUp({ isBearer, used, uses }: Token): boolean {
+export function isUsedUp({ isBearer, used, uses }: TokenRecord): boolean {
   return !isBearer && used >= uses;
 }
 
 export function spiffeIdsOfGrant(
   trustDomain: string,
-  { role, names }: Pick<Token, "role" | "names">,
+  { role, names }: Pick<TokenRecord, "role" | "names">,
 ): string[] {
   return names.map((name) => spiffeId({ trustDomain, role, name }));
 }
@@ -125,14 +137,14 @@ export function idsOfHolder({ tokens, replicas, trustDomain }: Authority, name: 
 }
 
 /** A token as presented by a caller. Only hashes are compared, so timing reveals nothing about the secret. */
-export type PresentedToken = Pick<Token, "id" | "secretHash" | "isBearer">;
+export type PresentedToken = Pick<TokenRecord, "id" | "secretHash" | "isBearer">;
 
 /** @returns the matching token if it is valid, otherwise the reason for rejection */
 export function validateToken(
   { tokens }: Authority,
   shown: PresentedToken,
   nowMs: number,
-): Token | string {
+): TokenRecord | string {
   const token = tokens.find(({ id }) => id === shown.id);
   if (token?.secretHash !== shown.secretHash || token.isBearer !== shown.isBearer)
     return `token ${shown.id} is not known: it was deleted or ended long ago, or is of another cluster; ${ANOTHER}`;
@@ -143,7 +155,7 @@ export function validateToken(
 const ANOTHER = "make another one with `weir token create`";
 
 /** Counts one use of a token, unless this key recently joined with it. @throws MeshError UNAUTHENTICATED */
-export function withTokenUsed(authority: Authority, token: Token, keyId: string): Authority {
+export function withTokenUsed(authority: Authority, token: TokenRecord, keyId: string): Authority {
   if (token.lastKeys.includes(keyId)) return authority;
   if (isUsedUp(token)) {
     const times = token.uses === 1 ? "once" : `${token.uses} times`;

@@ -1,16 +1,16 @@
-import { isAccountHolder } from "../../../../identity/core/token-text.ts";
+import { isServiceAccountHolder } from "../../../../identity/core/token-text.ts";
 import { hostOf } from "../../../../shared/core/host-port.ts";
 import { isThisMachine } from "../../../../shared/core/loopback.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { parseSpiffeId } from "../../../../shared/core/spiffe-id.ts";
 import type { CaExpiryStatus } from "../../../../shared/core/trust.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
-import type { MeshCallers } from "../../../../shared/listener/mesh-callers.ts";
+import type { MeshCallerVerifier } from "../../../../shared/listener/mesh-callers.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { systemNetwork } from "../../../../shared/network/local-network.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { repeat } from "../../../../shared/timing/repeat.ts";
-import type { Accounts } from "../accounts.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
+import type { KubernetesAccounts } from "../accounts.ts";
 import type { AuthorityStore, SharedAccessRules } from "../authority-store.ts";
 import {
   type Authority,
@@ -26,14 +26,14 @@ import { CopiedHolderDetector } from "../core/shared-holders.ts";
 import type { Signer } from "../signer.ts";
 import { type AdministrationOptions, CaAdministration } from "./api/administration.ts";
 import type { BusKeys } from "./bus/authenticated-bus.ts";
-import { valueSigner } from "./bus/value-signer.ts";
-import { Issuer } from "./certificates/issuer.ts";
-import { ReplicaCertificate, type ReplicaNames } from "./certificates/replica-certificate.ts";
-import { Enrolment } from "./enrolment/enrolment.ts";
+import { createValueSigner } from "./bus/value-signer.ts";
+import { IntermediateCa } from "./certificates/issuer.ts";
+import { ReplicaCertificate, type ReplicaCertNames } from "./certificates/replica-certificate.ts";
+import { EnrolmentService } from "./enrolment/enrolment.ts";
 import { MemberVerifier } from "./enrolment/members.ts";
 import { TrustLongPolls } from "./enrolment/trust-waits.ts";
 import { type RestoreMark, StaleStateGate } from "./revocation/stale-state-gate.ts";
-import type { OpenAuthority } from "./state/sealed-secrets.ts";
+import type { UnlockedAuthority } from "./state/sealed-secrets.ts";
 import { SharedAuthority, type SharedAuthorityOptions } from "./state/shared-authority.ts";
 
 /** The interval for polling deadlines, which are wall-clock times and so cannot use timers. */
@@ -49,23 +49,23 @@ const MAX_UNRECORDED = 100;
 /** The wait before a replica renames its CA entry: long enough to receive the other replicas' heartbeats. */
 const RENAME_AFTER_MS = 5_000;
 
-export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaNames {
+export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaCertNames {
   readonly signer: { readonly sign: Signer; stop(): void };
   readonly allowsStrangers: boolean;
-  readonly accounts?: Accounts | undefined;
+  readonly accounts?: KubernetesAccounts | undefined;
   readonly restoreMark?: RestoreMark | undefined;
 }
 
 export class ClusterCa {
   readonly shared: SharedAuthority;
   readonly members: MemberVerifier;
-  readonly enrolment: Enrolment;
+  readonly enrolment: EnrolmentService;
   readonly administration: CaAdministration;
-  readonly callers: MeshCallers;
+  readonly callers: MeshCallerVerifier;
   readonly trustWaits: TrustLongPolls;
-  readonly accounts: Accounts | undefined;
+  readonly accounts: KubernetesAccounts | undefined;
   readonly staleStateGate: StaleStateGate;
-  readonly valueSigner = valueSigner(
+  readonly valueSigner = createValueSigner(
     () => this.shared.current,
     () => this.#guards?.hasEarlierReplica() ?? false,
   );
@@ -83,24 +83,24 @@ export class ClusterCa {
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
   /** When this replica may write its id into its CA entry. Postponed while a replica uses the entry's old id. */
   #renamesAtMs = 0;
-  #busKeys: { readonly of: OpenAuthority; readonly keys: BusKeys } | undefined;
+  #busKeys: { readonly of: UnlockedAuthority; readonly keys: BusKeys } | undefined;
 
   constructor(options: ClusterCaOptions) {
     const { clock, allowsStrangers, accounts } = options;
     const { sign } = options.signer;
     const shared = new SharedAuthority(options);
     const members = new MemberVerifier(() => shared.current.authority, clock);
-    const issuer = new Issuer(sign);
+    const issuer = new IntermediateCa(sign);
     this.#options = options;
     this.accounts = accounts;
     this.#clock = clock;
     this.#log = options.log;
-    this.#certificate = new ReplicaCertificate(options, new Issuer(sign), clock);
+    this.#certificate = new ReplicaCertificate(options, new IntermediateCa(sign), clock);
     this.shared = shared;
     this.members = members;
     this.staleStateGate = new StaleStateGate(() => shared.current.authority, options.restoreMark);
     this.trustWaits = new TrustLongPolls(shared, members, clock);
-    this.enrolment = new Enrolment({ shared, members, issuer, clock, accounts });
+    this.enrolment = new EnrolmentService({ shared, members, issuer, clock, accounts });
     this.administration = new CaAdministration({
       shared,
       sign,
@@ -146,7 +146,7 @@ export class ClusterCa {
       this.#sharedHolders.seen(holder, machineOf(peer), this.#clock.nowMs());
     const { role = "replica", name: own = "" } = parseSpiffeId(name) ?? {};
     const { authority } = this.shared.current;
-    if (role === "replica" || !holder.includes(".") || isAccountHolder(holder)) return;
+    if (role === "replica" || !holder.includes(".") || isServiceAccountHolder(holder)) return;
     if (role === "service" && (authority.unlistedCount ?? 0) > 0) return;
     const record = {
       ...UNKNOWN_JOIN_FIELDS,
@@ -212,7 +212,7 @@ export class ClusterCa {
     this.#stops.push(
       this.shared.follow(store),
       this.shared.onChange(() => this.#refreshCertificate()),
-      repeat(this.#clock, TICK_MS, () => this.#tick()),
+      repeatEvery(this.#clock, TICK_MS, () => this.#tick()),
     );
     this.#tick();
   }

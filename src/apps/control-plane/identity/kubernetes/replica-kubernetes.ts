@@ -4,10 +4,10 @@ import { openKubernetes } from "../../../../shared/kubernetes/kubernetes-api.ts"
 import type { Log } from "../../../../shared/log/log.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { systemClock as clock } from "../../../../shared/timing/system-clock.ts";
-import type { Accounts } from "../accounts.ts";
+import type { KubernetesAccounts } from "../accounts.ts";
 import type { Authority } from "../core/authority.ts";
-import { clusterAccounts } from "../io/kubernetes/cluster-accounts.ts";
-import { PinMap } from "../io/kubernetes/pin-map.ts";
+import { createAccountVerifier } from "../io/kubernetes/cluster-accounts.ts";
+import { CaPinConfigMap } from "../io/kubernetes/pin-map.ts";
 import { PodStates } from "../io/kubernetes/pod-states.ts";
 import type { KubernetesSettings } from "../settings.ts";
 
@@ -16,7 +16,7 @@ const PIN_PATIENCE_MS = 300_000;
 const PIN_RETRY_MS = 500;
 
 export interface ReplicaKubernetes {
-  readonly accounts: Accounts;
+  readonly accounts: KubernetesAccounts;
   /** Waits for the CA's pin. @returns the pin, or `undefined` if this replica must create the CA @throws MeshError */
   awaitPin(isFounder: boolean, signal?: AbortSignal): Promise<string | undefined>;
   publishPin(authority: () => Authority): void;
@@ -31,11 +31,12 @@ export function openReplicaKubernetes(
 ): ReplicaKubernetes {
   const { kubeconfig, kubernetesRoles = [], kubernetesPinMap } = settings;
   const api = openKubernetes({ kubeconfig, env }, { clock, log, random: Math.random });
-  const map = kubernetesPinMap === undefined ? undefined : new PinMap(api, kubernetesPinMap);
+  const map =
+    kubernetesPinMap === undefined ? undefined : new CaPinConfigMap(api, kubernetesPinMap);
   const pods = new PodStates(api, clock);
   let stopPublishing: (() => void) | undefined;
   return {
-    accounts: clusterAccounts(api, kubernetesRoles, pods),
+    accounts: createAccountVerifier(api, kubernetesRoles, pods),
     async awaitPin(isFounder, signal) {
       const untilMs = clock.nowMs() + PIN_PATIENCE_MS;
       let said = "";

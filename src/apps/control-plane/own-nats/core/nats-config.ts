@@ -4,7 +4,7 @@ import { natsAddress } from "../../identity/core/nats-members.ts";
  * The NATS users. They differ between the standalone and clustered servers, so that replicas cannot confuse the two.
  * Pinned keys control access; the password only selects the account.
  */
-export const USERS = { single: "single", cluster: "replica", system: "system" } as const;
+export const NATS_USERS = { single: "single", cluster: "replica", system: "system" } as const;
 
 /** The TLS file names, relative to the NATS server's directory. */
 export const TLS_FILES = { cert: "cert.pem", key: "key.pem", ca: "ca.pem" } as const;
@@ -12,7 +12,7 @@ export const TLS_FILES = { cert: "cert.pem", key: "key.pem", ca: "ca.pem" } as c
 /** A random loopback port, so that other replicas cannot connect to the server. */
 const PRIVATE_PORT = "127.0.0.1:-1";
 
-export interface ServerPlan {
+export interface NatsServerPlan {
   readonly kind: "single" | "cluster";
   readonly name: string;
   /** The replica's listen address, from which the NATS ports are derived. */
@@ -26,7 +26,10 @@ export interface ServerPlan {
 }
 
 /** Generates the nats-server config: `fixed` needs a restart, `live` is reloadable. Paths are relative to its directory. */
-export function natsConfigOf(plan: ServerPlan): { readonly fixed: string; readonly live: string } {
+export function natsConfigOf(plan: NatsServerPlan): {
+  readonly fixed: string;
+  readonly live: string;
+} {
   const { kind, name, listen, isPublic } = plan;
   const fixed = [
     "# Weir writes this file anew at each start.",
@@ -54,18 +57,18 @@ export function portsFolderOf(kind: string): string {
   return `${kind}-ports`;
 }
 
-function accountLines({ kind, password }: ServerPlan): string[] {
+function accountLines({ kind, password }: NatsServerPlan): string[] {
   const users = (user: string) => `users: [{ user: "${user}", password: ${quoted(password)} }]`;
   return [
     "accounts {",
-    `  WEIR { jetstream: enabled, ${users(USERS[kind])} }`,
-    `  SYS { ${users(USERS.system)} }`,
+    `  WEIR { jetstream: enabled, ${users(NATS_USERS[kind])} }`,
+    `  SYS { ${users(NATS_USERS.system)} }`,
     "}",
     "system_account: SYS",
   ];
 }
 
-function tlsLines({ pins }: ServerPlan): string[] {
+function tlsLines({ pins }: NatsServerPlan): string[] {
   return [
     "tls {",
     `  cert_file: "${TLS_FILES.cert}"`,
@@ -78,7 +81,7 @@ function tlsLines({ pins }: ServerPlan): string[] {
   ];
 }
 
-function clusterLines(plan: ServerPlan): string[] {
+function clusterLines(plan: NatsServerPlan): string[] {
   const { listen, advertise, peers, password } = plan;
   const routes = peers.map((peer) => `nats://route:${password}@${natsAddress(peer, "routes")}`);
   return [

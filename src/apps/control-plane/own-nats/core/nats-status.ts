@@ -1,14 +1,14 @@
 import { natsAddress } from "../../identity/core/nats-members.ts";
 import type { FaultDescription, NatsStatus } from "./peer-report.ts";
-import { PHASES, type Phase } from "./phases.ts";
-import { isDiskFull, type ServerHealth } from "./server-health.ts";
+import { type OwnNatsPhase, PHASES } from "./phases.ts";
+import { isDiskFull, type NatsServerHealth } from "./server-health.ts";
 
 export interface SupervisorFacts {
   readonly replicaId: string;
   readonly address: string;
-  readonly phase: Phase;
+  readonly phase: OwnNatsPhase;
   readonly freeBytes: number;
-  readonly health: readonly ServerHealth[];
+  readonly health: readonly NatsServerHealth[];
   /** Why a server could not be started, reloaded or restarted. */
   readonly startFailure: string | undefined;
   /** Why the NATS member could not be written to the CA state. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Phase, type PhaseInputs, phaseOf } from "./phases.ts";
+import { type OwnNatsPhase, type PhaseInputs, phaseOf } from "./phases.ts";
 
 const MEMBER: PhaseInputs = {
   isExcluded: false,
@@ -14,7 +14,7 @@ const MEMBER: PhaseInputs = {
 };
 const FOUNDER = { isFounder: true, hasMoved: false, isSeeded: true };
 
-test.each<[Partial<PhaseInputs>, Phase]>([
+test.each<[Partial<PhaseInputs>, OwnNatsPhase]>([
   [{ ...FOUNDER, isSeeded: false }, "seeding"],
   [{ ...FOUNDER, memberCount: 2 }, "standalone"],
   [{ ...FOUNDER, memberCount: 1, isAddressVerified: false, ownsMember: false }, "standalone"],

@@ -24,7 +24,7 @@ export const PHASES = {
   excluded: { single: "off", cluster: "off", task: "none" },
 } as const satisfies Record<string, PhasePlan>;
 
-export type Phase = keyof typeof PHASES;
+export type OwnNatsPhase = keyof typeof PHASES;
 
 /** The facts that determine the phase. The phase itself is never stored, so a restart resumes from the same facts. */
 export interface PhaseInputs {
@@ -41,7 +41,7 @@ export interface PhaseInputs {
   readonly ownsMember: boolean;
 }
 
-export function phaseOf(observed: PhaseInputs): Phase {
+export function phaseOf(observed: PhaseInputs): OwnNatsPhase {
   if (observed.isExcluded) return "excluded";
   if (observed.isFounder && !observed.hasMoved) return founderPhase(observed);
   // A new address may mean a copied disk, and two NATS servers with one name can lose acknowledged writes.
@@ -50,7 +50,12 @@ export function phaseOf(observed: PhaseInputs): Phase {
   return observed.hasMoved ? "clustered" : "joining";
 }
 
-function founderPhase({ isSeeded, isFrozen, memberCount, hasClusterStore }: PhaseInputs): Phase {
+function founderPhase({
+  isSeeded,
+  isFrozen,
+  memberCount,
+  hasClusterStore,
+}: PhaseInputs): OwnNatsPhase {
   if (!isSeeded) return "seeding";
   if (isFrozen) return "copying";
   return memberCount >= MIN_COPIES || hasClusterStore ? "preparing" : "standalone";

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { natsStatusOf } from "./nats-status.ts";
 import type { PeerReport } from "./peer-report.ts";
 import {
+  assessRedundancy,
+  desiredBucketCopies,
   findDamagedCopy,
   type RedundancyInputs,
-  redundancyOf,
-  wantedCopies,
 } from "./redundancy.ts";
 
 const HEALTHY: PeerReport = { openPorts: [], natsReason: "", unreachable: [] };
@@ -47,20 +47,23 @@ test.each([
   ["abcde", 2],
   ["aabcd", 1],
   ["aaabc", 0],
-])("a cluster with one replica per letter in %s (same letter, same machine) tolerates %i machine failures", (machines, toleratedFailures) => {
-  expect(redundancyOf(cluster(machines))).toMatchObject({
-    toleratedFailures,
-    survivesLoss: toleratedFailures > 0,
-    faults: [],
-  });
-});
+])(
+  "a cluster with one replica per letter in %s (same letter, same machine) tolerates %i machine failures",
+  (machines, toleratedFailures) => {
+    expect(assessRedundancy(cluster(machines))).toMatchObject({
+      toleratedFailures,
+      survivesLoss: toleratedFailures > 0,
+      faults: [],
+    });
+  },
+);
 
 test("five replicas tolerate only one failure if a bucket has only three copies", () => {
   const groups = [
     { size: 5, current: [..."abcde"] },
     { size: 3, current: [..."abc"] },
   ];
-  expect(redundancyOf(cluster("abcde", { groups })).toleratedFailures).toBe(1);
+  expect(assessRedundancy(cluster("abcde", { groups })).toleratedFailures).toBe(1);
 });
 
 test.each<[string, RedundancyInputs]>([
@@ -95,17 +98,20 @@ test.each<[string, RedundancyInputs]>([
       }),
     }),
   ],
-])("the redundancy check reports that a cluster cannot survive a failure, with the reason: %s", (reason, situation) => {
-  expect(redundancyOf(situation)).toMatchObject({
-    survivesLoss: false,
-    reason: expect.stringContaining(reason),
-  });
-});
+])(
+  "the redundancy check reports that a cluster cannot survive a failure, with the reason: %s",
+  (reason, situation) => {
+    expect(assessRedundancy(situation)).toMatchObject({
+      survivesLoss: false,
+      reason: expect.stringContaining(reason),
+    });
+  },
+);
 
 test("if a replica's port is open but unresponsive, the suggested fix names overload as the cause", () => {
   const unreachable = [{ holder: "c", address: "c:7400", reason: "no response", isPortOpen: true }];
   const situation = cluster("abc", { reports: reports({ a: { ...HEALTHY, unreachable } }) });
-  expect(redundancyOf(situation).faults[0]?.fix).toContain("c is overloaded");
+  expect(assessRedundancy(situation).faults[0]?.fix).toContain("c is overloaded");
 });
 
 test("a wrong clock is blamed on the replica that disagrees with the majority, even if it is the local replica", () => {
@@ -113,7 +119,7 @@ test("a wrong clock is blamed on the replica that disagrees with the majority, e
   const situation = cluster("abc", {
     reports: reports({ a: at(0), b: at(-3_600_000), c: at(-3_600_020) }),
   });
-  expect(redundancyOf(situation).faults).toMatchObject([
+  expect(assessRedundancy(situation).faults).toMatchObject([
     { description: "the clock of replica a differs from its peers by 1h" },
   ]);
 });
@@ -133,7 +139,7 @@ test("a full disk is reported as a fault even before a NATS write fails", () => 
 
 test("the suggested fix for an unreachable replica depends on whether the cluster has a quorum", () => {
   const fixFor = (change: Partial<RedundancyInputs>) =>
-    redundancyOf(cluster("abc", change)).faults[0]?.fix;
+    assessRedundancy(cluster("abc", change)).faults[0]?.fix;
   const oneLost = { aliveIds: ["a", "b"], reports: reports({ a: misses("c:7400"), b: HEALTHY }) };
   expect(fixFor(oneLost)).toContain("weir token revoke replica/c");
   expect(fixFor({ ...oneLost, groups: undefined })).toBe("start c or repair its network");
@@ -152,7 +158,7 @@ test.each([
 ])(
   "with %i replicas, %i servers known to JetStream and the servers %s up to date, the desired bucket copies are %s",
   (members, size, current, copies) => {
-    expect(wantedCopies(members, { size, current: [...current] })).toBe(copies);
+    expect(desiredBucketCopies(members, { size, current: [...current] })).toBe(copies);
   },
 );
 
@@ -162,10 +168,13 @@ test.each([
   ["14@19 15@20 15@20", undefined],
   ["9@20 9@20 15@20", undefined],
   ["9@20 15@20", undefined],
-])("of the stream copies %s (message count@last revision), the damaged copy has the index %s", (text, name) => {
-  const copies = text.split(" ").map((one, i) => {
-    const [messages = 0, lastRevision = 0] = one.split("@").map(Number);
-    return { name: String(i), messages, lastRevision };
-  });
-  expect(findDamagedCopy(copies)).toBe(name);
-});
+])(
+  "of the stream copies %s (message count@last revision), the damaged copy has the index %s",
+  (text, name) => {
+    const copies = text.split(" ").map((one, i) => {
+      const [messages = 0, lastRevision = 0] = one.split("@").map(Number);
+      return { name: String(i), messages, lastRevision };
+    });
+    expect(findDamagedCopy(copies)).toBe(name);
+  },
+);

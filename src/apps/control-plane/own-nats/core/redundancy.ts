@@ -1,7 +1,7 @@
 import { hostOf } from "../../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../../shared/core/loopback.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
-import { faultsOf, type ReplicaFacts, type ReplicaFault } from "./replica-faults.ts";
+import { findReplicaFaults, type ReplicaFacts, type ReplicaFault } from "./replica-faults.ts";
 
 /** The minimum number of servers that store each bucket after the migration to a NATS cluster. */
 export const MIN_COPIES = 3;
@@ -32,13 +32,13 @@ export interface RedundancyAssessment {
 }
 
 /** Assesses the cluster's redundancy, counting only fault-free replicas that respond over both NATS and gRPC. */
-export function redundancyOf(situation: RedundancyInputs): RedundancyAssessment {
+export function assessRedundancy(situation: RedundancyInputs): RedundancyAssessment {
   const { natsMembers, aliveIds, reports, hasMoved, founder, groups } = situation;
   const alive = natsMembers.filter(({ replicaId }) => aliveIds.includes(replicaId));
   const hasQuorum = hasMoved
     ? groups !== undefined
     : alive.some(({ nats }) => nats.name === founder);
-  const faults = faultsOf(situation, hasQuorum);
+  const faults = findReplicaFaults(situation, hasQuorum);
   const usable = alive.filter(
     ({ holder, replicaId }) =>
       reports.has(holder) && !faults.some((one) => one.replicaId === replicaId),
@@ -107,7 +107,10 @@ export function hasQuorumWithout(groups: readonly RaftGroupStatus[], name: strin
 }
 
 /** Returns how many servers should keep each bucket, or `undefined` while a membership change is incomplete. */
-export function wantedCopies(memberCount: number, meta: RaftGroupStatus): number | undefined {
+export function desiredBucketCopies(
+  memberCount: number,
+  meta: RaftGroupStatus,
+): number | undefined {
   const copies = Math.min(MAX_COPIES, Math.max(MIN_COPIES, memberCount));
   return meta.size === memberCount && meta.current.length >= copies ? copies : undefined;
 }

@@ -23,7 +23,7 @@ const MAX_CLOCK_DIFFERENCE_MS = 600_000;
 type ObservedFailure = PortFailure & { readonly from: string };
 
 /** Lists the replicas' faults. A fault that a replica reports itself replaces the symptoms that its peers observe. */
-export function faultsOf(facts: ReplicaFacts, hasQuorum: boolean): ReplicaFault[] {
+export function findReplicaFaults(facts: ReplicaFacts, hasQuorum: boolean): ReplicaFault[] {
   const { natsMembers, reports, aliveIds } = facts;
   const failures = natsMembers.flatMap(({ replicaId: from, holder }) =>
     (reports.get(holder)?.unreachable ?? []).map((failure) => ({ ...failure, from })),

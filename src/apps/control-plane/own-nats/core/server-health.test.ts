@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import {
-  afterCheck,
-  afterRestart,
+  healthAfterCheck,
+  healthAfterRestart,
   INITIAL_HEALTH,
   isBeyondRepair,
   needsRestart,
@@ -29,10 +29,10 @@ test.each([
     const restartsAt: number[] = [];
     let health = INITIAL_HEALTH;
     for (let count = 1; count <= 130; count++) {
-      health = afterCheck(health, check, hasQuorum);
+      health = healthAfterCheck(health, check, hasQuorum);
       if (!needsRestart(health)) continue;
       restartsAt.push(count);
-      health = afterRestart(health);
+      health = healthAfterRestart(health);
     }
     expect(restartsAt).toEqual(expected);
   },
@@ -41,11 +41,11 @@ test.each([
 test("a NATS store is replaced after repeated restarts fail, unless the disk is full or the server recovered", () => {
   const damaged = reports("JetStream meta layer apply error: bad entry");
   let health = { ...INITIAL_HEALTH, restarts: 3 };
-  expect(isBeyondRepair(afterCheck(health, damaged, true), 1e9)).toBe(true);
-  expect(isBeyondRepair(afterCheck(health, FULL, true), 1e9)).toBe(false);
-  expect(isBeyondRepair(afterCheck(health, reports("JetStream not enabled"), true), 2e6)).toBe(
-    false,
-  );
-  for (let count = 0; count < 60; count++) health = afterCheck(health, reports(), true);
-  expect(isBeyondRepair(afterCheck(health, damaged, true), 1e9)).toBe(false);
+  expect(isBeyondRepair(healthAfterCheck(health, damaged, true), 1e9)).toBe(true);
+  expect(isBeyondRepair(healthAfterCheck(health, FULL, true), 1e9)).toBe(false);
+  expect(
+    isBeyondRepair(healthAfterCheck(health, reports("JetStream not enabled"), true), 2e6),
+  ).toBe(false);
+  for (let count = 0; count < 60; count++) health = healthAfterCheck(health, reports(), true);
+  expect(isBeyondRepair(healthAfterCheck(health, damaged, true), 1e9)).toBe(false);
 });

@@ -1,4 +1,4 @@
-export interface HealthCheck {
+export interface NatsHealthCheck {
   readonly hasResponded: boolean;
   /** The errors that NATS reported, or the reason why NATS did not respond. Empty for a healthy server. */
   readonly errors: readonly string[];
@@ -36,7 +36,7 @@ const MAX_BACKOFF_FACTOR = 8;
 const STABLE_AFTER_CHECKS = 60;
 const DAMAGED_AFTER_RESTARTS = 3;
 
-export interface ServerHealth {
+export interface NatsServerHealth {
   readonly status: keyof typeof RESTART_AFTER_CHECKS;
   readonly reason: string;
   /** The number of consecutive checks with this status. */
@@ -45,18 +45,18 @@ export interface ServerHealth {
   readonly restarts: number;
 }
 
-export const INITIAL_HEALTH: ServerHealth = {
+export const INITIAL_HEALTH: NatsServerHealth = {
   status: "waiting",
   reason: "",
   checks: 0,
   restarts: 0,
 };
 
-export function afterCheck(
-  health: ServerHealth,
-  check: HealthCheck,
+export function healthAfterCheck(
+  health: NatsServerHealth,
+  check: NatsHealthCheck,
   hasQuorum: boolean,
-): ServerHealth {
+): NatsServerHealth {
   const status = statusOf(check, hasQuorum);
   const checks = status === health.status ? health.checks + 1 : 1;
   const isStable = status === "healthy" && checks >= STABLE_AFTER_CHECKS;
@@ -69,9 +69,9 @@ export function afterCheck(
 }
 
 function statusOf(
-  { hasResponded, errors }: HealthCheck,
+  { hasResponded, errors }: NatsHealthCheck,
   hasQuorum: boolean,
-): ServerHealth["status"] {
+): NatsServerHealth["status"] {
   if (!hasResponded) return "unresponsive";
   if (errors.length === 0) return "healthy";
   if (errors.some((error) => PERMANENT_ERROR.test(error))) return "failed";
@@ -80,17 +80,17 @@ function statusOf(
 }
 
 /** The delay doubles after each restart that did not help. */
-export function needsRestart({ status, checks, restarts }: ServerHealth): boolean {
+export function needsRestart({ status, checks, restarts }: NatsServerHealth): boolean {
   return checks >= RESTART_AFTER_CHECKS[status] * Math.min(2 ** restarts, MAX_BACKOFF_FACTOR);
 }
 
-export function afterRestart({ restarts }: ServerHealth): ServerHealth {
+export function healthAfterRestart({ restarts }: NatsServerHealth): NatsServerHealth {
   return { ...INITIAL_HEALTH, restarts: restarts + 1 };
 }
 
 /** Whether the server's store must be replaced, because restarts did not help. False if the disk is full. */
 export function isBeyondRepair(
-  { status, checks, restarts, reason }: ServerHealth,
+  { status, checks, restarts, reason }: NatsServerHealth,
   freeBytes: number,
 ): boolean {
   const isBroken =

@@ -6,13 +6,13 @@ import {
   natsPasswordOf,
   natsPinOf,
 } from "../../identity/io/bus/nats-keys.ts";
-import type { OpenAuthority } from "../../identity/io/state/sealed-secrets.ts";
+import type { UnlockedAuthority } from "../../identity/io/state/sealed-secrets.ts";
 import type { Signer } from "../../identity/signer.ts";
 
 /** Certificates never expire in practice, so a wrong clock or downtime cannot isolate a replica. Keys are pinned. */
 const VALIDITY = { notBeforeMs: Date.UTC(1971, 0), notAfterMs: Date.UTC(2200, 0) };
 
-export interface Credentials {
+export interface NatsCredentials {
   readonly cert: string;
   readonly key: string;
   readonly ca: string;
@@ -21,12 +21,12 @@ export interface Credentials {
 }
 
 /** Each replica signs its own copy of the CA certificate, with the same name and key. */
-export async function credentialsOf(
-  { authority: { trustDomain }, secrets }: OpenAuthority,
+export async function issueNatsCredentials(
+  { authority: { trustDomain }, secrets }: UnlockedAuthority,
   replicaKey: string,
   hosts: readonly string[],
   sign: Signer,
-): Promise<Credentials> {
+): Promise<NatsCredentials> {
   const [caKey, key] = [natsCaKeyOf(secrets), natsKeyOf(replicaKey)];
   const ca = await sign({
     ...VALIDITY,

@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
-import { RepeatedMessages } from "../../../../shared/core/repeated-messages.ts";
+import { RepeatedLogFilter } from "../../../../shared/core/repeated-messages.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 
@@ -7,12 +7,12 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 const WARN_AFTER_MS = 15_000;
 
 /** Runs periodic jobs so that a job never overlaps with itself, and logs the failures that persist. */
-export class Jobs<Job extends string> {
+export class PeriodicJobRunner<Job extends string> {
   readonly #deps: { readonly clock: Clock; readonly log: Log };
   readonly #subject: string;
   readonly #running = new Map<Job, Promise<void>>();
   readonly #failures = new Map<Job, { readonly message: string; readonly sinceMs: number }>();
-  readonly #logged = new RepeatedMessages();
+  readonly #logged = new RepeatedLogFilter();
   #isStopped = false;
 
   /** @param subject the prefix of each log message */

@@ -1,14 +1,14 @@
-import { bucketsOf } from "../../../../replication/bus/cluster-bus.ts";
+import { bucketNamesOf } from "../../../../replication/bus/cluster-bus.ts";
 import { bucketStreamName } from "../../../../shared/nats/kv-bucket.ts";
 import type { Authority } from "../../identity/core/authority.ts";
 import { natsReplicas, removedNatsServerNames } from "../../identity/core/nats-members.ts";
-import { USERS } from "../core/nats-config.ts";
-import { findDamagedCopy, type RaftGroupStatus, wantedCopies } from "../core/redundancy.ts";
-import { jetStreamAt, type NatsStepContext } from "./move.ts";
+import { NATS_USERS } from "../core/nats-config.ts";
+import { desiredBucketCopies, findDamagedCopy, type RaftGroupStatus } from "../core/redundancy.ts";
+import { connectToJetStream, type NatsStepContext } from "./move.ts";
 import {
   bucketRaftGroup,
-  copiesOf,
   fetchMetaGroup,
+  fetchStreamCopies,
   raftGroupStatusOf,
   removeFormerNatsServer,
 } from "./peer-groups.ts";
@@ -25,15 +25,17 @@ export interface RaftSurvey {
 export async function surveyRaftGroups(site: NatsStepContext): Promise<RaftSurvey> {
   const { servers, wanted, clock, cluster } = site;
   const atMs = clock.nowMs();
-  const system = await servers.connect("cluster", USERS.system, wanted);
+  const system = await servers.connect("cluster", NATS_USERS.system, wanted);
   const meta = raftGroupStatusOf(await fetchMetaGroup(system));
-  const { manager } = await jetStreamAt(site, "cluster");
-  const buckets = bucketsOf(cluster);
+  const { manager } = await connectToJetStream(site, "cluster");
+  const buckets = bucketNamesOf(cluster);
   const [resources, leader] = await Promise.all([
     bucketRaftGroup(manager, buckets.policies),
     bucketRaftGroup(manager, buckets.leader),
   ]);
-  const damaged = findDamagedCopy(await copiesOf(system, resources.current, buckets.policies));
+  const damaged = findDamagedCopy(
+    await fetchStreamCopies(system, resources.current, buckets.policies),
+  );
   const current = resources.current.filter((name) => name !== damaged);
   return { atMs, groups: [meta, { ...resources, current }, leader], damaged };
 }
@@ -41,15 +43,15 @@ export async function surveyRaftGroups(site: NatsStepContext): Promise<RaftSurve
 /** Aligns JetStream's servers and copies with the CA state, one change at a time. Acts only on JetStream's leader. */
 export async function reconcileMembers(site: NatsStepContext, authority: Authority): Promise<void> {
   const { servers, wanted, cluster, log } = site;
-  const system = await servers.connect("cluster", USERS.system, wanted);
+  const system = await servers.connect("cluster", NATS_USERS.system, wanted);
   const meta = await fetchMetaGroup(system);
   if (meta.leader !== servers.name) return;
   const server = await removeFormerNatsServer(system, meta, removedNatsServerNames(authority));
   if (server !== undefined) return log.info({ server }, "a NATS server has left the cluster");
-  const copies = wantedCopies(natsReplicas(authority).length, raftGroupStatusOf(meta));
+  const copies = desiredBucketCopies(natsReplicas(authority).length, raftGroupStatusOf(meta));
   if (copies === undefined) return;
-  const { manager } = await jetStreamAt(site, "cluster");
-  for (const bucket of Object.values(bucketsOf(cluster))) {
+  const { manager } = await connectToJetStream(site, "cluster");
+  for (const bucket of Object.values(bucketNamesOf(cluster))) {
     const group = await bucketRaftGroup(manager, bucket);
     if (group.copies === copies || group.current.length < group.size) continue;
     await manager.streams.update(bucketStreamName(bucket), { num_replicas: copies });

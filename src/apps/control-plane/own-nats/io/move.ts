@@ -1,8 +1,8 @@
-import { bucketsOf } from "../../../../replication/bus/cluster-bus.ts";
+import { bucketNamesOf } from "../../../../replication/bus/cluster-bus.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { ensureLeaseBucket } from "../../../../shared/nats/lease-cell.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { USERS } from "../core/nats-config.ts";
+import { NATS_USERS } from "../core/nats-config.ts";
 import { MIN_COPIES } from "../core/redundancy.ts";
 import type { DesiredNatsServers, NatsMemberServers } from "./nats-member-servers.ts";
 import { bucketRaftGroup, fetchMetaGroup, raftGroupStatusOf } from "./peer-groups.ts";
@@ -16,17 +16,17 @@ export interface NatsStepContext {
   readonly log: Log;
 }
 
-export async function jetStreamAt(
+export async function connectToJetStream(
   { servers, wanted, cluster }: NatsStepContext,
   kind: "single" | "cluster",
 ) {
-  const connection = await servers.connect(kind, USERS[kind], wanted);
+  const connection = await servers.connect(kind, NATS_USERS[kind], wanted);
   const manager = await connection.jetstreamManager({
     timeout: JETSTREAM_TIMEOUT_MS,
     checkAPI: false,
   });
   const options = {
-    bucket: bucketsOf(cluster).policies,
+    bucket: bucketNamesOf(cluster).policies,
     replicas: kind === "single" ? 1 : MIN_COPIES,
   };
   return { connection, manager, resources: new ResourceStream(connection, manager, options) };
@@ -38,17 +38,17 @@ export async function jetStreamAt(
  */
 export async function advanceMigration(site: NatsStepContext): Promise<void> {
   const { servers, wanted, cluster, clock, log } = site;
-  const { connection, manager, resources } = await jetStreamAt(site, "cluster");
+  const { connection, manager, resources } = await connectToJetStream(site, "cluster");
   if (wanted.single === "private") {
-    const source = await jetStreamAt(site, "single");
+    const source = await connectToJetStream(site, "single");
     return resources.write(await source.resources.read());
   }
   const { current } = raftGroupStatusOf(
-    await fetchMetaGroup(await servers.connect("cluster", USERS.system, wanted)),
+    await fetchMetaGroup(await servers.connect("cluster", NATS_USERS.system, wanted)),
   );
   if (current.length < MIN_COPIES)
     throw new Error(`only ${current.length} NATS servers reach each other`);
-  const buckets = bucketsOf(cluster);
+  const buckets = bucketNamesOf(cluster);
   await resources.prepare();
   await ensureLeaseBucket(connection, manager, {
     bucket: buckets.leader,
@@ -68,7 +68,7 @@ export async function advanceMigration(site: NatsStepContext): Promise<void> {
  * @param isExpected whether a failed query is an error; false while the cluster is too small to respond
  */
 export async function isMigrated(site: NatsStepContext, isExpected: boolean): Promise<boolean> {
-  const { resources } = await jetStreamAt(site, "cluster");
+  const { resources } = await connectToJetStream(site, "cluster");
   return resources.isFinished().catch((error: unknown) => isExpected && Promise.reject(error));
 }
 
@@ -80,6 +80,6 @@ export async function seedSingleServer(
   const { servers, wanted } = site;
   await servers.clearSingle();
   await servers.run(content ? wanted : { ...wanted, single: "off" });
-  if (content) await (await jetStreamAt(site, "single")).resources.write(content);
+  if (content) await (await connectToJetStream(site, "single")).resources.write(content);
   await servers.mark("seeded");
 }

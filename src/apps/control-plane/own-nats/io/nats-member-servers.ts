@@ -13,24 +13,24 @@ import { replaceFile } from "../../../../shared/files/atomic-file.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { dialNats } from "../../../../shared/nats/nats-dial.ts";
-import { parseServers } from "../../../../shared/nats/nats-settings.ts";
+import { parseNatsServers } from "../../../../shared/nats/nats-settings.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 import { natsAddress } from "../../identity/core/nats-members.ts";
-import { natsConfigOf, type ServerPlan, TLS_FILES, USERS } from "../core/nats-config.ts";
+import { NATS_USERS, type NatsServerPlan, natsConfigOf, TLS_FILES } from "../core/nats-config.ts";
 import type { ServerExposure } from "../core/phases.ts";
 import {
-  afterCheck,
-  afterRestart,
+  healthAfterCheck,
+  healthAfterRestart,
   INITIAL_HEALTH,
+  type NatsServerHealth,
   needsRestart,
-  type ServerHealth,
 } from "../core/server-health.ts";
-import type { Credentials } from "./credentials.ts";
+import type { NatsCredentials } from "./credentials.ts";
 import { type NatsConfig, NatsProcess } from "./nats-process.ts";
-import { healthErrors } from "./peer-groups.ts";
+import { fetchHealthErrors } from "./peer-groups.ts";
 
-type Kind = ServerPlan["kind"];
+type Kind = NatsServerPlan["kind"];
 
 /** The order of server updates. The standalone (`single`) server is first, because it may have to release its port. */
 const KINDS = ["single", "cluster"] as const;
@@ -55,7 +55,7 @@ export interface NatsMemberOptions {
   readonly log: Log;
 }
 
-export interface DesiredNatsServers extends Pick<ServerPlan, "peers" | "pins"> {
+export interface DesiredNatsServers extends Pick<NatsServerPlan, "peers" | "pins"> {
   readonly single: ServerExposure;
   readonly cluster: ServerExposure;
 }
@@ -63,19 +63,19 @@ export interface DesiredNatsServers extends Pick<ServerPlan, "peers" | "pins"> {
 /** The processes and files of one NATS member. Only the founder runs two servers, during the migration to a cluster. */
 export class NatsMemberServers {
   readonly name: string;
-  readonly credentials: Credentials;
+  readonly credentials: NatsCredentials;
   readonly #options: NatsMemberOptions;
   readonly #folder: string;
   readonly #processes: Readonly<Record<Kind, NatsProcess>>;
   readonly #connections = new Map<string, NatsConnection>();
-  readonly #health: Record<Kind, ServerHealth> = {
+  readonly #health: Record<Kind, NatsServerHealth> = {
     single: INITIAL_HEALTH,
     cluster: INITIAL_HEALTH,
   };
   #hasFiles = false;
   #owner: string | undefined;
 
-  constructor(name: string, credentials: Credentials, options: NatsMemberOptions) {
+  constructor(name: string, credentials: NatsCredentials, options: NatsMemberOptions) {
     this.name = name;
     this.credentials = credentials;
     this.#options = options;
@@ -136,13 +136,13 @@ export class NatsMemberServers {
       const health = this.#health[kind];
       if (wanted[kind] === "off" || !needsRestart(health)) continue;
       await this.#processes[kind].restart();
-      this.#health[kind] = afterRestart(health);
+      this.#health[kind] = healthAfterRestart(health);
       this.#options.log.warn({ nats: kind }, `the NATS server was restarted: ${health.reason}`);
     }
   }
 
   /** Returns the health of the servers that should run. */
-  health(wanted: DesiredNatsServers): ServerHealth[] {
+  health(wanted: DesiredNatsServers): NatsServerHealth[] {
     return KINDS.filter((kind) => wanted[kind] !== "off").map((kind) => this.#health[kind]);
   }
 
@@ -150,8 +150,8 @@ export class NatsMemberServers {
   async checkHealth(wanted: DesiredNatsServers, hasQuorum: boolean): Promise<void> {
     for (const kind of KINDS) {
       if (this.#processes[kind].addressWith(this.#config(kind, wanted)) === undefined) continue;
-      const check = await this.connect(kind, USERS.system, wanted)
-        .then(healthErrors)
+      const check = await this.connect(kind, NATS_USERS.system, wanted)
+        .then(fetchHealthErrors)
         .then(
           (errors) => ({ hasResponded: true, errors }),
           (error: unknown) => ({
@@ -159,7 +159,11 @@ export class NatsMemberServers {
             errors: [`its health API does not respond (${errorMessage(error)})`],
           }),
         );
-      this.#health[kind] = afterCheck(this.#health[kind], check, hasQuorum || kind === "single");
+      this.#health[kind] = healthAfterCheck(
+        this.#health[kind],
+        check,
+        hasQuorum || kind === "single",
+      );
     }
   }
 
@@ -170,7 +174,7 @@ export class NatsMemberServers {
     const url = this.urlOf(user, wanted[kind] === "public" ? this.localAddress : address);
     const kept = this.#connections.get(`${kind} ${user}`);
     if (kept?.isClosed() === false) return kept;
-    const [server] = parseServers({ servers: [url] });
+    const [server] = parseNatsServers({ servers: [url] });
     const connection = await dialNats(server as NonNullable<typeof server>, {
       servers: [url],
       name: "weir supervisor",
@@ -228,6 +232,6 @@ export class NatsMemberServers {
   }
 }
 
-export function natsClientCertificates(credentials: () => Credentials): ClientCertificates {
+export function natsClientCertificates(credentials: () => NatsCredentials): ClientCertificates {
   return { current: credentials, caName: "the CA of this cluster's NATS servers" };
 }

@@ -4,13 +4,13 @@ import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { RepeatedMessages } from "../../../../shared/core/repeated-messages.ts";
+import { RepeatedLogFilter } from "../../../../shared/core/repeated-messages.ts";
 import { replaceFile } from "../../../../shared/files/atomic-file.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import type { Log } from "../../../../shared/log/log.ts";
-import { withinTime } from "../../../../shared/nats/within-time.ts";
+import { withNatsTimeout } from "../../../../shared/nats/within-time.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { repeat } from "../../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
 import { portsFolderOf } from "../core/nats-config.ts";
 import { isDiskFull } from "../core/server-health.ts";
 
@@ -62,7 +62,7 @@ interface Running {
 /** One nats-server as a child of this process. Calls must not overlap. */
 export class NatsProcess {
   readonly #options: NatsProcessOptions;
-  readonly #said = new RepeatedMessages();
+  readonly #said = new RepeatedLogFilter();
   #running: Running | undefined;
   #isClosed = false;
 
@@ -138,7 +138,7 @@ export class NatsProcess {
     const running: Running = { child, config, ended: ended.promise };
     this.#running = running;
     const lastError = this.#follow(child);
-    const stopPolling = repeat(clock, PORTS_POLL_MS, () => {
+    const stopPolling = repeatEvery(clock, PORTS_POLL_MS, () => {
       const address = announcedAddress(portsFolder);
       if (address !== undefined) ready.resolve(address);
     });
@@ -154,7 +154,7 @@ export class NatsProcess {
     child.on("error", ({ message }) => end(message));
     child.on("close", (code, signal) => end(signal ?? `exit code ${code}`));
     try {
-      running.address = await withinTime(
+      running.address = await withNatsTimeout(
         ready.promise,
         START_LIMIT_MS,
         clock,

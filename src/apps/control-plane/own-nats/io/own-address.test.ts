@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
-import { OwnAddress, type OwnAddressOptions, saveAddressIsLocal } from "./own-address.ts";
+import { OwnAddress, type OwnAddressOptions, saveIsAddressLocal } from "./own-address.ts";
 
 /** A replica whose stored address is 10.0.0.1, and whose peer reaches only 10.0.0.0/24. */
 function startAt(ip: string, options: Partial<OwnAddressOptions> = {}, wasLocal = true) {
   const [stateDir, clock, machine] = [scratchFolder(), new FakeClock(), { ip }];
-  saveAddressIsLocal(stateDir, wasLocal);
+  saveIsAddressLocal(stateDir, wasLocal);
   const address = new OwnAddress({
     replicaId: "a",
     stateDir,

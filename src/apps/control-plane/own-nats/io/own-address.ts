@@ -80,7 +80,7 @@ export class OwnAddress {
     if (this.#isUsable) {
       [this.#isVerified, this.#missingSinceMs, this.#whyUnverified] = [true, undefined, ""];
       const isLocal = network.has(hostOf(this.#current));
-      if (isLocal || this.#current !== stored()) saveAddressIsLocal(stateDir, isLocal);
+      if (isLocal || this.#current !== stored()) saveIsAddressLocal(stateDir, isLocal);
       return;
     }
     try {
@@ -91,7 +91,7 @@ export class OwnAddress {
         "a peer has reached this replica at a new address, which replaces the stored address",
       );
       [this.#current, this.#isVerified] = [candidate, true];
-      saveAddressIsLocal(stateDir, network.has(hostOf(candidate)));
+      saveIsAddressLocal(stateDir, network.has(hostOf(candidate)));
     } catch (cause) {
       this.#whyUnverified = errorMessage(cause);
       const { fault } = this;
@@ -117,7 +117,7 @@ export class OwnAddress {
   }
 }
 
-export function saveAddressIsLocal(stateDir: string, isLocal: boolean): void {
+export function saveIsAddressLocal(stateDir: string, isLocal: boolean): void {
   const path = join(stateDir, IS_LOCAL);
   if (!isLocal) rmSync(path, { force: true });
   else if (!existsSync(path)) writeFileSync(path, "");

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
-import type { LiveServers } from "../../../../shared/nats/nats-settings.ts";
-import { repeat } from "../../../../shared/timing/repeat.ts";
+import type { CurrentNatsServers } from "../../../../shared/nats/nats-settings.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
 import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 import type { Authority, OwnNatsState, Replica } from "../../identity/core/authority.ts";
 import {
@@ -12,14 +12,14 @@ import {
 } from "../../identity/core/nats-members.ts";
 import { newNatsMemberName } from "../../identity/io/bus/nats-keys.ts";
 import type { ClusterCa } from "../../identity/io/cluster-ca.ts";
-import { USERS } from "../core/nats-config.ts";
+import { NATS_USERS } from "../core/nats-config.ts";
 import { natsStatusOf } from "../core/nats-status.ts";
 import type { NatsStatus } from "../core/peer-report.ts";
-import { PHASES, type Phase, phaseOf } from "../core/phases.ts";
+import { type OwnNatsPhase, PHASES, phaseOf } from "../core/phases.ts";
 import { hasQuorumWithout, MIN_COPIES, type RaftGroupStatus } from "../core/redundancy.ts";
 import { isBeyondRepair, isStoreUnreadable } from "../core/server-health.ts";
-import type { Credentials } from "./credentials.ts";
-import { Jobs } from "./jobs.ts";
+import type { NatsCredentials } from "./credentials.ts";
+import { PeriodicJobRunner } from "./jobs.ts";
 import { type RaftSurvey, reconcileMembers, surveyRaftGroups } from "./maintenance.ts";
 import { advanceMigration, isMigrated, type NatsStepContext, seedSingleServer } from "./move.ts";
 import {
@@ -46,7 +46,7 @@ export interface OwnNatsOptions extends Omit<NatsMemberOptions, "advertise"> {
   readonly ca: Pick<ClusterCa, "shared" | "staleStateGate">;
   readonly address: Pick<OwnAddress, "current" | "isVerified" | "fault">;
   readonly isExcluded: () => boolean;
-  readonly credentialsFor: (replicaKey: string, address: string) => Promise<Credentials>;
+  readonly credentialsFor: (replicaKey: string, address: string) => Promise<NatsCredentials>;
   /** Loads the resources that the founder had before it created this cluster. */
   readonly founding: () => Promise<StreamContent | undefined>;
 }
@@ -54,14 +54,17 @@ export interface OwnNatsOptions extends Omit<NatsMemberOptions, "advertise"> {
 /** Supervises this replica's NATS server. Each second, it observes the facts, lets `phaseOf` decide, and runs what the phase needs. */
 export class OwnNatsServer {
   /** The server list and certificates for this replica's own NATS connections. */
-  readonly access: { readonly live: () => LiveServers; readonly certificates: ClientCertificates };
+  readonly access: {
+    readonly live: () => CurrentNatsServers;
+    readonly certificates: ClientCertificates;
+  };
   readonly #options: OwnNatsOptions;
-  readonly #jobs: Jobs<"servers" | "health" | "data" | "members" | "record">;
+  readonly #jobs: PeriodicJobRunner<"servers" | "health" | "data" | "members" | "record">;
   readonly #pinnedUntilMs = new Map<string, number>();
   readonly #stops: (() => void)[] = [];
   #servers: NatsMemberServers;
   #key: string;
-  #loggedPhase: Phase | undefined;
+  #loggedPhase: OwnNatsPhase | undefined;
   #sawMove = false;
   #freeBytes = Number.POSITIVE_INFINITY;
   /** When this server's copy of the resource stream was first found to be missing messages. */
@@ -70,9 +73,9 @@ export class OwnNatsServer {
   #interrupted: Promise<void> | undefined;
   #survey: RaftSurvey | undefined;
 
-  constructor(options: OwnNatsOptions, credentials: Credentials) {
+  constructor(options: OwnNatsOptions, credentials: NatsCredentials) {
     this.#options = options;
-    this.#jobs = new Jobs("this replica's NATS server", options);
+    this.#jobs = new PeriodicJobRunner("this replica's NATS server", options);
     this.#key = options.ca.shared.key;
     const member = { ...options, advertise: options.address.current };
     this.#servers = new NatsMemberServers(this.#own?.nats?.name ?? "", credentials, member);
@@ -134,7 +137,7 @@ export class OwnNatsServer {
       signal?.removeEventListener("abort", interrupt);
     }
     this.#stops.push(
-      repeat(clock, TICK_MS, () => this.#tick()),
+      repeatEvery(clock, TICK_MS, () => this.#tick()),
       ca.shared.onChange(() => this.#applyPhase()),
     );
   }
@@ -170,7 +173,7 @@ export class OwnNatsServer {
     return others.map(({ nats }) => nats.address);
   }
 
-  #phase(own = this.#own): Phase {
+  #phase(own = this.#own): OwnNatsPhase {
     const { replicaId, address, isExcluded } = this.#options;
     const servers = this.#servers;
     const name = own?.nats?.name ?? "";
@@ -191,7 +194,7 @@ export class OwnNatsServer {
     });
   }
 
-  #wanted(phase: Phase): DesiredNatsServers {
+  #wanted(phase: OwnNatsPhase): DesiredNatsServers {
     const { single, cluster } = PHASES[phase];
     const peers = [...new Set([this.#servers.advertise, ...this.#others])];
     return { single, cluster, peers, pins: this.#pins() };
@@ -208,7 +211,7 @@ export class OwnNatsServer {
   }
 
   /** Lists the NATS servers to connect to. The local one is first, so losing another machine breaks no connection. */
-  #live(): LiveServers {
+  #live(): CurrentNatsServers {
     const servers = this.#servers;
     const own = servers.localAddress;
     if (!this.#hasMoved) {
@@ -217,17 +220,17 @@ export class OwnNatsServer {
       );
       const isOther = founder !== undefined && founder.nats.name !== servers.name;
       const address = isOther ? natsAddress(founder.nats.address, "clients") : own;
-      return { servers: [servers.urlOf(USERS.single, address)], replicas: 1 };
+      return { servers: [servers.urlOf(NATS_USERS.single, address)], replicas: 1 };
     }
     const others = this.#others.map((address) => natsAddress(address, "clients"));
     const addresses = [own, ...others];
     return {
-      servers: addresses.map((one) => servers.urlOf(USERS.cluster, one)),
+      servers: addresses.map((one) => servers.urlOf(NATS_USERS.cluster, one)),
       replicas: MIN_COPIES,
     };
   }
 
-  #site(phase: Phase): NatsStepContext {
+  #site(phase: OwnNatsPhase): NatsStepContext {
     const { clock, log } = this.#options;
     return {
       servers: this.#servers,
@@ -283,7 +286,7 @@ export class OwnNatsServer {
     this.#freeBytes = await freeBytesIn(this.#options.folder);
   }
 
-  async #followMove(site: NatsStepContext, phase: Phase): Promise<void> {
+  async #followMove(site: NatsStepContext, phase: OwnNatsPhase): Promise<void> {
     const canMigrate = site.wanted.peers.length >= MIN_COPIES || phase === "copying";
     let isDone = await isMigrated(site, canMigrate);
     if (!isDone && canMigrate && PHASES[phase].task === "migrate") {

@@ -58,7 +58,7 @@ export async function fetchMetaGroup(system: NatsConnection): Promise<RaftGroupR
 }
 
 /** Returns the errors that the connected server's health API reports. Consumers are ignored, because replicas recreate them. */
-export async function healthErrors(system: NatsConnection): Promise<string[]> {
+export async function fetchHealthErrors(system: NatsConnection): Promise<string[]> {
   const subject = `$SYS.REQ.SERVER.${system.info?.server_id}.HEALTHZ`;
   const { data } = healthz.parse(await ask(system, subject, { details: true }));
   const errors = data.errors.filter(({ consumer }) => !consumer).map(({ error }) => error);
@@ -78,7 +78,7 @@ export async function bucketRaftGroup(
 }
 
 /** Returns each named server's copy of a bucket. Servers that do not respond are omitted. */
-export async function copiesOf(
+export async function fetchStreamCopies(
   system: NatsConnection,
   names: readonly string[],
   bucket: string,

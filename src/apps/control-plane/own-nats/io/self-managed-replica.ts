@@ -1,15 +1,15 @@
 import { setMaxListeners } from "node:events";
 import { publicKeyOf } from "../../../../identity/tls/keys.ts";
-import type { Redundancy } from "../../../../replication/cluster-status.ts";
+import type { RedundancyStatus } from "../../../../replication/cluster-status.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { systemNetwork } from "../../../../shared/network/local-network.ts";
 import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
-import { repeat } from "../../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
 import type { OwnNatsState } from "../../identity/core/authority.ts";
 import { natsReplicas } from "../../identity/core/nats-members.ts";
 import type { PeerReport } from "../core/peer-report.ts";
-import { redundancyOf } from "../core/redundancy.ts";
-import { Jobs } from "./jobs.ts";
+import { assessRedundancy } from "../core/redundancy.ts";
+import { PeriodicJobRunner } from "./jobs.ts";
 import { OwnAddress } from "./own-address.ts";
 import { type OwnNatsOptions, OwnNatsServer } from "./own-nats-server.ts";
 import { ExclusionRecord } from "./peers/exclusion-record.ts";
@@ -23,25 +23,25 @@ const CHECK_EVERY_MS = 2_000;
 /** Each check costs a TLS handshake, so a healthy cluster is checked less often. */
 const HEALTHY_CHECK_EVERY_MS = 10_000;
 
-export interface SelfManagedOptions extends Omit<OwnNatsOptions, "address" | "isExcluded"> {
+export interface OwnNatsReplicaOptions extends Omit<OwnNatsOptions, "address" | "isExcluded"> {
   readonly stateDir: string;
   readonly configured: string | undefined;
 }
 
-export interface SelfManagedReplica {
+export interface OwnNatsReplica {
   readonly access: OwnNatsServer["access"];
   /** The advertised address, which can change while the replica runs. */
   readonly address: () => string;
   readonly isRevoked: (replicaId: string) => boolean;
-  readonly redundancy: (aliveIds: readonly string[]) => Redundancy;
+  readonly redundancy: (aliveIds: readonly string[]) => RedundancyStatus;
   readonly respond: (request: SignedMessage) => Promise<SignedMessage>;
 }
 
 /** Checks the peers, starts the NATS server, and keeps both running until `cleanup` closes. @throws MeshError */
 export async function startSelfManaged(
-  options: SelfManagedOptions,
+  options: OwnNatsReplicaOptions,
   cleanup: CleanupStack,
-): Promise<SelfManagedReplica> {
+): Promise<OwnNatsReplica> {
   const {
     ca: { shared },
     clock,
@@ -55,11 +55,14 @@ export async function startSelfManaged(
   cleanup.defer(() => server.stop());
   await server.start(cleanup.signal);
   cleanup.signal?.throwIfAborted();
-  const jobs = new Jobs<"peers" | "address">("the check of this replica's address", options);
+  const jobs = new PeriodicJobRunner<"peers" | "address">(
+    "the check of this replica's address",
+    options,
+  );
   const checkPeers = (): void => jobs.run("peers", () => checks.checkAll());
-  cleanup.defer(repeat(clock, HEALTHY_CHECK_EVERY_MS, checkPeers));
+  cleanup.defer(repeatEvery(clock, HEALTHY_CHECK_EVERY_MS, checkPeers));
   cleanup.defer(
-    repeat(clock, CHECK_EVERY_MS, () => {
+    repeatEvery(clock, CHECK_EVERY_MS, () => {
       jobs.run("address", () => address.refresh());
       const isComplete = server.groups?.every(({ size, current }) => current.length === size);
       if (!isComplete || !checks.areAllHealthy) checkPeers();
@@ -82,7 +85,7 @@ export async function startSelfManaged(
       const { holder = "" } = authority.replicas.find((one) => shared.isOwn(one)) ?? {};
       const reports = checks.reports.set(holder, { ...report(), clockOffsetMs: 0 });
       const { groups, problem } = server;
-      return redundancyOf({
+      return assessRedundancy({
         natsMembers: natsReplicas(authority),
         aliveIds,
         reports,
@@ -103,7 +106,7 @@ interface Peers {
 }
 
 /** Checks the peers once before NATS starts, so that revoked replicas cannot form a quorum even briefly. */
-async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Promise<Peers> {
+async function meetPeers(options: OwnNatsReplicaOptions, cleanup: CleanupStack): Promise<Peers> {
   const {
     ca: { shared },
     replicaId,
@@ -149,7 +152,7 @@ async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Pr
 async function refuseCopy(
   protocol: PeerProtocol,
   stored: string,
-  { ca, replicaId, stateDir }: SelfManagedOptions,
+  { ca, replicaId, stateDir }: OwnNatsReplicaOptions,
 ): Promise<void> {
   const { sender } = (await protocol.check(stored).catch(() => undefined)) ?? {};
   if (sender?.replicaId !== replicaId || sender.publicKey !== publicKeyOf(ca.shared.key)) return;

@@ -3,9 +3,9 @@ import { headers, type JetStreamManager, type NatsConnection, type StreamInfo } 
 import {
   bucketStreamName,
   isMissingStream,
-  nextMessage,
+  readMessageFrom,
 } from "../../../../shared/nats/kv-bucket.ts";
-import { entryKey, streamDescription } from "../../resources/io/nats-bucket.ts";
+import { bucketKeyOf, streamDescription } from "../../resources/io/nats-bucket.ts";
 import { ensureResourceBucket, type StreamOptions } from "../../resources/io/nats-stream.ts";
 import { revisionToJson } from "../../resources/io/stored-json.ts";
 import type { SavedResources, ValueSigner } from "../../resources/resource-store.ts";
@@ -42,7 +42,7 @@ export interface StreamContent {
   readonly entries: readonly Entry[];
 }
 
-export function contentOfFile(
+export function toStreamContent(
   { identity, revisions }: SavedResources,
   bucket: string,
   signer: ValueSigner,
@@ -51,7 +51,7 @@ export function contentOfFile(
     .toSorted((a, b) => a.revision - b.revision)
     .map((one) => ({
       revision: one.revision,
-      subject: `$KV.${bucket}.${entryKey(one.key)}`,
+      subject: `$KV.${bucket}.${bucketKeyOf(one.key)}`,
       value: revisionToJson(one, signer),
       operation: "",
     }));
@@ -94,7 +94,7 @@ export class ResourceStream {
     const entries: Entry[] = [];
     while (entries.length < state.messages) {
       const from = (entries.at(-1)?.revision ?? 0) + 1;
-      const message = await nextMessage(this.#manager, this.#options.bucket, from);
+      const message = await readMessageFrom(this.#manager, this.#options.bucket, from);
       const { seq: revision, subject, header } = message;
       entries.push({
         revision,

@@ -10,7 +10,7 @@ export const MAX_CLEARED_AT_ONCE = 200;
  * @param latest the newest revision of each resource
  * @returns the deletions that are old enough for their history to be cleared, oldest first
  */
-export function findClearable(latest: readonly Revision[], wallMs: number): Revision[] {
+export function findClearableDeletions(latest: readonly Revision[], wallMs: number): Revision[] {
   return latest
     .filter(({ spec, clearedInTerm }) => spec === undefined && clearedInTerm === undefined)
     .filter(({ changedAtMs }) => wallMs - changedAtMs >= KEEP_HISTORY_MS)

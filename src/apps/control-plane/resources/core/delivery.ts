@@ -11,7 +11,7 @@ export interface VersionsWithChange {
   readonly capability: string | undefined;
 }
 
-export function pendingDelivery(
+export function findPendingAgents(
   agents: readonly ServiceAgent[],
   versions: VersionsWithChange,
 ): PendingAgent[] {

@@ -1,4 +1,4 @@
-import { changeCountOf, revertsGuard, totalGuardChanges } from "./guards.ts";
+import { changeCountOf, revertsSecurityChange, totalSecurityChanges } from "./guards.ts";
 import type { ResourceHistory } from "./resource-history.ts";
 import { describeResourceKey, type NewRevision, type Revision } from "./revision.ts";
 
@@ -19,7 +19,7 @@ export interface FetchedStoreState extends StorePosition {
 }
 
 /** Explains how the shared store diverges from the replica's known state; `""` if it does not diverge. */
-export function whyForked(known: KnownStoreState, found: FetchedStoreState): string {
+export function whyStoreDiverged(known: KnownStoreState, found: FetchedStoreState): string {
   if (known.lastRevision === 0 || (found.isRepaired && found.identity > known.identity)) return "";
   if (found.identity !== known.identity) return "was recreated";
   if (found.lastRevision < known.lastRevision) {
@@ -36,14 +36,14 @@ export function whyForked(known: KnownStoreState, found: FetchedStoreState): str
  * NATS client may have replaced the store's content or marked the store as repaired.
  * @param leastCount the number of such changes that the cluster is known to have made
  */
-export function whyGuardsMissing(
+export function whySecurityChangeLost(
   known: KnownStoreState,
   { history }: FetchedStoreState,
   leastCount: number,
 ): string {
-  const undone = known.latest.find((own) => revertsGuard(own, history.newest(own.key)));
+  const undone = known.latest.find((own) => revertsSecurityChange(own, history.newest(own.key)));
   if (undone !== undefined) return `lacks the last change of ${describeResourceKey(undone.key)}`;
-  const missing = known.lastRevision === 0 ? leastCount - totalGuardChanges(history) : 0;
+  const missing = known.lastRevision === 0 ? leastCount - totalSecurityChanges(history) : 0;
   return missing > 0 ? `lacks changes of an Access, a BackendTls or Rights (${missing})` : "";
 }
 

@@ -3,8 +3,8 @@ import { keyOfName } from "../../../../shared/core/resource.ts";
 import { planRepairWrites } from "./forks.ts";
 import {
   isAuthenticRevision,
-  revertsGuard,
-  totalGuardChanges,
+  revertsSecurityChange,
+  totalSecurityChanges,
   withNextChangeCount,
 } from "./guards.ts";
 import { ResourceHistory } from "./resource-history.ts";
@@ -48,7 +48,7 @@ test("only changes to security resources are counted, and a deletion does not re
     withNextChangeCount("c", key, history),
     withNextChangeCount("c", route, history),
   ]).toEqual(["c#3", "c"]);
-  expect(totalGuardChanges(history)).toBe(2);
+  expect(totalSecurityChanges(history)).toBe(2);
   expect(history.findByChangeId({ key, changeId: "b" })?.revision).toBe(4);
 });
 
@@ -60,9 +60,9 @@ test("repairing the store never reverts or removes a security resource", () => {
     planRepairWrites(new ResourceHistory([later]), new ResourceHistory([earlier])),
   ).toHaveLength(1);
   const undone = [
-    revertsGuard(later, earlier),
-    revertsGuard(later, undefined),
-    revertsGuard(earlier, later),
+    revertsSecurityChange(later, earlier),
+    revertsSecurityChange(later, undefined),
+    revertsSecurityChange(earlier, later),
   ];
   expect(undone).toEqual([true, true, false]);
 });

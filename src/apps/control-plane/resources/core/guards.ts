@@ -15,7 +15,7 @@ export interface RetainedRevisions {
   kept(key: ResourceKey): readonly Revision[];
 }
 
-export function isGuard(key: ResourceKey): boolean {
+export function isSecurityResource(key: ResourceKey): boolean {
   return GUARD_KINDS.includes(splitResourceKey(key).kind);
 }
 
@@ -38,16 +38,20 @@ export function withNextChangeCount(
   key: ResourceKey,
   history: RetainedRevisions,
 ): string {
-  return isGuard(key) ? `${changeId}#${maxChangeCount(history.kept(key)) + 1}` : changeId;
+  return isSecurityResource(key)
+    ? `${changeId}#${maxChangeCount(history.kept(key)) + 1}`
+    : changeId;
 }
 
 /** Sums the change counts of all security resources, even deleted ones. A lower sum reveals a missing change. */
-export function totalGuardChanges(history: RetainedRevisions & { latest(): Revision[] }): number {
-  const guards = history.latest().filter(({ key }) => isGuard(key));
+export function totalSecurityChanges(
+  history: RetainedRevisions & { latest(): Revision[] },
+): number {
+  const guards = history.latest().filter(({ key }) => isSecurityResource(key));
   return guards.reduce((sum, { key }) => sum + maxChangeCount(history.kept(key)), 0);
 }
 
-export interface IncomingGuardRevision {
+export interface IncomingRevision {
   readonly revision: Revision;
   /** Can be false only for a deletion. An unsigned revision with a spec is rejected before this check. */
   readonly isSigned: boolean;
@@ -63,7 +67,7 @@ export function isAuthenticRevision({
   isSigned,
   known,
   hasEarlierReplica,
-}: IncomingGuardRevision): boolean {
+}: IncomingRevision): boolean {
   if (known.some((one) => one.revision === revision.revision && one.spec === revision.spec))
     return true;
   const below = known.filter((one) => one.revision < revision.revision);
@@ -75,7 +79,7 @@ export function isAuthenticRevision({
 }
 
 /** Whether replacing `own` with `stored` would remove or revert a security resource. */
-export function revertsGuard(own: Revision, stored: Revision | undefined): boolean {
-  if (!isGuard(own.key) || own.spec === stored?.spec) return false;
+export function revertsSecurityChange(own: Revision, stored: Revision | undefined): boolean {
+  if (!isSecurityResource(own.key) || own.spec === stored?.spec) return false;
   return stored === undefined || changeCountOf(stored) < changeCountOf(own);
 }

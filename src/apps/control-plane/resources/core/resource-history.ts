@@ -3,7 +3,7 @@ import { MAX_TOTAL_SPEC_BYTES, type ResourceKey } from "../../../../shared/core/
 import { utf8Length } from "../../../../shared/core/text.ts";
 import { withoutChangeCount } from "./guards.ts";
 import { MAX_REVISIONS, type Revision } from "./revision.ts";
-import { TermGate } from "./term-gate.ts";
+import { LeaderTermFence } from "./term-gate.ts";
 
 /** The byte budget for superseded revisions. The oldest are evicted when it is exceeded. */
 export const MAX_HISTORY_BYTES = MAX_TOTAL_SPEC_BYTES;
@@ -21,7 +21,7 @@ export class ResourceHistory {
   readonly #replaced = new Set<Revision>();
   #replacedBytes = 0;
   #lastRevision = 0;
-  readonly #terms = new TermGate();
+  readonly #terms = new LeaderTermFence();
 
   constructor(revisions: Iterable<Revision> = []) {
     for (const revision of revisions) this.record(revision);

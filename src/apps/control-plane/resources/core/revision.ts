@@ -1,6 +1,6 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
-  ETAG_OF_NONE,
+  MISSING_RESOURCE_ETAG,
   type ResourceKey,
   serviceOfResource,
   splitResourceKey,
@@ -45,7 +45,7 @@ export function assignRevision(
 }
 
 /** Whether this is a Policy with only `balancing`, which replicas without the `resources` capability can read. */
-export function isPlainPolicy({ key, spec }: Pick<NewRevision, "key" | "spec">): boolean {
+export function isBalancingOnlyPolicy({ key, spec }: Pick<NewRevision, "key" | "spec">): boolean {
   if (splitResourceKey(key).kind !== POLICY_KIND) return false;
   return spec === undefined || Object.keys(JSON.parse(spec) as object).join() === "balancing";
 }
@@ -55,9 +55,9 @@ export function describeResourceKey(key: ResourceKey): string {
   return `the ${splitResourceKey(key).kind} of ${serviceOfResource(key)}`;
 }
 
-/** @param expected an etag, `ETAG_OF_NONE` for "must not exist", or `""` for any state. */
+/** @param expected an etag, `MISSING_RESOURCE_ETAG` for "must not exist", or `""` for any state. */
 export function matchesExpectedEtag(expected: string, present: Revision | undefined): boolean {
-  return expected === "" || expected === (present?.etag ?? ETAG_OF_NONE);
+  return expected === "" || expected === (present?.etag ?? MISSING_RESOURCE_ETAG);
 }
 
 /** Creates the error for a resource that changed after the caller read it, or that the caller never read. */
@@ -69,12 +69,12 @@ export function etagMismatch(
   const what = `${describeResourceKey(key)} ${whatChanged(expected, present)}`;
   const fix = "read it again, and repeat the change with its new etag";
   return new MeshError("ETAG_MISMATCH", `${what}; ${fix}`, {
-    info: { key: serviceOfResource(key), expected, etag: present?.etag ?? ETAG_OF_NONE },
+    info: { key: serviceOfResource(key), expected, etag: present?.etag ?? MISSING_RESOURCE_ETAG },
   });
 }
 
 function whatChanged(expected: string, present: Revision | undefined): string {
   if (present === undefined) return "no longer exists";
-  if (expected === ETAG_OF_NONE) return `exists already, by ${present.changedBy}`;
+  if (expected === MISSING_RESOURCE_ETAG) return `exists already, by ${present.changedBy}`;
   return `was changed by ${present.changedBy} after it was read`;
 }

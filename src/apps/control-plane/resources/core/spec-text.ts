@@ -9,7 +9,7 @@ export function canonicalJson(spec: unknown): string {
   });
 }
 
-export function depthOf(json: string): number {
+export function jsonNestingDepth(json: string): number {
   let depth = 0;
   let deepest = 0;
   let isInString = false;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { TermGate } from "./term-gate.ts";
+import { LeaderTermFence } from "./term-gate.ts";
 
 test("a write by a former leader is rejected once a newer leader has written", () => {
-  const gate = new TermGate();
+  const gate = new LeaderTermFence();
   expect([3, 3, 7, 3, 7].map((term) => gate.admits(term))).toEqual([true, true, true, false, true]);
 });

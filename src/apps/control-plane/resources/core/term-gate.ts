@@ -1,5 +1,5 @@
 /** Fences off former leaders: remembers the highest term and rejects writes with a lower one. */
-export class TermGate {
+export class LeaderTermFence {
   #highest = 0;
 
   /** The highest term seen; 0 if there was none. */

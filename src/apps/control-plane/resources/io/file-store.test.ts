@@ -10,7 +10,7 @@ import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
 import { resourceKey } from "../../../../shared/core/resource.ts";
-import { storageFailed } from "../../../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../../../shared/files/storage-error.ts";
 import { KEEP_HISTORY_MS } from "../core/clearable.ts";
 import type { ResourceStore } from "../resource-store.ts";
 import { openFileStore, readResourceFile, shedHistoryIfFull } from "./file-store.ts";
@@ -49,35 +49,32 @@ test.each([
 test.each([
   ["missing", () => rmSync(path)],
   ["empty", () => writeFileSync(path, "")],
-])(
-  "security resources survive when the resource file is %s",
-  async (_, damage) => {
-    const kept = resourceKey("Access", serviceKey("default", "orders"));
-    const deleted = resourceKey("Access", serviceKey("default", "cart"));
-    const first = open();
-    await write(first, "1");
-    for (const key of [kept, deleted])
-      await first.write({
-        key,
-        spec: '{"allow":[]}',
-        expected: "",
-        changedBy: "ann",
-        changeId: key,
-      });
+])("security resources survive when the resource file is %s", async (_, damage) => {
+  const kept = resourceKey("Access", serviceKey("default", "orders"));
+  const deleted = resourceKey("Access", serviceKey("default", "cart"));
+  const first = open();
+  await write(first, "1");
+  for (const key of [kept, deleted])
     await first.write({
-      key: deleted,
-      spec: undefined,
+      key,
+      spec: '{"allow":[]}',
       expected: "",
       changedBy: "ann",
-      changeId: "gone",
+      changeId: key,
     });
-    damage();
-    for (const store of [open(), open()]) {
-      expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
-      expect(store.state.problem).toContain(`Rights were read from ${path}-guards`);
-    }
-  },
-);
+  await first.write({
+    key: deleted,
+    spec: undefined,
+    expected: "",
+    changedBy: "ann",
+    changeId: "gone",
+  });
+  damage();
+  for (const store of [open(), open()]) {
+    expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
+    expect(store.state.problem).toContain(`Rights were read from ${path}-guards`);
+  }
+});
 
 test("an etag from before the store was recreated does not match", async () => {
   const clock = new FakeClock();
@@ -129,7 +126,7 @@ test("a deletion is stored even when the disk has no room for the history", asyn
   await store.write(policyChange(serviceKey("default", "carts"), "random"));
   for (const balancing of ["random", "peak_ewma", undefined])
     await store.write(policyChange(key, balancing));
-  const full = storageFailed("write", path, Object.assign(new Error(), { code: "ENOSPC" }));
+  const full = storageFailedError("write", path, Object.assign(new Error(), { code: "ENOSPC" }));
   let written: number[] = [];
   await shedHistoryIfFull(store.content(), async ({ revisions }) => {
     if (revisions.length > 2) throw full;

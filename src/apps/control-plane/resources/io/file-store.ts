@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { hasGuardFields, hasGuards } from "../../../../routing/core/guarded-route.ts";
 import { ROUTE_KIND } from "../../../../routing/core/route-spec.ts";
 import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
-import { SET_ASIDE_PHRASE } from "../../../../shared/core/problem-phrases.ts";
+import { CORRUPT_FILE_PHRASE } from "../../../../shared/core/problem-phrases.ts";
 import { splitResourceKey } from "../../../../shared/core/resource.ts";
 import {
   checksummedBytes,
@@ -12,15 +12,15 @@ import {
 } from "../../../../shared/files/checksummed.ts";
 import { type FileFormat, POLICY_FILE } from "../../../../shared/files/formats.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
-import { isOutOfSpaceError, storageFailed } from "../../../../shared/files/storage-error.ts";
+import { isOutOfSpaceError, storageFailedError } from "../../../../shared/files/storage-error.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
-import { isGuard } from "../core/guards.ts";
+import { isSecurityResource } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
-import { isPlainPolicy, type Revision } from "../core/revision.ts";
+import { isBalancingOnlyPolicy, type Revision } from "../core/revision.ts";
 import type { LastGoodCopy, ResourceStore, SavedResources } from "../resource-store.ts";
 import { LocalStore } from "./local-store.ts";
-import { fileChunks, fileFromJson } from "./stored-json.ts";
+import { fileFromJson, serializeInChunks } from "./stored-json.ts";
 
 /**
  * Opens a single server's store: one file, which each change replaces. Only the process that holds the folder's lock
@@ -67,7 +67,7 @@ function guardWriter(
   let written = etagsOf(inFile);
   const writes = new SerialQueue();
   return ({ identity, revisions }) => {
-    const all = revisions.filter(({ key }) => isGuard(key));
+    const all = revisions.filter(({ key }) => isSecurityResource(key));
     const latest = new Map(all.map((revision) => [revision.key, revision]));
     const guards = all.filter((revision) => latest.get(revision.key) === revision);
     return writes.run(async () => {
@@ -83,7 +83,7 @@ function guardWriter(
  *
  * @param problem receives the reason why an existing file was not used.
  */
-export function lastGoodFile(path: string, problem: (reason: string) => void): LastGoodCopy {
+export function lastGoodCopyAt(path: string, problem: (reason: string) => void): LastGoodCopy {
   return { load: () => load(path, problem), save: (content) => save(path, content()) };
 }
 
@@ -105,10 +105,10 @@ async function save(path: string, content: SavedResources): Promise<void> {
   try {
     makeFolder(dirname(path));
   } catch (error) {
-    throw storageFailed("create", dirname(path), error);
+    throw storageFailedError("create", dirname(path), error);
   }
   await shedHistoryIfFull(content, (kept) =>
-    writeChecksummed(path, formatFor(kept), fileChunks(kept)),
+    writeChecksummed(path, formatFor(kept), serializeInChunks(kept)),
   );
 }
 
@@ -128,12 +128,12 @@ export async function shedHistoryIfFull(
 }
 
 export function encodeResourceFile(content: SavedResources): Promise<Buffer> {
-  return checksummedBytes(formatFor(content), fileChunks(content));
+  return checksummedBytes(formatFor(content), serializeInChunks(content));
 }
 
 /** Picks the file version. Release 0.1 can read version 1. Servers that would ignore Route guards reject 3 and 4. */
 function formatFor({ revisions }: SavedResources): FileFormat {
-  if (revisions.every(isPlainPolicy)) return { ...POLICY_FILE, version: 1 };
+  if (revisions.every(isBalancingOnlyPolicy)) return { ...POLICY_FILE, version: 1 };
   const routes = revisions.filter(({ key }) => splitResourceKey(key).kind === ROUTE_KIND);
   const latest = new Map(
     routes.toSorted((a, b) => a.revision - b.revision).map((one) => [one.key, one]),
@@ -146,7 +146,7 @@ function formatFor({ revisions }: SavedResources): FileFormat {
 function load(path: string, problem: (reason: string) => void): SavedResources | undefined {
   const saved = read(path);
   if (typeof saved !== "string") return saved;
-  problem(`${path} cannot be used: ${saved}; ${SET_ASIDE_PHRASE} ${setAsideCorruptFile(path)}`);
+  problem(`${path} cannot be used: ${saved}; ${CORRUPT_FILE_PHRASE} ${setAsideCorruptFile(path)}`);
   return undefined;
 }
 

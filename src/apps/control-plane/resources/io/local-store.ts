@@ -2,7 +2,7 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { ResourceKey } from "../../../../shared/core/resource.ts";
 import type { PolicyStoreState } from "../../../../shared/nats/policy-store.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { findClearable } from "../core/clearable.ts";
+import { findClearableDeletions } from "../core/clearable.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import {
   assignRevision,
@@ -99,7 +99,8 @@ export class LocalStore implements ResourceStore {
     const revisions = [...batch.values()].map(({ change: { expected: _, ...change } }, i) =>
       assignRevision({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.#identity),
     );
-    for (const { key } of findClearable(history.latest(), changedAtMs)) history.forget(key);
+    for (const { key } of findClearableDeletions(history.latest(), changedAtMs))
+      history.forget(key);
     try {
       await this.#persist(() => ({
         identity: this.#identity,

@@ -8,7 +8,12 @@ import {
   splitResourceKey,
 } from "../../../../shared/core/resource.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { BucketStream, PublishOptions, StreamFacts, StreamMessage } from "../bucket-stream.ts";
+import type {
+  BucketStream,
+  PublishOptions,
+  StreamConfigAndState,
+  StreamMessage,
+} from "../bucket-stream.ts";
 import type { FetchedStoreState } from "../core/forks.ts";
 import {
   assignRevision,
@@ -47,7 +52,7 @@ export interface BucketOptions {
 }
 
 export type BucketState = Omit<FetchedStoreState, "history"> &
-  Pick<StreamFacts, "messageCount" | "depth" | "copies">;
+  Pick<StreamConfigAndState, "messageCount" | "depth" | "copies">;
 
 /** One entry of the stream. `content` is `undefined` when it is no resource, or cannot be read. */
 export interface BucketEntry {
@@ -68,7 +73,7 @@ export class NatsBucket {
   /** `usage` includes every message up to this revision. */
   watchedRevision = 0;
   /** The stream's limits at the last call of `state()`. */
-  limits: Pick<StreamFacts, "depth" | "maxBytes" | "allowsRemoval"> = {
+  limits: Pick<StreamConfigAndState, "depth" | "maxBytes" | "allowsRemoval"> = {
     depth: MAX_REVISIONS,
     maxBytes: Number.POSITIVE_INFINITY,
     allowsRemoval: false,
@@ -110,7 +115,7 @@ export class NatsBucket {
     key: ResourceKey,
     admits = ALL,
   ): Promise<{ newest: Revision | undefined; previous: number }> {
-    const entry = await this.stream.last(entryKey(key));
+    const entry = await this.stream.last(bucketKeyOf(key));
     if (entry === undefined) return { newest: undefined, previous: 0 };
     const newest = this.#decode(entry, admits);
     if (newest instanceof LaterFormatError) throw newest;
@@ -124,7 +129,7 @@ export class NatsBucket {
   }
 
   isUnreadable(key: ResourceKey): boolean {
-    return this.#unreadable.has(entryKey(key));
+    return this.#unreadable.has(bucketKeyOf(key));
   }
 
   /**
@@ -133,7 +138,7 @@ export class NatsBucket {
    */
   async put(change: NewRevision, previous: number, isAlone = false): Promise<Revision | undefined> {
     const value = revisionToJson(change, this.#options.signer);
-    const revision = await this.#publish(entryKey(change.key), value, { previous, isAlone });
+    const revision = await this.#publish(bucketKeyOf(change.key), value, { previous, isAlone });
     return revision === undefined ? undefined : assignRevision(change, revision, this.#identity);
   }
 
@@ -219,7 +224,7 @@ export class NatsBucket {
   }
 }
 
-function identityOf(facts: StreamFacts): Pick<BucketState, "identity" | "isRepaired"> {
+function identityOf(facts: StreamConfigAndState): Pick<BucketState, "identity" | "isRepaired"> {
   const [, identity, repaired] = DESCRIPTION.exec(facts.description) ?? [];
   // A stream that was created by hand has no identity in its description, so its creation time is used.
   return { identity: Number(identity ?? facts.createdMs), isRepaired: repaired !== undefined };
@@ -230,7 +235,7 @@ function bytesOf(key: string, value = ""): number {
 }
 
 /** Names contain no dot, so the key is unambiguous. Policies keep the keys of release 0.1. */
-export function entryKey(key: ResourceKey): string {
+export function bucketKeyOf(key: ResourceKey): string {
   const { kind, namespace, name } = splitResourceKey(key);
   return kind === POLICY_KIND ? `${namespace}.${name}` : `${namespace}.${name}.${kind}`;
 }
@@ -239,5 +244,5 @@ function resourceKeyOf(text: string): ResourceKey | undefined {
   const [namespace = "", name = "", kind = POLICY_KIND] = text.split(".");
   const key = keyOfName({ kind, namespace, name });
   const isValid = isName(namespace) && isName(name) && isKindName(kind);
-  return isValid && entryKey(key) === text ? key : undefined;
+  return isValid && bucketKeyOf(key) === text ? key : undefined;
 }

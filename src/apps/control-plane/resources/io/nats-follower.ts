@@ -6,10 +6,10 @@ import { RetriedSave } from "../../../../shared/timing/retried-save.ts";
 import {
   type FetchedStoreState,
   type KnownStoreState,
-  whyForked,
-  whyGuardsMissing,
+  whySecurityChangeLost,
+  whyStoreDiverged,
 } from "../core/forks.ts";
-import { isAuthenticRevision, isGuard } from "../core/guards.ts";
+import { isAuthenticRevision, isSecurityResource } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import type { Revision } from "../core/revision.ts";
 import type { LastGoodCopy, SavedResources, ValueSigner } from "../resource-store.ts";
@@ -124,7 +124,9 @@ export class NatsFollower {
   /** Creates a filter against forged or replayed security resources. @param histories from the same stream */
   admission(...histories: readonly ResourceHistory[]): RevisionFilter {
     return (revision, isSigned) => {
-      const guarding = isGuard(revision.key) ? this.#options.signer?.guarding?.() : undefined;
+      const guarding = isSecurityResource(revision.key)
+        ? this.#options.signer?.guarding?.()
+        : undefined;
       if (guarding === undefined) return true;
       const known = histories.flatMap((one) => one.kept(revision.key));
       return isAuthenticRevision({ ...guarding, revision, isSigned, known });
@@ -180,9 +182,9 @@ export class NatsFollower {
 
   #whyUntrusted(known: KnownStoreState, found: FetchedStoreState): string {
     const guarding = this.#options.signer?.guarding?.();
-    const why = whyForked(known, found);
+    const why = whyStoreDiverged(known, found);
     if (why !== "" || guarding === undefined) return why;
-    return whyGuardsMissing(known, found, this.isVouchedFor ? 0 : guarding.leastCount);
+    return whySecurityChangeLost(known, found, this.isVouchedFor ? 0 : guarding.leastCount);
   }
 
   /** Starts the watch, and resolves when it has delivered all of the stream's existing messages. */

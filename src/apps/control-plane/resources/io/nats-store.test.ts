@@ -11,7 +11,7 @@ import { policyChange } from "../../../../../test/support/control-plane/policy-c
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
 import type { BucketStream } from "../bucket-stream.ts";
-import { entryKey } from "./nats-bucket.ts";
+import { bucketKeyOf } from "./nats-bucket.ts";
 import { NatsStore } from "./nats-store.ts";
 import { revisionToJson } from "./stored-json.ts";
 
@@ -60,7 +60,7 @@ async function openStore() {
     /** Stores a change of another replica, which the watch does not report. */
     changeElsewhere(name: string) {
       const change = { ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 };
-      const message = { key: entryKey(change.key), value: revisionToJson(change) };
+      const message = { key: bucketKeyOf(change.key), value: revisionToJson(change) };
       content = appendToStream(content, message, { isAlone: false }) ?? content;
     },
     timeOut: () => delay(1_500).then(() => Promise.reject(new NatsError("", ErrorCode.Timeout))),
@@ -164,12 +164,15 @@ test("the store resumes reading after a NATS election, even if it cannot create 
 test.each([
   ["last", "unsent"],
   ["publish", "unconfirmed"],
-] as const)("when the NATS call `%s` finds no leader, the error marks the write as %s", async (request, noQuorum) => {
-  const { store, stream } = await openStore();
-  stream[request].mockRejectedValue(new NatsError("503", ErrorCode.NoResponders));
-  const written = store.write(policyChange(serviceKey("default", "orders"), "random"));
-  await expect(written).rejects.toMatchObject({ detail: { info: { noQuorum } } });
-});
+] as const)(
+  "when the NATS call `%s` finds no leader, the error marks the write as %s",
+  async (request, noQuorum) => {
+    const { store, stream } = await openStore();
+    stream[request].mockRejectedValue(new NatsError("503", ErrorCode.NoResponders));
+    const written = store.write(policyChange(serviceKey("default", "orders"), "random"));
+    await expect(written).rejects.toMatchObject({ detail: { info: { noQuorum } } });
+  },
+);
 
 test("the last good copy is written once the disk has room again", async () => {
   const { save, write, advance } = await openStore();

@@ -1,15 +1,15 @@
 import type { KvBucketOptions } from "../../../../replication/bus/cluster-bus.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
-import { outageInfo } from "../../../../shared/core/quorum-outage.ts";
+import { noQuorumErrorDetail } from "../../../../shared/core/quorum-outage.ts";
 import type { ResourceKey } from "../../../../shared/core/resource.ts";
 import {
-  disconnectedTrouble,
+  disconnectedProblem,
+  explainStreamError,
   isStorageFull,
-  type PolicyTrouble,
-  streamTrouble,
+  type JetStreamProblem,
 } from "../../../../shared/nats/jetstream-trouble.ts";
 import type { PolicyStoreState } from "../../../../shared/nats/policy-store.ts";
-import { repeat } from "../../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import type { BucketStream } from "../bucket-stream.ts";
 import { planRepairWrites } from "../core/forks.ts";
@@ -75,11 +75,11 @@ export class NatsStore implements ResourceStore, SharedStore {
   #cancelRecovery: () => void = () => undefined;
   #cancelVerify: () => void = () => undefined;
   /** Why resources cannot be changed at present. Excludes an untrusted stream, which the follower reports. */
-  #trouble: PolicyTrouble | undefined = disconnectedTrouble({
+  #trouble: JetStreamProblem | undefined = disconnectedProblem({
     message: "NATS has not answered yet",
   });
   /** The last change, if NATS failed to store it. Tracked because reads still succeed and hide the problem. */
-  #refused: { readonly change: NewRevision; readonly trouble: PolicyTrouble } | undefined;
+  #refused: { readonly change: NewRevision; readonly trouble: JetStreamProblem } | undefined;
   /** The error of the last failed write. Writes queued behind it fail with this error instead of timing out. */
   #failure: MeshError | undefined;
 
@@ -189,14 +189,14 @@ export class NatsStore implements ResourceStore, SharedStore {
       await this.#copy.check(bucket);
       return changes.length;
     } catch (cause) {
-      const message = `the repair did not finish: ${streamTrouble(cause).message}; run it again`;
+      const message = `the repair did not finish: ${explainStreamError(cause).message}; run it again`;
       throw new MeshError("STORAGE_FAILED", message, { cause });
     }
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#lose(disconnectedTrouble({ message: "this server is shutting down" }));
+    this.#lose(disconnectedProblem({ message: "this server is shutting down" }));
     await this.#link.close();
     await this.#copy.lastGood.stop();
   }
@@ -209,9 +209,9 @@ export class NatsStore implements ResourceStore, SharedStore {
     const stored = await deadline.limit(this.#attemptRepeatedly(change, doubt, deadline));
     if (stored !== undefined) return stored;
     const { cause } = deadline;
-    const trouble = cause === undefined ? undefined : streamTrouble(cause);
+    const trouble = cause === undefined ? undefined : explainStreamError(cause);
     const why = trouble?.message ?? "each time, another change came first";
-    const outage = trouble?.kind === "no-quorum" && outageInfo(doubt.wasSent === true);
+    const outage = trouble?.kind === "no-quorum" && noQuorumErrorDetail(doubt.wasSent === true);
     const message = `NATS did not confirm the change: ${why}. Read the resource before you try again`;
     const failure = new MeshError("STORAGE_FAILED", message, {
       cause,
@@ -267,7 +267,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       return stored;
     } catch (error) {
       if (!isStorageFull(error)) doubt.previous = previous;
-      if (this.#opened === opened) this.#refused = { change, trouble: streamTrouble(error) };
+      if (this.#opened === opened) this.#refused = { change, trouble: explainStreamError(error) };
       throw error;
     }
   }
@@ -286,7 +286,9 @@ export class NatsStore implements ResourceStore, SharedStore {
     const isWanted = refused?.trouble.kind === "storage-full";
     await room.maintain(this.#options.leaseTrouble?.() !== undefined, isWanted);
     if (refused === undefined) return;
-    const trouble = await room.probeRoomFor(refused.change).then(() => undefined, streamTrouble);
+    const trouble = await room
+      .probeRoomFor(refused.change)
+      .then(() => undefined, explainStreamError);
     if (this.#refused === refused) this.#refused = trouble && { ...refused, trouble };
   }
 
@@ -301,7 +303,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   #unwritable(): MeshError {
     const { problem, problemKind } = this.state;
     // Report the outcome as unknown, because an earlier attempt of the same write may have been sent.
-    const outage = problemKind === "no-quorum" && this.wasRead && outageInfo(true);
+    const outage = problemKind === "no-quorum" && this.wasRead && noQuorumErrorDetail(true);
     return new MeshError("STORAGE_FAILED", problem, { retryAfterMs: 2_000, ...outage });
   }
 
@@ -325,7 +327,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   /** Resumes an interrupted read soon after a NATS election. The regular verification would take many seconds. */
   #recoverAfterElections(opened: OpenedBucket): void {
     this.#cancelRecovery();
-    this.#cancelRecovery = repeat(this.#options.clock, POLL_INTERVAL_MS, () => {
+    this.#cancelRecovery = repeatEvery(this.#options.clock, POLL_INTERVAL_MS, () => {
       if (this.#copy.isInterrupted || this.#trouble?.kind === "no-quorum")
         this.#verify(opened).catch(() => undefined);
     });
@@ -341,7 +343,7 @@ export class NatsStore implements ResourceStore, SharedStore {
         .then(() => this.#tend(opened.room))
         .catch((error: unknown) => {
           // Keep an earlier permission error from NATS: it is more informative than the timeout that it causes.
-          if (this.#opened === opened) this.#trouble ??= streamTrouble(error);
+          if (this.#opened === opened) this.#trouble ??= explainStreamError(error);
         })
         .finally(() => {
           if (this.#opened === opened) this.#verifyLater(opened);
@@ -349,7 +351,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     });
   }
 
-  #lose(trouble: PolicyTrouble): void {
+  #lose(trouble: JetStreamProblem): void {
     this.#opened = undefined;
     this.#refused = undefined;
     this.#copy.stop();

@@ -15,12 +15,12 @@ import {
   ignoreAlreadyRemoved,
   ignoreMissingMessage,
   ignoreRevisionConflict,
-  nextMessage,
+  readMessageFrom,
   retryWhileWritePending,
 } from "../../../../shared/nats/kv-bucket.ts";
 import { TimedOutError } from "../../../../shared/nats/within-time.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { BucketStream, StreamFacts, StreamMessage } from "../bucket-stream.ts";
+import type { BucketStream, StreamConfigAndState, StreamMessage } from "../bucket-stream.ts";
 import { MAX_REVISIONS } from "../core/revision.ts";
 import { createAccountQuotaCheck } from "./account-room.ts";
 
@@ -68,7 +68,7 @@ export async function openNatsStream(
     },
     peek: async () => factsOf(await streams.info(name)),
     async after(revision) {
-      const stored = await ignoreMissingMessage(nextMessage(manager, bucket, revision + 1));
+      const stored = await ignoreMissingMessage(readMessageFrom(manager, bucket, revision + 1));
       return stored && fetchedMessageOf(stored, bucket);
     },
     async update({ description, depth, maxBytes }) {
@@ -112,7 +112,7 @@ export async function openNatsStream(
   };
 }
 
-function factsOf({ state, config, cluster, created }: StreamInfo): StreamFacts {
+function factsOf({ state, config, cluster, created }: StreamInfo): StreamConfigAndState {
   // Without a leader, a restarted server reports its own copy, which may be old.
   if (cluster !== undefined && !cluster.leader) throw new TimedOutError("there is no leader");
   const followers = cluster?.replicas?.filter(({ current, offline }) => current && !offline);

@@ -11,7 +11,7 @@ import type {
   SavedResources,
   ValueSigner,
 } from "../resource-store.ts";
-import { encodeResourceFile, lastGoodFile, openFileStore } from "./file-store.ts";
+import { encodeResourceFile, lastGoodCopyAt, openFileStore } from "./file-store.ts";
 import { memoryStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";
 
@@ -48,8 +48,8 @@ export function openResourceStore({
   const own = stateDir === undefined ? undefined : join(stateDir, OWN_FILE);
   const copy = stateDir === undefined ? undefined : join(stateDir, COPY_FILE);
   if (cluster !== undefined) {
-    if (stateDir !== undefined) refuseOwnResources(stateDir);
-    const lastGood = copy === undefined ? NO_COPY : lastGoodFile(copy, onDamage);
+    if (stateDir !== undefined) checkNoStandaloneFile(stateDir);
+    const lastGood = copy === undefined ? NO_COPY : lastGoodCopyAt(copy, onDamage);
     return new NatsStore({ ...cluster, lastGood, clock, log });
   }
   if (copy !== undefined && existsSync(copy)) throw alsoCluster(copy);
@@ -62,14 +62,14 @@ export function openResourceStore({
  * Returns the initial resources for a new cluster from the last good copy. A single server's resource file is first
  * converted into that copy. Safe to repeat after an interruption. @throws MeshError STORAGE_FAILED
  */
-export async function foundingResources(
+export async function loadInitialResources(
   stateDir: string,
   clock: Clock,
   onDamage: (reason: string) => void,
 ): Promise<SavedResources | undefined> {
   const own = join(stateDir, OWN_FILE);
   const guards = `${own}-guards`;
-  const copy = lastGoodFile(join(stateDir, COPY_FILE), onDamage);
+  const copy = lastGoodCopyAt(join(stateDir, COPY_FILE), onDamage);
   const copied = copy.load();
   if (existsSync(own) || (copied === undefined && existsSync(guards))) {
     const store = openFileStore(own, clock);
@@ -88,7 +88,7 @@ export function hasClusterResources(stateDir: string): boolean {
 }
 
 /** @throws MeshError INVALID_ARGUMENT if a replica that is to join a cluster has a single server's resource file */
-export function refuseOwnResources(stateDir: string): void {
+export function checkNoStandaloneFile(stateDir: string): void {
   const own = join(stateDir, OWN_FILE);
   if (existsSync(own)) throw alsoOwn(own);
 }

@@ -11,7 +11,7 @@ import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
 import { type ResourceName, splitResourceKey } from "../../../../shared/core/resource.ts";
 import { checkName } from "../../../../shared/core/validate-names.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { unary } from "../../../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import { durationToMs } from "../../../../shared/wire/duration.ts";
 import { safeIntegerFromWire } from "../../../../shared/wire/parts.ts";
@@ -24,7 +24,7 @@ const MAX_DEADLINE_MS = 600_000;
 
 export function resourceService(resources: ResourceService): GrpcService {
   const handlers: ResourceServiceServer = {
-    applyResources: unary(async (request, { principal }) => {
+    applyResources: unaryHandler(async (request, { principal }) => {
       checkBatchLimit(request.resources.length, "resources");
       const wanted = request.resources.map(({ name, spec, etag }, i) => {
         const source = request.sources[i]?.slice(-200) ?? "";
@@ -38,10 +38,10 @@ export function resourceService(resources: ResourceService): GrpcService {
       const notes = [resources.warning, ...new Set(changed.map(({ whyKept }) => whyKept))];
       return { changes: changed.map(changeToWire), warning: notes.filter(Boolean).join("; ") };
     }),
-    getResource: unary(({ name }, { principal }) => ({
+    getResource: unaryHandler(({ name }, { principal }) => ({
       resource: revisionToWire(resources.get(principal, nameFromWire(name))),
     })),
-    listResources: unary((request, { principal }) => {
+    listResources: unaryHandler((request, { principal }) => {
       const page = resources.list(
         principal,
         request.kind,
@@ -50,22 +50,22 @@ export function resourceService(resources: ResourceService): GrpcService {
       );
       return { resources: page.items.map(revisionToWire), nextPageToken: page.nextPageToken };
     }),
-    deleteResource: unary(async (request, { principal }) => {
+    deleteResource: unaryHandler(async (request, { principal }) => {
       const name = nameFromWire(request.name);
       return {
         change: changeToWire(await resources.delete(principal, name, changeFromWire(request))),
       };
     }),
-    listResourceRevisions: unary(({ name }, { principal }) => ({
+    listResourceRevisions: unaryHandler(({ name }, { principal }) => ({
       revisions: resources.history(principal, nameFromWire(name)).map(revisionToWire),
     })),
-    rollbackResource: unary(async (request, { principal }) => {
+    rollbackResource: unaryHandler(async (request, { principal }) => {
       const name = nameFromWire(request.name);
       const revision = safeIntegerFromWire(request.revision, "revision");
       const changed = await resources.rollback(principal, name, revision, changeFromWire(request));
       return { change: changeToWire(changed) };
     }),
-    waitForResource: unary(async (request, { principal, signal }) => {
+    waitForResource: unaryHandler(async (request, { principal, signal }) => {
       const limits = { deadlineMs: deadlineOf(durationToMs(request.deadline)), signal };
       const revision = safeIntegerFromWire(request.revision, "revision");
       const { pending, agentCount } = await resources.wait(
@@ -82,7 +82,7 @@ export function resourceService(resources: ResourceService): GrpcService {
         agentCount,
       };
     }),
-    listResourceKinds: unary((_, { principal }) => ({ kinds: resources.kinds(principal) })),
+    listResourceKinds: unaryHandler((_, { principal }) => ({ kinds: resources.kinds(principal) })),
   };
   return { definition: ResourceServiceService, handlers };
 }

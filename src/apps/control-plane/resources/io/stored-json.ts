@@ -4,7 +4,12 @@ import { LaterFormatError } from "../../../../shared/core/later-format.ts";
 import { isName } from "../../../../shared/core/names.ts";
 import { isKindName, keyOfName, splitResourceKey } from "../../../../shared/core/resource.ts";
 import { withoutChangeCount } from "../core/guards.ts";
-import { assignRevision, isPlainPolicy, type NewRevision, POLICY_KIND } from "../core/revision.ts";
+import {
+  assignRevision,
+  isBalancingOnlyPolicy,
+  type NewRevision,
+  POLICY_KIND,
+} from "../core/revision.ts";
 import type { SavedResources, ValueSigner } from "../resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
@@ -41,7 +46,7 @@ const file = z.object({
 /** A chunk takes a few milliseconds to serialize. The event loop runs while each chunk is written. */
 const CHUNK_CHARACTERS = 256 * 1024;
 
-export function* fileChunks({ identity, revisions }: SavedResources): Generator<Buffer> {
+export function* serializeInChunks({ identity, revisions }: SavedResources): Generator<Buffer> {
   let text = `{"createdMs":${identity},"revisions":[`;
   for (const [index, one] of revisions.entries()) {
     text += (index === 0 ? "" : ",") + JSON.stringify({ revision: one.revision, ...toStored(one) });
@@ -103,7 +108,7 @@ function toStored(revision: NewRevision): z.input<typeof stored> {
     ...(kind === POLICY_KIND
       ? { policy: typeof balancing === "string" ? { balancing } : null }
       : { kind }),
-    ...(!isPlainPolicy(revision) && { spec }),
+    ...(!isBalancingOnlyPolicy(revision) && { spec }),
     changedAtMs,
     changedBy,
     changeId,

@@ -1,8 +1,8 @@
-import { streamTrouble } from "../../../../shared/nats/jetstream-trouble.ts";
-import { withinTime } from "../../../../shared/nats/within-time.ts";
+import { explainStreamError } from "../../../../shared/nats/jetstream-trouble.ts";
+import { withNatsTimeout } from "../../../../shared/nats/within-time.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { repeat } from "../../../../shared/timing/repeat.ts";
-import type { BucketStream, StreamFacts, StreamMessage } from "../bucket-stream.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
+import type { BucketStream, StreamConfigAndState, StreamMessage } from "../bucket-stream.ts";
 
 /** Short enough to notice a missed change within a second (two intervals), which leaves a second to fetch it. */
 export const POLL_INTERVAL_MS = 500;
@@ -14,7 +14,7 @@ interface FeedOptions {
   readonly stream: Pick<BucketStream, "follow" | "peek" | "after">;
   readonly clock: Clock;
   /** Detects a recreated stream, from which the feed must not fetch. */
-  readonly isSameStream: (facts: StreamFacts) => boolean;
+  readonly isSameStream: (facts: StreamConfigAndState) => boolean;
   readonly listener: (message: StreamMessage, isLast: boolean) => void;
 }
 
@@ -44,7 +44,7 @@ export class StreamFeed {
       this.#isWatchActive ||= message.revision > this.#revision;
       this.#deliver(message, isLast);
     });
-    const stopPolling = repeat(clock, POLL_INTERVAL_MS, () => {
+    const stopPolling = repeatEvery(clock, POLL_INTERVAL_MS, () => {
       // The next poll retries, and NatsStore reports a lasting outage.
       if (!this.#isWatchActive) this.#poll().catch(() => undefined);
       this.#isWatchActive = false;
@@ -55,10 +55,10 @@ export class StreamFeed {
       watch.then((stopWatch) => stopWatch()).catch(() => undefined);
     };
     try {
-      await withinTime(watch, WATCH_TIMEOUT_MS, clock, "starting the watch");
+      await withNatsTimeout(watch, WATCH_TIMEOUT_MS, clock, "starting the watch");
     } catch (error) {
       // NATS keeps assigning watches to a crashed server for minutes, while the stream itself works.
-      if (streamTrouble(error).kind === "no-quorum") return stop;
+      if (explainStreamError(error).kind === "no-quorum") return stop;
       stop();
       throw error;
     }

@@ -1,8 +1,8 @@
 import {
-  disconnectedTrouble,
-  onForbidden,
-  type PolicyTrouble,
-  policyTrouble,
+  disconnectedProblem,
+  explainJetStreamError,
+  type JetStreamProblem,
+  onNatsAccessDenied,
 } from "../../../../shared/nats/jetstream-trouble.ts";
 import { dialNats, type NatsDialOptions } from "../../../../shared/nats/nats-dial.ts";
 import { NatsLink } from "../../../../shared/nats/nats-link.ts";
@@ -16,9 +16,9 @@ const FOR_ROOM = /^\$JS\.API\.STREAM\.(UPDATE|PURGE|MSG\.DELETE)\./;
 export interface StreamEvents {
   /** Called for each new connection. If it rejects, another connection is tried. */
   ready(stream: BucketStream): Promise<void>;
-  lost(trouble: PolicyTrouble): void;
-  failed(trouble: PolicyTrouble): void;
-  forbidden(trouble: PolicyTrouble): void;
+  lost(trouble: JetStreamProblem): void;
+  failed(trouble: JetStreamProblem): void;
+  forbidden(trouble: JetStreamProblem): void;
 }
 
 /** Maintains a connection to the stream until `close`. No event fires before this function returns. */
@@ -29,7 +29,7 @@ export function natsStreamLink(options: NatsDialOptions & StreamOptions): Stream
   const servers = serversToDial(options);
   return (events) => {
     /** Why the last connection was unusable. Kept until the `problem` event reports that the connection ended. */
-    let unusable: PolicyTrouble | undefined;
+    let unusable: JetStreamProblem | undefined;
     const link = new NatsLink({
       servers,
       dial: (server) => dialNats(server, options),
@@ -38,7 +38,7 @@ export function natsStreamLink(options: NatsDialOptions & StreamOptions): Stream
       events: {
         async ready(connection) {
           let isReady = false;
-          onForbidden(connection, (trouble, subject) => {
+          onNatsAccessDenied(connection, (trouble, subject) => {
             if (FOR_ROOM.test(subject)) return;
             events.forbidden(trouble);
             if (!isReady) unusable = trouble;
@@ -49,14 +49,14 @@ export function natsStreamLink(options: NatsDialOptions & StreamOptions): Stream
             isReady = true;
             unusable = undefined;
           } catch (error) {
-            unusable ??= policyTrouble(error);
+            unusable ??= explainJetStreamError(error);
             throw error;
           }
         },
-        lost: (_connection, problem) => events.lost(disconnectedTrouble(problem)),
+        lost: (_connection, problem) => events.lost(disconnectedProblem(problem)),
         replaced: () => undefined,
         problem(problem) {
-          events.failed(unusable ?? disconnectedTrouble(problem));
+          events.failed(unusable ?? disconnectedProblem(problem));
           unusable = undefined;
         },
         // `ready` handles NATS permission errors, because such an error can keep a connection from becoming ready.

@@ -1,5 +1,5 @@
 import type { Log } from "../../../../shared/log/log.ts";
-import { isStorageFull, policyTrouble } from "../../../../shared/nats/jetstream-trouble.ts";
+import { explainJetStreamError, isStorageFull } from "../../../../shared/nats/jetstream-trouble.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import { MAX_HISTORY_BYTES } from "../core/resource-history.ts";
@@ -175,7 +175,7 @@ export class StreamStorageManager {
     if (bucket.stream.miscountsTrimming)
       await this.#removeCounted(excess).catch((error: unknown) => {
         // Rethrow other errors, so that the depth is not lowered and a later attempt can still delete the messages.
-        if (policyTrouble(error).kind !== "forbidden") throw error;
+        if (explainJetStreamError(error).kind !== "forbidden") throw error;
         this.#warn(error);
       });
     await bucket.setDepth(depth);
@@ -244,7 +244,7 @@ export class StreamStorageManager {
   }
 
   #warn(error: unknown): void {
-    const { kind, message } = policyTrouble(error);
+    const { kind, message } = explainJetStreamError(error);
     if (!this.#warned.has(kind))
       this.#options.log.warn({}, `cannot make room for resources in NATS: ${message}`);
     this.#warned.add(kind);

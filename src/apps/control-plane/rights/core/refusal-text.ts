@@ -1,8 +1,8 @@
 import { type PermissionRequest, type Rulebook, roleText } from "./rulebook.ts";
-import type { Subject } from "./subject.ts";
+import type { RightsSubject } from "./subject.ts";
 
 /** Formats the request's target in the notation of a grant: `NAMESPACE/SERVICE` or `*`. */
-export function targetOf({ namespace, service }: PermissionRequest): string {
+export function formatGrantTarget({ namespace, service }: PermissionRequest): string {
   return namespace === "*" ? "*" : `${namespace}/${service}`;
 }
 
@@ -12,15 +12,15 @@ export const NOT_INITIALISED =
 /** Explains a denial: the identity, the rule and the remedy. @param port the caller's port, if it is unauthenticated */
 export function refusalText(
   rulebook: Rulebook,
-  subject: Subject,
+  subject: RightsSubject,
   request: PermissionRequest,
   port?: string,
 ): string {
   if (request.verb === "identity") {
     return `${subject.id} may not change tokens, the CA or rights: only the role operator may; use an operator's identity`;
   }
-  const what = `${subject.id} lacks the right ${request.verb} on ${targetOf(request)}`;
-  const grant = `add {to: [${subject.names[0]}], verbs: [${request.verb}], on: ["${targetOf(request)}"]} to the grants of a Rights resource`;
+  const what = `${subject.id} lacks the right ${request.verb} on ${formatGrantTarget(request)}`;
+  const grant = `add {to: [${subject.names[0]}], verbs: [${request.verb}], on: ["${formatGrantTarget(request)}"]} to the grants of a Rights resource`;
   if (subject.role !== undefined) {
     const role = rulebook.describeRole(subject).join(" and ");
     return `${what}: ${roleText(subject)} allows ${role}, and no grant gives more; ${grant}`;

@@ -1,6 +1,6 @@
 import { ROUTE_KIND } from "../../../../routing/core/route-spec.ts";
-import type { Role } from "../../../../shared/core/spiffe-id.ts";
-import { isNamedBy, type Subject } from "./subject.ts";
+import type { IdentityRole } from "../../../../shared/core/spiffe-id.ts";
+import { isNamedBy, type RightsSubject } from "./subject.ts";
 
 /** The verbs that a grant can give. The verb `identity` is reserved for operators. */
 export const GRANTED_VERBS = [
@@ -37,7 +37,7 @@ export interface PermissionRequest {
 
 const READING = ["watch", "list", "inspect"];
 
-const EVERYWHERE: Readonly<Record<Role, readonly string[]>> = {
+const EVERYWHERE: Readonly<Record<IdentityRole, readonly string[]>> = {
   operator: [...GRANTED_VERBS, "identity"],
   replica: READING,
   reader: READING,
@@ -62,7 +62,7 @@ const UNLIMITED: Quotas = {
   requestsPerSecond: Number.POSITIVE_INFINITY,
 };
 
-export function roleText({ role, isController }: Subject): string {
+export function roleText({ role, isController }: RightsSubject): string {
   return `the role ${isController ? "controller" : role}`;
 }
 
@@ -82,11 +82,14 @@ export class Rulebook {
   }
 
   /** Returns the name of the rule that allows the request; `undefined` if no rule does. */
-  ruleFor(subject: Subject, request: PermissionRequest): string | undefined {
+  ruleFor(subject: RightsSubject, request: PermissionRequest): string | undefined {
     return this.#isInRole(subject, request) ? roleText(subject) : this.grantFor(subject, request);
   }
 
-  grantFor(subject: Subject, { verb, namespace, service }: PermissionRequest): string | undefined {
+  grantFor(
+    subject: RightsSubject,
+    { verb, namespace, service }: PermissionRequest,
+  ): string | undefined {
     const targets = ["*", `${namespace}/*`, `${namespace}/${service}`];
     return this.#grants.find(
       ({ to, verbs, on }) =>
@@ -95,12 +98,12 @@ export class Rulebook {
   }
 
   /** Whether the subject has a role or any grant. */
-  knows(subject: Subject): boolean {
+  knows(subject: RightsSubject): boolean {
     return subject.role !== undefined || this.#grants.some(({ to }) => isNamedBy(to, subject));
   }
 
   /** Lists the subject's rights in words, starting with the rights of its role. */
-  describe(subject: Subject): { readonly right: string; readonly rule: string }[] {
+  describe(subject: RightsSubject): { readonly right: string; readonly rule: string }[] {
     const granted = this.#grants
       .filter(({ to }) => isNamedBy(to, subject))
       .map(({ verbs, on, rule }) => ({ right: `${verbs.join(", ")} on ${on.join(", ")}`, rule }));
@@ -108,7 +111,7 @@ export class Rulebook {
     return [...this.describeRole(subject).map((right) => ({ right, rule })), ...granted];
   }
 
-  describeRole({ role, services, isController }: Subject): string[] {
+  describeRole({ role, services, isController }: RightsSubject): string[] {
     if (role === undefined) return [];
     if (isController) return [`${CONTROLLER_VERBS.join(", ")} on *`, "policy on Routes"];
     if (role !== "service") return [`${EVERYWHERE[role].join(", ")} on *`];
@@ -121,7 +124,7 @@ export class Rulebook {
   }
 
   /** Returns the address patterns that the subject may use; `undefined` if no address rule matches the subject. */
-  addressesOf(subject: Subject): string[] | undefined {
+  addressesOf(subject: RightsSubject): string[] | undefined {
     const rules = this.#specs
       .flatMap(({ addresses = [] }) => addresses)
       .filter((rule) => isNamedBy(rule.for, subject));
@@ -129,7 +132,7 @@ export class Rulebook {
   }
 
   /** If several rules match the subject, the highest value of each quota applies. */
-  quotasOf(subject: Subject): Quotas {
+  quotasOf(subject: RightsSubject): Quotas {
     const rules = this.#specs
       .flatMap(({ quotas = [] }) => quotas)
       .filter((rule) => isNamedBy(rule.for, subject));
@@ -148,7 +151,7 @@ export class Rulebook {
     return this.#specs.find(({ ports }) => ports?.[port] !== undefined)?.ports?.[port];
   }
 
-  #isInRole({ role, services, isController }: Subject, request: PermissionRequest): boolean {
+  #isInRole({ role, services, isController }: RightsSubject, request: PermissionRequest): boolean {
     const { verb, namespace, service, kind } = request;
     if (role === undefined) return false;
     if (isController)

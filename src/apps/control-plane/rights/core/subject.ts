@@ -1,11 +1,11 @@
 import type { ServiceKey } from "../../../../shared/core/names.ts";
-import { parseSpiffeId, type Role } from "../../../../shared/core/spiffe-id.ts";
+import { type IdentityRole, parseSpiffeId } from "../../../../shared/core/spiffe-id.ts";
 
-export interface Subject {
+export interface RightsSubject {
   /** The caller's SPIFFE ID, or its name if it has no SPIFFE ID. */
   readonly id: string;
   /** `undefined` for a caller without a mesh identity. */
-  readonly role: Role | undefined;
+  readonly role: IdentityRole | undefined;
   /** The names that rules match: `service/NAMESPACE/NAME` for each of its services, `ROLE/NAME`, or `caller/NAME`. */
   readonly names: readonly [string, ...string[]];
   /** The services that the caller's certificate was issued for. */
@@ -19,7 +19,7 @@ export function subjectOf(
   trustDomain: string,
   id: string,
   joinedFor: readonly ServiceKey[] = [],
-): Subject {
+): RightsSubject {
   const parsed = parseSpiffeId(id);
   if (parsed?.trustDomain !== trustDomain)
     return { id, role: undefined, names: [`caller/${id}`], services: [] };
@@ -35,7 +35,7 @@ export function subjectOf(
 }
 
 /** Converts a name used in rules, such as `reader/ci`, to a SPIFFE ID or a plain caller name. */
-export function idOfRuleName(trustDomain: string, name: string): string {
+export function ruleNameToIdentity(trustDomain: string, name: string): string {
   const [kind, namespace, service] = name.split("/");
   if (kind === "caller") return name.slice("caller/".length);
   if (kind === "service") return `spiffe://${trustDomain}/ns/${namespace}/svc/${service}`;
@@ -43,7 +43,7 @@ export function idOfRuleName(trustDomain: string, name: string): string {
 }
 
 /** Whether a pattern matches one of the subject's names, exactly or by prefix if the pattern ends in `/*`. */
-export function isNamedBy(patterns: readonly string[], { names }: Subject): boolean {
+export function isNamedBy(patterns: readonly string[], { names }: RightsSubject): boolean {
   return patterns.some((pattern) =>
     pattern.endsWith("/*")
       ? names.some((name) => name.startsWith(pattern.slice(0, -1)))

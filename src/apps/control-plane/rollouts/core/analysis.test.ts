@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { compareVersionSamples } from "./analysis.ts";
-import { DEFAULT_PLAN } from "./rollout-spec.ts";
+import { DEFAULT_SETTINGS } from "./rollout-spec.ts";
 
 /** Builds samples. Each operation has a request count, a failure count and the latency bucket of its successes. */
 function version(operations: Record<string, readonly [number, number, number?]>) {
@@ -38,7 +38,8 @@ test.each([
   "the rollout analysis correctly judges a new version that %s",
   (_, fresh, old, kind) => {
     expect(
-      compareVersionSamples(version(fresh), version(old), DEFAULT_PLAN, { needsEach: true }).kind,
+      compareVersionSamples(version(fresh), version(old), DEFAULT_SETTINGS, { needsEach: true })
+        .kind,
     ).toBe(kind);
   },
 );

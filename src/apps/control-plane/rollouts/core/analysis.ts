@@ -1,12 +1,18 @@
 import { halfBucketOf } from "../../../../telemetry/core/latency-histogram.ts";
-import { quantileMs, type Sample, type Samples, successesOf, totalOf } from "./sample.ts";
 import {
+  countSuccesses,
+  quantileMs,
+  type RequestSample,
+  type Samples,
+  sumSamples,
+} from "./sample.ts";
+import {
+  type BadShareHypotheses,
+  type BadSharesByVersion,
   evidenceOfBad,
   evidenceOfGood,
-  type Hypotheses,
+  type Proportion,
   poolShares,
-  type Share,
-  type Shares,
 } from "./share-test.ts";
 
 /**
@@ -14,14 +20,14 @@ import {
  * compared per operation and in total: see docs/reference/rollout-analysis.md.
  */
 
-export interface Tolerance {
+export interface RolloutTolerance {
   /** The increase of the error rate, in percentage points, that is unacceptable. */
   readonly errorIncrease: number;
   /** The limit on the ratio of the new version's median and 90th percentile latency to the old version's. */
   readonly latencyRatio: number;
 }
 
-export type Verdict =
+export type RolloutVerdict =
   | { readonly kind: "pass" }
   /** `operation` names an operation that has not passed yet, although the total has. */
   | { readonly kind: "undecided"; readonly operation?: string }
@@ -43,7 +49,7 @@ const MIN_REQUESTS = 50;
 const LATENCY_SLACK_MS = 2;
 
 /** The smallest error rate increase detected for one operation, or for client errors. Finer tests take too long. */
-export const COARSE_GAP = 0.1;
+export const COARSE_ERROR_INCREASE = 0.1;
 
 /** An operation with at least this share of the requests must pass individually. */
 const FREQUENT = 0.05;
@@ -59,18 +65,18 @@ const LATENCY_TESTS = [
 
 interface Pair {
   readonly operation: string;
-  readonly fresh: Sample;
-  readonly old: Sample;
+  readonly fresh: RequestSample;
+  readonly old: RequestSample;
 }
 
 interface Test {
-  readonly hypotheses: Hypotheses;
+  readonly hypotheses: BadShareHypotheses;
   /** Looser hypotheses, which a single operation must pass. They also detect a severe fault sooner. */
-  readonly coarse: Hypotheses;
+  readonly coarse: BadShareHypotheses;
   readonly most?: number;
   /** A latency test, which counts only successful requests. */
   readonly isOfLatency?: boolean;
-  sharesOf(pair: Pair): Shares;
+  sharesOf(pair: Pair): BadSharesByVersion;
   text(pair: Pair): string;
 }
 
@@ -83,10 +89,10 @@ export interface TestOptions {
 export function compareVersionSamples(
   fresh: Samples,
   old: Samples,
-  tolerance: Tolerance,
+  tolerance: RolloutTolerance,
   { falseAlarm = FALSE_ALARM_RATE, needsEach = false }: TestOptions = {},
-): Verdict {
-  const oldTotal = totalOf(old);
+): RolloutVerdict {
+  const oldTotal = sumSamples(old);
   const pairs: Pair[] = [];
   const unmatched: Pair[] = [];
   for (const [operation, sample] of fresh) {
@@ -123,17 +129,18 @@ function alone(test: Test): Test {
   return { ...test, hypotheses: test.coarse, most: 1 };
 }
 
-function failureOf(test: Test, pairs: readonly Pair[], limit: number): Verdict | undefined {
-  const evidenceOf = (shares: Shares): number => {
+function failureOf(test: Test, pairs: readonly Pair[], limit: number): RolloutVerdict | undefined {
+  const evidenceOf = (shares: BadSharesByVersion): number => {
     const isEarly = Math.min(shares.fresh.count, shares.old.count) < MIN_REQUESTS;
     if (test.isOfLatency && isEarly) return 0;
     return Math.max(evidenceOfBad(shares, test.hypotheses), evidenceOfBad(shares, test.coarse));
   };
   const parts = pairs.map((pair) => ({ pair, ...test.sharesOf(pair) }));
-  const isAlone = (part: Shares): boolean => evidenceOf(part) >= limit + Math.log(pairs.length);
+  const isAlone = (part: BadSharesByVersion): boolean =>
+    evidenceOf(part) >= limit + Math.log(pairs.length);
   const guilty = parts.filter(isAlone);
   if (guilty.length === 0 && evidenceOf(poolShares(parts)) < limit) return undefined;
-  const excessOf = ({ fresh, old }: Shares): number =>
+  const excessOf = ({ fresh, old }: BadSharesByVersion): number =>
     old.count === 0 ? 0 : fresh.hits - (fresh.count * old.hits) / old.count;
   const { pair } = (guilty.length > 0 ? guilty : parts).reduce((worst, part) =>
     excessOf(part) > excessOf(worst) ? part : worst,
@@ -156,11 +163,11 @@ function passes(test: Test, pairs: readonly Pair[], isRepair: boolean): boolean 
   return shares.old.count < MIN_REQUESTS && 2 * shares.old.count < requests;
 }
 
-function testsOf(tolerance: Tolerance, oldTotal: Sample): [errors: Test, ...Test[]] {
+function testsOf(tolerance: RolloutTolerance, oldTotal: RequestSample): [errors: Test, ...Test[]] {
   const fine = { good: 0, gap: tolerance.errorIncrease / 100 };
-  const coarse = { good: 0, gap: Math.max(COARSE_GAP, fine.gap) };
-  const unsuccessful = (one: Sample): number =>
-    Math.max(one.failed, one.requests - successesOf(one));
+  const coarse = { good: 0, gap: Math.max(COARSE_ERROR_INCREASE, fine.gap) };
+  const unsuccessful = (one: RequestSample): number =>
+    Math.max(one.failed, one.requests - countSuccesses(one));
   return [
     { ...errorTest("failed", ({ failed }) => failed), hypotheses: fine, coarse, most: MOST_FAILED },
     { ...errorTest("did not succeed", unsuccessful), hypotheses: coarse, coarse },
@@ -168,8 +175,8 @@ function testsOf(tolerance: Tolerance, oldTotal: Sample): [errors: Test, ...Test
       hypotheses,
       coarse: hypotheses,
       isOfLatency: true,
-      sharesOf(pair: Pair): Shares {
-        const yardstick = successesOf(pair.old) >= MIN_REQUESTS ? pair.old : oldTotal;
+      sharesOf(pair: Pair): BadSharesByVersion {
+        const yardstick = countSuccesses(pair.old) >= MIN_REQUESTS ? pair.old : oldTotal;
         const oldMs = quantileMs(yardstick, quantile);
         return slowShares(pair, Math.max(oldMs * tolerance.latencyRatio, oldMs + LATENCY_SLACK_MS));
       },
@@ -181,9 +188,12 @@ function testsOf(tolerance: Tolerance, oldTotal: Sample): [errors: Test, ...Test
   ];
 }
 
-function errorTest(how: string, badOf: (one: Sample) => number): Pick<Test, "sharesOf" | "text"> {
-  const shareOf = (one: Sample): Share => ({ hits: badOf(one), count: one.requests });
-  const stats = (one: Sample): string =>
+function errorTest(
+  how: string,
+  badOf: (one: RequestSample) => number,
+): Pick<Test, "sharesOf" | "text"> {
+  const shareOf = (one: RequestSample): Proportion => ({ hits: badOf(one), count: one.requests });
+  const stats = (one: RequestSample): string =>
     `${Number(((100 * badOf(one)) / one.requests).toFixed(1))} % (${badOf(one)} of ${one.requests})`;
   return {
     sharesOf: ({ fresh, old }) => ({ fresh: shareOf(fresh), old: shareOf(old) }),
@@ -193,13 +203,17 @@ function errorTest(how: string, badOf: (one: Sample) => number): Pick<Test, "sha
 }
 
 /** Counts successes slower than `limitMs`, except the extra successes that the old version would have failed. */
-function slowShares({ fresh, old }: Pair, limitMs: number): Shares {
+function slowShares({ fresh, old }: Pair, limitMs: number): BadSharesByVersion {
   const first = halfBucketOf(limitMs) + 1;
-  const [hits, count, oldCount] = [successesOf(fresh, first), successesOf(fresh), successesOf(old)];
+  const [hits, count, oldCount] = [
+    countSuccesses(fresh, first),
+    countSuccesses(fresh),
+    countSuccesses(old),
+  ];
   const repaired = Math.max(0, count - (fresh.requests * oldCount) / old.requests);
   const excused = Math.min(hits, repaired);
   return {
     fresh: { hits: hits - excused, count: count - excused },
-    old: { hits: successesOf(old, first), count: oldCount },
+    old: { hits: countSuccesses(old, first), count: oldCount },
   };
 }

@@ -6,7 +6,7 @@ import {
   isRolloutFinished,
   type RolloutSettings,
   type RolloutSpec,
-  settingsOf,
+  withDefaultSettings,
 } from "./rollout-spec.ts";
 import {
   type RolloutContext,
@@ -66,7 +66,11 @@ export function nextRolloutUnderPolicy(
     ? spec
     : toWithdrawnRollout(spec, "aborted", `superseded by ${labelsText(to)}`, context);
   const retired = appendRetiredVersions(former, versions, members);
-  const next = toStartedRollout({ ...settingsOf(policy), to }, { ...former, retired }, context);
+  const next = toStartedRollout(
+    { ...withDefaultSettings(policy), to },
+    { ...former, retired },
+    context,
+  );
   if (instancesInRole(next, "old", members).length > 0) return next;
   // Adopt only a healthy new version, because the old version may only be restarting.
   return waiting.some(isUp)
@@ -103,7 +107,10 @@ function adoptFirstVersion(
   const from = versionsOf([policy.label], context.members.filter(isUp));
   const to = from.pop();
   if (to === undefined) return undefined;
-  const spec = { ...toStartedRollout({ ...settingsOf(policy), to }, undefined, context), from };
+  const spec = {
+    ...toStartedRollout({ ...withDefaultSettings(policy), to }, undefined, context),
+    from,
+  };
   return toAdoptedRollout(spec, "it was the first version under the Policy", context);
 }
 

@@ -5,7 +5,7 @@ import {
   type RolloutContext,
   toPromotedRollout,
   toWithdrawnRollout,
-  withRevived,
+  unretireVersions,
 } from "./transitions.ts";
 import { hasHealthyInstance, withoutVersions } from "./versions.ts";
 
@@ -51,7 +51,7 @@ function afterEnd(spec: RolloutSpec, command: RolloutCommand): RolloutSpec | str
   if (action === "promote") return spec;
   if (action !== "undo") return `${already}; \`weir rollout undo ${service}\` takes it back`;
   const replaced = replacedBy(spec, command.beforeEnd);
-  const revived = withRevived(spec, replaced);
+  const revived = unretireVersions(spec, replaced);
   if (hasHealthyInstance(revived, "old", command.members))
     return revertToOldVersion(revived, `undone by ${by}`, command);
   const names = [...replaced, ...(spec.from ?? [])].map(labelsText).join(" or ");

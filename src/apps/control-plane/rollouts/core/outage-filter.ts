@@ -1,10 +1,10 @@
 import type { ConnectionCounts } from "../../../../telemetry/core/connection-counts.ts";
-import { type Samples, totalOf } from "./sample.ts";
-import { type CountingSide, SIDES, type Version } from "./step-traffic.ts";
+import { type Samples, sumSamples } from "./sample.ts";
+import { COUNTING_SIDES, type CountingSide, type RolloutVersion } from "./step-traffic.ts";
 
 export interface InstanceSamples {
   readonly side: CountingSide;
-  readonly version: Version;
+  readonly version: RolloutVersion;
   readonly samples: Samples;
   readonly connections?: ConnectionCounts | undefined;
 }
@@ -22,7 +22,7 @@ interface Tally {
   failed: number;
 }
 
-type Tallies = Record<Version, Tally>;
+type Tallies = Record<RolloutVersion, Tally>;
 
 /** Batches this close to an outage are excluded too, because outages and agents' reports are not aligned in time. */
 const MARGIN_MS = 3_000;
@@ -61,7 +61,8 @@ export class OutageFilter {
     if (batch.counted.some(({ samples }) => samples.size > 0)) {
       const tallies = { callers: talliesOf(batch, "callers"), served: talliesOf(batch, "served") };
       this.#recent = [tallies, ...this.#recent].slice(0, MAX_COMBINED);
-      if (SIDES.some((side) => this.#showsOutage(side, batch, percent))) this.#outageAtMs = nowMs;
+      if (COUNTING_SIDES.some((side) => this.#showsOutage(side, batch, percent)))
+        this.#outageAtMs = nowMs;
     }
     if (batch.counted.length > 0) this.#held.push(batch);
     if (this.isInOutage(nowMs)) this.#held = [];
@@ -102,7 +103,7 @@ function rateOf({ requests, failed }: Tally): number {
 }
 
 function hasFailures({ counted }: ReportBatch): boolean {
-  return counted.some(({ samples }) => totalOf(samples).failed > 0);
+  return counted.some(({ samples }) => sumSamples(samples).failed > 0);
 }
 
 function talliesOf({ counted }: ReportBatch, side: CountingSide): Tallies {

@@ -19,7 +19,7 @@ export function isLongLived({ ended, openSeconds }: InstanceTrafficTotals): bool
 }
 
 /** Tracks each instance's actual traffic during the last 10 to 15 seconds, regardless of the rollout's share. */
-export class RecentUse {
+export class RecentInstanceTraffic {
   readonly #fromMs: number;
   readonly #window = new SlidingWindow<Slice>({
     sliceMs: 5_000,

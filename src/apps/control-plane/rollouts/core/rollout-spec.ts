@@ -1,5 +1,5 @@
 import type { Labels, RolloutTraffic } from "../../../../routing/core/route-spec.ts";
-import type { Tolerance } from "./analysis.ts";
+import type { RolloutTolerance } from "./analysis.ts";
 import type { Baseline } from "./step-traffic.ts";
 
 /**
@@ -20,7 +20,7 @@ export const ROLLOUT_STATES = [
 
 export type RolloutState = (typeof ROLLOUT_STATES)[number];
 
-export interface RolloutSettings extends Tolerance, Pick<RolloutTraffic, "sticky"> {
+export interface RolloutSettings extends RolloutTolerance, Pick<RolloutTraffic, "sticky"> {
   /** The new version's traffic share at each step, in percent and ascending; the last is 100. */
   readonly steps: readonly number[];
   /** The minimum duration of a step. */
@@ -46,7 +46,7 @@ export interface RolloutSpec extends RolloutPlan, RolloutTraffic {
   readonly from?: readonly Labels[] | undefined;
 }
 
-export const DEFAULT_PLAN: RolloutSettings = {
+export const DEFAULT_SETTINGS: RolloutSettings = {
   steps: [1, 10, 50, 100],
   stepTimeMs: 60_000,
   stepTimeoutMs: 600_000,
@@ -66,9 +66,9 @@ export type PartialRolloutSettings = {
   readonly [Name in keyof RolloutSettings]?: RolloutSettings[Name] | undefined;
 };
 
-export function settingsOf(
+export function withDefaultSettings(
   given: PartialRolloutSettings,
-  defaults: RolloutSettings = DEFAULT_PLAN,
+  defaults: RolloutSettings = DEFAULT_SETTINGS,
 ): RolloutSettings {
   return {
     sticky: given.sticky ?? defaults.sticky,

@@ -1,5 +1,5 @@
 import type { RolloutSpec } from "./rollout-spec.ts";
-import { type Comparison, NO_BASELINE, type StepTraffic } from "./step-traffic.ts";
+import { NO_BASELINE, type StepTraffic, type VersionComparison } from "./step-traffic.ts";
 import {
   type RolloutContext,
   toAdoptedRollout,
@@ -34,7 +34,7 @@ export function compareStepTraffic(
   spec: RolloutSpec,
   traffic: StepTraffic,
   nowMs: number,
-): Comparison {
+): VersionComparison {
   const last = spec.steps.length - 1;
   return traffic.compare(
     {
@@ -49,7 +49,7 @@ export function compareStepTraffic(
 }
 
 export function lacksEvidence(
-  { kind }: Comparison["verdict"],
+  { kind }: VersionComparison["verdict"],
   traffic: StepTraffic,
   nowMs: number,
 ): boolean {

@@ -1,6 +1,6 @@
 import { halfBucketBoundMs } from "../../../../telemetry/core/latency-histogram.ts";
 
-export interface Sample {
+export interface RequestSample {
   readonly requests: number;
   /** The number of requests that ended in neither success nor a client error. */
   readonly failed: number;
@@ -9,11 +9,11 @@ export interface Sample {
 }
 
 /** Samples by operation. The key `""` holds connections, and requests whose operation is unknown. */
-export type Samples = ReadonlyMap<string, Sample>;
+export type Samples = ReadonlyMap<string, RequestSample>;
 
-export const NO_SAMPLE: Sample = { requests: 0, failed: 0, latency: [] };
+export const NO_SAMPLE: RequestSample = { requests: 0, failed: 0, latency: [] };
 
-export function sumOf(a: Sample, b: Sample): Sample {
+export function addSamples(a: RequestSample, b: RequestSample): RequestSample {
   const [longer, shorter] = a.latency.length < b.latency.length ? [b, a] : [a, b];
   return {
     requests: a.requests + b.requests,
@@ -22,27 +22,27 @@ export function sumOf(a: Sample, b: Sample): Sample {
   };
 }
 
-export function totalOf(samples: Samples): Sample {
-  return [...samples.values()].reduce(sumOf, NO_SAMPLE);
+export function sumSamples(samples: Samples): RequestSample {
+  return [...samples.values()].reduce(addSamples, NO_SAMPLE);
 }
 
 export function mergeSamples(a: Samples, b: Samples): Samples {
   const all = new Map(a);
   for (const [operation, sample] of b)
-    all.set(operation, sumOf(all.get(operation) ?? NO_SAMPLE, sample));
+    all.set(operation, addSamples(all.get(operation) ?? NO_SAMPLE, sample));
   return all;
 }
 
 /** Counts the successful requests in the latency histogram, from bucket `first` on. */
-export function successesOf({ latency }: Sample, first = 0): number {
+export function countSuccesses({ latency }: RequestSample, first = 0): number {
   let count = 0;
   for (let i = first; i < latency.length; i++) count += latency[i] ?? 0;
   return count;
 }
 
 /** Estimates a latency quantile to within 10 %; 0 without successes. */
-export function quantileMs(sample: Sample, quantile: number): number {
-  const rank = quantile * successesOf(sample);
+export function quantileMs(sample: RequestSample, quantile: number): number {
+  const rank = quantile * countSuccesses(sample);
   if (rank === 0) return 0;
   let seen = 0;
   const index = sample.latency.findIndex((count) => {

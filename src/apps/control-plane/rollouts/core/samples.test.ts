@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { aTrafficReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
-import { resultOfStatus } from "../../../../proxy/core/outcome.ts";
-import { ABANDONED } from "../../../../shared/core/request-outcome.ts";
+import { resultOfHttpStatus } from "../../../../proxy/core/outcome.ts";
+import { ABANDONED_RESULT } from "../../../../shared/core/request-outcome.ts";
 import { RequestCounter } from "../../../../telemetry/core/request-counter.ts";
 import { compareVersionSamples } from "./analysis.ts";
-import { DEFAULT_PLAN } from "./rollout-spec.ts";
+import { DEFAULT_SETTINGS } from "./rollout-spec.ts";
 import type { Samples } from "./sample.ts";
 import { samplesByInstance } from "./samples.ts";
 
@@ -14,7 +14,7 @@ function version(statuses: readonly number[], retriedCount = 0): Samples {
   const attempts = { succeeded: 0, failed: retriedCount, cancelled: 0 };
   for (let i = 0; i < 300; i++) {
     const status = statuses[i % statuses.length] ?? 0;
-    counter.add("GET /", "a", status === 0 ? ABANDONED : resultOfStatus(status), 60);
+    counter.add("GET /", "a", status === 0 ? ABANDONED_RESULT : resultOfHttpStatus(status), 60);
     if (status === 200) attempts.succeeded++;
     if (status === 500) attempts.failed++;
   }
@@ -37,6 +37,9 @@ test.each([
   ["fails everything too", version([500]), version([500]), "undecided"],
   ["has as many client errors", version([200, 200, 404]), version([200, 200, 404]), "pass"],
   ["has only client errors too", version([404]), version([404]), "pass"],
-])("from traffic reports, the rollout analysis correctly judges a new version that %s", (_, fresh, old, kind) => {
-  expect(compareVersionSamples(fresh, old, DEFAULT_PLAN).kind).toBe(kind);
-});
+])(
+  "from traffic reports, the rollout analysis correctly judges a new version that %s",
+  (_, fresh, old, kind) => {
+    expect(compareVersionSamples(fresh, old, DEFAULT_SETTINGS).kind).toBe(kind);
+  },
+);

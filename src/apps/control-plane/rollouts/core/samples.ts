@@ -1,9 +1,9 @@
-import { isAnswered, RESULT_OF_ATTEMPT } from "../../../../shared/core/request-outcome.ts";
+import { RESULT_OF_ATTEMPT, wasHandledByService } from "../../../../shared/core/request-outcome.ts";
 import { addLatencies, type LatencySum } from "../../../../telemetry/core/latency-histogram.ts";
-import { requestsOfAttempts, scaleCounts } from "../../../../telemetry/core/request-rows.ts";
-import { totalCount } from "../../../../telemetry/core/request-stats.ts";
+import { requestsFromAttempts, scaleCounts } from "../../../../telemetry/core/request-rows.ts";
+import { totalResultCount } from "../../../../telemetry/core/request-stats.ts";
 import type { RequestCount, ServiceTraffic } from "../../../../telemetry/core/traffic-report.ts";
-import type { Sample, Samples } from "./sample.ts";
+import type { RequestSample, Samples } from "./sample.ts";
 
 /**
  * Converts a traffic report to samples per instance. An attempt that failed counts as a failure even if a retry
@@ -15,10 +15,15 @@ export function samplesByInstance(traffic: ServiceTraffic): [instanceId: string,
   return traffic.endpoints.map((attempts) => {
     const own = rowsAt.get(attempts.id) ?? [];
     // Very large reports have no request rows per endpoint, so fall back to the endpoint's attempt counts.
-    const isWhole = totalCount(own) >= attempts.succeeded - attempts.clientErrors;
-    const rows = isWhole ? own : requestsOfAttempts([attempts]);
-    const lastFailures = rows.filter(({ outcome: how }) => !isAnswered(how) && how !== "abandoned");
-    const retried = retriedRows(attempts.failed - totalCount(lastFailures), isWhole ? all : []);
+    const isWhole = totalResultCount(own) >= attempts.succeeded - attempts.clientErrors;
+    const rows = isWhole ? own : requestsFromAttempts([attempts]);
+    const lastFailures = rows.filter(
+      ({ outcome: how }) => !wasHandledByService(how) && how !== "abandoned",
+    );
+    const retried = retriedRows(
+      attempts.failed - totalResultCount(lastFailures),
+      isWhole ? all : [],
+    );
     const byOperation = Map.groupBy([...rows, ...retried], ({ operation }) => operation);
     return [attempts.id, new Map([...byOperation].map(([name, those]) => [name, sampleOf(those)]))];
   });
@@ -28,19 +33,19 @@ export function samplesByInstance(traffic: ServiceTraffic): [instanceId: string,
 function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[] {
   if (count <= 0) return [];
   const row = { ...RESULT_OF_ATTEMPT.failure, endpoint: "", latency: [], latencySumMs: 0 };
-  if (totalCount(all) === 0) return [{ ...row, operation: "", count }];
+  if (totalResultCount(all) === 0) return [{ ...row, operation: "", count }];
   const shares = scaleCounts(
     all.map((one) => one.count),
-    count / totalCount(all),
+    count / totalResultCount(all),
   );
   return all.flatMap(({ operation }, i) =>
     shares[i] ? { ...row, operation, count: shares[i] } : [],
   );
 }
 
-function sampleOf(rows: readonly RequestCount[]): Sample {
+function sampleOf(rows: readonly RequestCount[]): RequestSample {
   const times: LatencySum = { latency: [], latencySumMs: 0 };
   for (const row of rows) addLatencies(times, row);
-  const failed = totalCount(rows.filter(({ outcome }) => !isAnswered(outcome)));
-  return { requests: totalCount(rows), failed, latency: times.latency };
+  const failed = totalResultCount(rows.filter(({ outcome }) => !wasHandledByService(outcome)));
+  return { requests: totalResultCount(rows), failed, latency: times.latency };
 }

@@ -4,17 +4,17 @@
  */
 
 /** A proportion: `hits` out of `count` requests. Weighted counts may be fractional. */
-export interface Share {
+export interface Proportion {
   readonly hits: number;
   readonly count: number;
 }
 
-export interface Shares {
-  readonly fresh: Share;
-  readonly old: Share;
+export interface BadSharesByVersion {
+  readonly fresh: Proportion;
+  readonly old: Proportion;
 }
 
-export interface Hypotheses {
+export interface BadShareHypotheses {
   /** This share of bad requests is always acceptable, even if the old version has fewer. */
   readonly good: number;
   /** The difference between an unacceptable and an acceptable share of bad requests. */
@@ -28,9 +28,9 @@ const CAUTION = 2;
  * Pools the shares of several operations as if both versions had the same operation mix, with effective sample sizes.
  * Sources: Mantel and Haenszel, 1959, for the weights; Kish, "Survey Sampling", 1965, for the counts.
  */
-export function poolShares(parts: readonly Shares[]): Shares {
+export function poolShares(parts: readonly BadSharesByVersion[]): BadSharesByVersion {
   const both = parts.filter(({ fresh, old }) => fresh.count > 0 && old.count > 0);
-  const shareOf = (version: keyof Shares): Share => {
+  const shareOf = (version: keyof BadSharesByVersion): Proportion => {
     let [weights, hits, variance] = [0, 0, 0];
     for (const part of both) {
       const weight = (part.fresh.count * part.old.count) / (part.fresh.count + part.old.count);
@@ -45,7 +45,10 @@ export function poolShares(parts: readonly Shares[]): Shares {
 }
 
 /** Returns the log-likelihood ratio that the new version is bad. Uses an upper bound for the old version's errors. */
-export function evidenceOfBad({ fresh, old }: Shares, { good, gap }: Hypotheses): number {
+export function evidenceOfBad(
+  { fresh, old }: BadSharesByVersion,
+  { good, gap }: BadShareHypotheses,
+): number {
   // Assume a minimum error rate for the old version, because one or two errors are weak evidence of a fault.
   const base = Math.max(good, gap / 10, upperBound(old));
   return base + gap >= 1 ? 0 : logRatio(fresh, base, base + gap);
@@ -56,20 +59,20 @@ export function evidenceOfBad({ fresh, old }: Shares, { good, gap }: Hypotheses)
  * @param most caps the old version's estimated share of bad requests
  */
 export function evidenceOfGood(
-  { fresh, old }: Shares,
-  { good, gap }: Hypotheses,
+  { fresh, old }: BadSharesByVersion,
+  { good, gap }: BadShareHypotheses,
   most = 1,
 ): number {
   const base = Math.min(Math.max(good, (old.hits + 0.5) / (old.count + 1)), most);
   return base + gap >= 1 ? Number.POSITIVE_INFINITY : -logRatio(fresh, base, base + gap);
 }
 
-function logRatio({ hits, count }: Share, good: number, bad: number): number {
+function logRatio({ hits, count }: Proportion, good: number, bad: number): number {
   return hits * Math.log(bad / good) + (count - hits) * Math.log((1 - bad) / (1 - good));
 }
 
 /** Returns the upper bound of the Wilson score interval. */
-function upperBound({ hits, count }: Share): number {
+function upperBound({ hits, count }: Proportion): number {
   if (count === 0) return 1;
   const square = CAUTION ** 2;
   const spread = CAUTION * Math.sqrt(Math.max(0, (hits * (count - hits)) / count) + square / 4);

@@ -5,7 +5,7 @@ const MIN_GAP_MS = 5_000;
 const GAP_SHARE = 0.25;
 
 /** Measures a step by the time in which the new version answered requests, because an idle version proves nothing. */
-export class StepTime {
+export class StepTimer {
   readonly #maxGapMs: number;
   #leftMs: number;
   #answeredAtMs: number;

@@ -8,30 +8,37 @@ import { SlidingWindow, type WindowOptions } from "../../../../telemetry/core/sl
 import {
   compareVersionSamples,
   RECENT_ALARM_RATE,
-  type Tolerance,
-  type Verdict,
+  type RolloutTolerance,
+  type RolloutVerdict,
 } from "./analysis.ts";
-import { connectionFailure } from "./connection-analysis.ts";
-import { mergeSamples, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } from "./sample.ts";
-import { StepTime } from "./step-time.ts";
+import { compareConnections } from "./connection-analysis.ts";
+import {
+  addSamples,
+  mergeSamples,
+  NO_SAMPLE,
+  type RequestSample,
+  type Samples,
+  sumSamples,
+} from "./sample.ts";
+import { StepTimer } from "./step-time.ts";
 
 /** Where requests were counted: by the calling agents, or at the serving instances. The two are never mixed. */
 export type CountingSide = "callers" | "served";
 
-export const SIDES: readonly CountingSide[] = ["callers", "served"];
+export const COUNTING_SIDES: readonly CountingSide[] = ["callers", "served"];
 
 /** The old version's samples from the completed steps. Used at 100 %, when the old version receives no requests. */
-export type Baseline = Readonly<Record<CountingSide, Sample>>;
+export type Baseline = Readonly<Record<CountingSide, RequestSample>>;
 
 export const NO_BASELINE: Baseline = { callers: NO_SAMPLE, served: NO_SAMPLE };
 
-export type Version = "fresh" | "old";
+export type RolloutVersion = "fresh" | "old";
 
-export interface Comparison extends Readonly<Record<Version, Samples>> {
-  readonly verdict: Verdict;
+export interface VersionComparison extends Readonly<Record<RolloutVersion, Samples>> {
+  readonly verdict: RolloutVerdict;
 }
 
-export interface ComparisonOptions extends Tolerance {
+export interface ComparisonOptions extends RolloutTolerance {
   /** If set, replaces the old version's samples of the current step. */
   readonly baseline: Baseline | undefined;
   /** If true, each frequent operation must also pass individually. */
@@ -47,8 +54,8 @@ const SERVED_LEAD = 2;
 /** Each agent reports at most 100 operations, but different agents may report different ones. */
 const MAX_OPERATIONS = 200;
 
-interface SideCounts extends Record<Version, Map<string, Sample>> {
-  readonly connections: Record<Version, ConnectionCounts>;
+interface SideCounts extends Record<RolloutVersion, Map<string, RequestSample>> {
+  readonly connections: Record<RolloutVersion, ConnectionCounts>;
 }
 
 type Counts = Record<CountingSide, SideCounts>;
@@ -64,7 +71,7 @@ function noCounts(): Counts {
 
 export class StepTraffic {
   readonly sinceMs: number;
-  readonly time: StepTime;
+  readonly time: StepTimer;
   readonly #stepTimeMs: number;
   readonly #all = noCounts();
   /** The old version's samples from earlier steps, by operation. Includes only what this replica has counted. */
@@ -78,7 +85,7 @@ export class StepTraffic {
 
   constructor(stepTimeMs: number, nowMs: number) {
     this.sinceMs = nowMs;
-    this.time = new StepTime(stepTimeMs, nowMs);
+    this.time = new StepTimer(stepTimeMs, nowMs);
     this.#stepTimeMs = stepTimeMs;
     this.#recent = new SlidingWindow(LAST_MINUTE, nowMs);
   }
@@ -98,7 +105,7 @@ export class StepTraffic {
     const earlier = (side: CountingSide): Samples =>
       mergeSamples(this.#earlier[side], this.#all[side].old);
     next.#earlier = { callers: earlier("callers"), served: earlier("served") };
-    for (const side of SIDES)
+    for (const side of COUNTING_SIDES)
       next.#earlierConnections[side] = sumOfConnections(
         this.#earlierConnections[side],
         this.#all[side].connections.old,
@@ -106,20 +113,20 @@ export class StepTraffic {
     return next;
   }
 
-  add(side: CountingSide, version: Version, samples: Samples, nowMs: number): void {
+  add(side: CountingSide, version: RolloutVersion, samples: Samples, nowMs: number): void {
     const present = this.#recent.current(nowMs);
     for (const [name, sample] of samples) {
       if (version === "fresh" && sample.requests > sample.failed) this.time.answered(nowMs);
       if (this.#operations.size < MAX_OPERATIONS) this.#operations.add(name);
       const operation = this.#operations.has(name) ? name : OTHER_OPERATION;
       for (const counts of [this.#all[side][version], present[side][version]])
-        counts.set(operation, sumOf(counts.get(operation) ?? NO_SAMPLE, sample));
+        counts.set(operation, addSamples(counts.get(operation) ?? NO_SAMPLE, sample));
     }
   }
 
   addConnections(
     side: CountingSide,
-    version: Version,
+    version: RolloutVersion,
     counts: ConnectionCounts | undefined,
     nowMs: number,
   ): void {
@@ -127,22 +134,21 @@ export class StepTraffic {
       connections[version] = sumOfConnections(connections[version], counts);
   }
 
-  compare(question: ComparisonOptions, nowMs: number): Comparison {
-    const [callers, served] = SIDES.map((side) => this.#compare(side, question, nowMs)) as [
-      Comparison,
-      Comparison,
-    ];
+  compare(question: ComparisonOptions, nowMs: number): VersionComparison {
+    const [callers, served] = COUNTING_SIDES.map((side) =>
+      this.#compare(side, question, nowMs),
+    ) as [VersionComparison, VersionComparison];
     const failed = [callers, served].find(({ verdict }) => verdict.kind === "fail");
     const countOf = (side: CountingSide): number =>
-      totalOf(this.#all[side].fresh).requests + totalOf(this.#all[side].old).requests;
+      sumSamples(this.#all[side].fresh).requests + sumSamples(this.#all[side].old).requests;
     return failed ?? (countOf("served") > SERVED_LEAD * countOf("callers") ? served : callers);
   }
 
   addedTo(baseline: Baseline): Baseline {
     const { callers, served } = this.#all;
     return {
-      callers: sumOf(baseline.callers, totalOf(callers.old)),
-      served: sumOf(baseline.served, totalOf(served.old)),
+      callers: addSamples(baseline.callers, sumSamples(callers.old)),
+      served: addSamples(baseline.served, sumSamples(served.old)),
     };
   }
 
@@ -151,13 +157,13 @@ export class StepTraffic {
     side: CountingSide,
     { baseline, needsEach, ...tolerance }: ComparisonOptions,
     nowMs: number,
-  ): Comparison {
+  ): VersionComparison {
     // A replica that started during the rollout has no baseline per operation, so it compares the stored totals.
     const stored = baseline?.[side];
-    const isSum = stored && 2 * totalOf(this.#earlier[side]).requests < stored.requests;
+    const isSum = stored && 2 * sumSamples(this.#earlier[side]).requests < stored.requests;
     const before = stored && (isSum ? new Map([["", stored]]) : this.#earlier[side]);
-    const shaped = (all: Samples): Samples => (isSum ? new Map([["", totalOf(all)]]) : all);
-    const recent = (version: Version): Samples =>
+    const shaped = (all: Samples): Samples => (isSum ? new Map([["", sumSamples(all)]]) : all);
+    const recent = (version: RolloutVersion): Samples =>
       this.#recent
         .slices(nowMs)
         .reduce<Samples>((sum, counts) => mergeSamples(sum, counts[side][version]), new Map());
@@ -180,12 +186,12 @@ export class StepTraffic {
   #connectionFailure(
     side: CountingSide,
     usesBaseline: boolean,
-    tolerance: Tolerance,
+    tolerance: RolloutTolerance,
     nowMs: number,
-  ): Verdict | undefined {
+  ): RolloutVerdict | undefined {
     const { fresh, old } = this.#all[side].connections;
     const before = usesBaseline ? this.#earlierConnections[side] : undefined;
-    const recent = (version: Version): ConnectionCounts =>
+    const recent = (version: RolloutVersion): ConnectionCounts =>
       this.#recent
         .slices(nowMs)
         .reduce(
@@ -193,8 +199,8 @@ export class StepTraffic {
           NO_CONNECTIONS,
         );
     return (
-      connectionFailure(fresh, before ?? old, tolerance) ??
-      connectionFailure(recent("fresh"), before ?? recent("old"), tolerance, RECENT_ALARM_RATE)
+      compareConnections(fresh, before ?? old, tolerance) ??
+      compareConnections(recent("fresh"), before ?? recent("old"), tolerance, RECENT_ALARM_RATE)
     );
   }
 }

@@ -94,7 +94,7 @@ export function toAdoptedRollout(
 }
 
 /** Returns the rollout with the `replaced` versions no longer retired, to undo a promotion. */
-export function withRevived(spec: RolloutSpec, replaced: readonly Labels[]): RolloutSpec {
+export function unretireVersions(spec: RolloutSpec, replaced: readonly Labels[]): RolloutSpec {
   const from = spec.from && distinctVersions([...spec.from, ...replaced]);
   return { ...spec, retired: withoutVersions(spec.retired ?? [], replaced), from };
 }

@@ -1,4 +1,4 @@
-import { endpointClass, ORDINARY_CLASS } from "../../../../balancing/core/endpoint-class.ts";
+import { endpointRank, ORDINARY_RANK } from "../../../../balancing/core/endpoint-class.ts";
 import { hasLabels, labelsText } from "../../../../routing/core/label-subset.ts";
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
@@ -31,7 +31,7 @@ export function instancesInRole<One extends RolloutInstance>(
 }
 
 export function isHealthy(member: RolloutInstance): boolean {
-  return endpointClass(member) === ORDINARY_CLASS;
+  return endpointRank(member) === ORDINARY_RANK;
 }
 
 export function hasHealthyInstance(

@@ -2,7 +2,7 @@ import { serviceKeyFromWire } from "../../../../api/grpc/lease-keys.ts";
 import { changeFromWire } from "../../../../api/grpc/policy-server.ts";
 import { type RolloutServiceServer, RolloutServiceService } from "../../../../gen/weir/v1/route.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { unary } from "../../../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import { durationToMs } from "../../../../shared/wire/duration.ts";
 import { ROLLOUT_ACTIONS } from "../core/commands.ts";
@@ -12,7 +12,7 @@ export function rolloutService(rollouts: RolloutService): GrpcService {
   const idOf = (requestId: string): string =>
     changeFromWire({ requestId, etag: "", validateOnly: false }).requestId;
   const handlers: RolloutServiceServer = {
-    startRollout: unary(async (request, { principal }) => {
+    startRollout: unaryHandler(async (request, { principal }) => {
       const plan = {
         to: Object.fromEntries(request.to),
         sticky: request.sticky || undefined,
@@ -25,7 +25,7 @@ export function rolloutService(rollouts: RolloutService): GrpcService {
       const service = serviceKeyFromWire(request);
       return { rollout: await rollouts.start(principal, service, plan, idOf(request.requestId)) };
     }),
-    changeRollout: unary(async (request, { principal }) => {
+    changeRollout: unaryHandler(async (request, { principal }) => {
       const action = ROLLOUT_ACTIONS.find((one) => one === request.action);
       if (action === undefined)
         throw invalidArgument([
@@ -36,10 +36,10 @@ export function rolloutService(rollouts: RolloutService): GrpcService {
         rollout: await rollouts.change(principal, service, action, idOf(request.requestId)),
       };
     }),
-    getRollout: unary(async (request, { principal }) => ({
+    getRollout: unaryHandler(async (request, { principal }) => ({
       rollout: await rollouts.get(principal, serviceKeyFromWire(request)),
     })),
-    listRollouts: unary(({ namespace }, { principal }) => ({
+    listRollouts: unaryHandler(({ namespace }, { principal }) => ({
       rollouts: rollouts.list(principal, namespace),
     })),
   };

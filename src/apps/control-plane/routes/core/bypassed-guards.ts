@@ -1,8 +1,8 @@
 import type { FilterField } from "../../../../routing/core/filter-spec.ts";
-import type { Match } from "../../../../routing/core/request-match.ts";
+import type { CompiledMatch } from "../../../../routing/core/request-match.ts";
 import { mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
-import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
-import { coversOverlap, examplesOf, mayOverlap } from "./match-overlap.ts";
+import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { coversOverlap, exampleRequestsFor, mayOverlap } from "./match-overlap.ts";
 
 /** Limits the rule pairs to compare: their number grows quadratically, and the search blocks the main thread. */
 const MAX_COMPARED_PAIRS = 1_000_000;
@@ -12,9 +12,9 @@ const INCOMPLETE =
   "the Route has too many guarded rules to check whether other rules take their requests";
 
 interface Overlap {
-  readonly guarded: Match<Rule>;
+  readonly guarded: CompiledMatch<CompiledRule>;
   /** The match that takes precedence over `guarded`. */
-  readonly rival: Match<Rule>;
+  readonly rival: CompiledMatch<CompiledRule>;
   readonly lost: readonly FilterField[];
 }
 
@@ -25,7 +25,7 @@ const cache = new WeakMap<ServiceRules, readonly string[]>();
  * Describes each rule that takes requests from an access-restricted rule without the same restrictions, with an example
  * request. If the overlap can be neither proved nor ruled out, the rule is reported without an example.
  */
-export function bypassedGuards(rules: ServiceRules): readonly string[] {
+export function guardBypassWarnings(rules: ServiceRules): readonly string[] {
   const lines = cache.get(rules) ?? describeAll(rules);
   cache.set(rules, lines);
   return lines;
@@ -42,7 +42,10 @@ function describeAll({ normalIndex: index }: ServiceRules): string[] {
 }
 
 /** @param matches in the order of precedence */
-function overlapsIn(matches: readonly Match<Rule>[]): { overlaps: Overlap[]; isComplete: boolean } {
+function overlapsIn(matches: readonly CompiledMatch<CompiledRule>[]): {
+  overlaps: Overlap[];
+  isComplete: boolean;
+} {
   const overlaps: Overlap[] = [];
   const rules = new Set(matches.map(({ target }) => target));
   const protections = new Map(Array.from(rules, (rule) => [rule, protectionOf(rule)]));
@@ -66,7 +69,7 @@ function overlapsIn(matches: readonly Match<Rule>[]): { overlaps: Overlap[]; isC
 }
 
 /** Serializes a rule's guard fields for comparison. All fixed responses are equal, since each blocks the backends. */
-function protectionOf({ spec }: Rule): Map<FilterField, string> {
+function protectionOf({ spec }: CompiledRule): Map<FilterField, string> {
   return new Map(
     mandatoryFiltersOf(spec).map((field) => [
       field,
@@ -76,7 +79,7 @@ function protectionOf({ spec }: Rule): Map<FilterField, string> {
 }
 
 /** Whether the match selects every path. A fixed response there, such as a 404 page, is a fallback and not a guard. */
-function isCatchAll({ path, conditions }: Match<Rule>): boolean {
+function isCatchAll({ path, conditions }: CompiledMatch<CompiledRule>): boolean {
   return path === "" && conditions.length === 0;
 }
 
@@ -89,7 +92,7 @@ function describe(overlaps: readonly Overlap[], index: ServiceRules["index"]): s
   for (const { guarded, rival, lost } of overlaps) {
     const loss = `requests from rule ${guarded.target.name} without its ${lost.join(" and ")}`;
     let isCovered = false;
-    for (const example of examplesOf(guarded, rival)) {
+    for (const example of exampleRequestsFor(guarded, rival)) {
       const winner = index.find(example, example.path, () => example.caller);
       if (winner?.target === rival.target)
         return `rule ${rival.target.name} takes ${loss}, for example ${example.text}`;

@@ -1,10 +1,10 @@
 /** Finds guards, claim requirements and error pages that are valid, but cannot have their intended effect. */
-import { SCOPE_CLAIMS } from "../../../../proxy/core/token-claims.ts";
+import { SPACE_SEPARATED_CLAIMS } from "../../../../proxy/core/token-claims.ts";
 import { renderErrorPage } from "../../../../routing/core/error-pages.ts";
 import type { ClaimRequirement, ClaimValue } from "../../../../routing/core/filter-spec.ts";
 import { commonHost, compileMatch } from "../../../../routing/core/request-match.ts";
-import { guardName, type SpecReaders } from "../../../../routing/core/route-spec.ts";
-import { normalMatch } from "../../../../routing/core/rule-path.ts";
+import { guardName, type SpecValueParsers } from "../../../../routing/core/route-spec.ts";
+import { normalizeMatch } from "../../../../routing/core/rule-path.ts";
 import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { coversOverlap } from "./match-overlap.ts";
 import { type EndpointsLookup, formatNames } from "./review.ts";
@@ -12,7 +12,7 @@ import { type EndpointsLookup, formatNames } from "./review.ts";
 const PLACEHOLDER = /\{\{ {0,9}[\w.-]{1,64} {0,9}\}\}/g;
 
 /** A guard host that no rule serves suggests a typo. */
-export function unservedGuardHosts(
+export function unservedHostWarnings(
   { spec, index, service }: ServiceRules,
   known: EndpointsLookup,
 ): string[] {
@@ -30,10 +30,10 @@ export function unservedGuardHosts(
 }
 
 /** A required scope with a space never matches, because a token's scopes are split at spaces. */
-export function scopesWithSpaces({ guards, rules }: ServiceRules): string[] {
+export function scopeSyntaxWarnings({ guards, rules }: ServiceRules): string[] {
   return [...guards, ...rules].flatMap(({ name, spec: { jwt } }) =>
     [jwt, ...(jwt?.otherIssuers ?? [])].flatMap((issuer) =>
-      SCOPE_CLAIMS.flatMap((claim) =>
+      SPACE_SEPARATED_CLAIMS.flatMap((claim) =>
         valuesOf(issuer?.requiredClaims?.[claim])
           .map(String)
           .filter((value) => value.includes(" "))
@@ -53,13 +53,13 @@ function valuesOf(required: ClaimRequirement = {}): ClaimValue[] {
 }
 
 /** Warns about error pages whose statuses and locations are all covered by earlier pages. */
-export function unreachablePages(
+export function shadowedPageWarnings(
   { spec, service }: ServiceRules,
-  { regExp }: SpecReaders,
+  { regExp }: SpecValueParsers,
 ): string[] {
   const pages = (spec.errorPages ?? []).map(({ statuses, matches = [{}] }) => ({
     statuses,
-    matches: matches.map((one) => compileMatch(normalMatch(one), true, service, regExp)),
+    matches: matches.map((one) => compileMatch(normalizeMatch(one), true, service, regExp)),
   }));
   return pages.flatMap((page, i) => {
     const isHidden = page.matches.every((match) => {
@@ -77,7 +77,7 @@ export function unreachablePages(
 }
 
 /** Warns about text in error pages that looks like a placeholder, but is not replaced. */
-export function unknownPlaceholders({ spec }: ServiceRules): string[] {
+export function placeholderWarnings({ spec }: ServiceRules): string[] {
   return (spec.errorPages ?? []).flatMap(({ body }, i) => {
     const unknown = [...new Set(renderErrorPage(body, 500, "").match(PLACEHOLDER))];
     if (unknown.length === 0) return [];

@@ -1,17 +1,17 @@
 import {
-  type Condition,
+  type CompiledMatch,
   commonHost,
   coversHost,
   isUnderPrefix,
-  type Match,
+  type MatchCondition,
   type RouteRequest,
 } from "../../../../routing/core/request-match.ts";
-import { normalPath } from "../../../../shared/core/normal-path.ts";
-import { literalStart, sampleMatches } from "./pattern-samples.ts";
+import { normalizePath } from "../../../../shared/core/normal-path.ts";
+import { literalPrefix, sampleMatches } from "./pattern-samples.ts";
 
 /** Compares the sets of requests that matches select. */
 
-type AnyMatch = Match<unknown>;
+type AnyMatch = CompiledMatch<unknown>;
 
 export interface ExampleRequest extends RouteRequest {
   /** Includes the query string. */
@@ -27,7 +27,7 @@ const MAX_PATHS = 4;
 const literalStarts = new WeakMap<AnyMatch, string>();
 
 /** Whether every value that satisfies `narrow` is known to satisfy `wide`. */
-export function implies(narrow: Condition, wide: Condition): boolean {
+export function implies(narrow: MatchCondition, wide: MatchCondition): boolean {
   if (narrow.source !== wide.source || narrow.name !== wide.name) return false;
   const { exact, prefix, regex, present } = narrow.text;
   if (exact !== undefined) return wide.holds(exact);
@@ -55,7 +55,7 @@ export function coversOverlap(wide: AnyMatch, matches: readonly AnyMatch[]): boo
 }
 
 /** Generates example requests that satisfy both matches. With regular expressions, it may find none despite an overlap. */
-export function examplesOf(one: AnyMatch, other: AnyMatch): ExampleRequest[] {
+export function exampleRequestsFor(one: AnyMatch, other: AnyMatch): ExampleRequest[] {
   const fields = [
     ...Map.groupBy(
       [...one.conditions, ...other.conditions],
@@ -63,7 +63,7 @@ export function examplesOf(one: AnyMatch, other: AnyMatch): ExampleRequest[] {
     ).values(),
   ].map((conditions) => ({ ...conditions[0], value: valueFor(conditions) }));
   if (fields.some(({ value }) => value === undefined)) return [];
-  const valuesOf = (wanted: Condition["source"]): Map<string, string> =>
+  const valuesOf = (wanted: MatchCondition["source"]): Map<string, string> =>
     new Map(
       fields.flatMap(({ source, name = "", value }) =>
         source === wanted && value ? [[name, value] as const] : [],
@@ -96,7 +96,7 @@ export function examplesOf(one: AnyMatch, other: AnyMatch): ExampleRequest[] {
   );
 }
 
-function valueFor(conditions: readonly Condition[]): string | undefined {
+function valueFor(conditions: readonly MatchCondition[]): string | undefined {
   const proposals = conditions.flatMap(
     ({ text: { exact, prefix, regex } }) => exact ?? prefix ?? sampleMatches(regex ?? "a?"),
   );
@@ -107,7 +107,7 @@ function commonPaths(one: AnyMatch, other: AnyMatch): string[] {
   const [own, theirs] = [pathSamples(one), pathSamples(other)];
   const joined = own.flatMap((a) => theirs.flatMap((b) => [`${a}/${b}`, `${b}/${a}`]));
   const proposals = new Set(
-    [...own, ...theirs, ...joined].flatMap((path) => normalPath(`/${path}`) ?? []),
+    [...own, ...theirs, ...joined].flatMap((path) => normalizePath(`/${path}`) ?? []),
   );
   return [...proposals]
     .filter((path) => hasPath(one, path) && hasPath(other, path))
@@ -127,7 +127,7 @@ function hasPath({ pathKind, path: own, pattern }: AnyMatch, path: string): bool
 function startOf(match: AnyMatch): string {
   const known = literalStarts.get(match);
   if (known !== undefined) return known;
-  const start = match.pathKind === "regex" ? literalStart(match.path) : `${match.path}/`;
+  const start = match.pathKind === "regex" ? literalPrefix(match.path) : `${match.path}/`;
   literalStarts.set(match, start);
   return start;
 }
@@ -146,7 +146,7 @@ function coversPath(wide: AnyMatch, narrow: AnyMatch): boolean {
   return wide.pathKind === narrow.pathKind && wide.path === narrow.path;
 }
 
-function excludes(one: Condition, other: Condition): boolean {
+function excludes(one: MatchCondition, other: MatchCondition): boolean {
   if (one.source !== other.source || one.name !== other.name) return false;
   const { exact, prefix, present } = one.text;
   if (exact !== undefined || present === false) return !other.holds(exact ?? "");

@@ -18,7 +18,7 @@ export function sampleMatches(source: string): string[] {
 }
 
 /** Returns the literal prefix of every match of the regular expression. */
-export function literalStart(source: string): string {
+export function literalPrefix(source: string): string {
   let depth = 0;
   for (const token of source.match(TOKEN) ?? []) {
     if (token.startsWith("(")) depth++;

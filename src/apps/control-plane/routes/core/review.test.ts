@@ -1,22 +1,22 @@
 import { expect, test } from "vitest";
 import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { readRules } from "../../../../routing/schema/route-documents.ts";
-import { SPEC_READERS } from "../../../../routing/schema/route-schema.ts";
+import { SPEC_VALUE_PARSERS } from "../../../../routing/schema/route-schema.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
 import {
-  scopesWithSpaces,
-  unknownPlaceholders,
-  unreachablePages,
-  unservedGuardHosts,
+  placeholderWarnings,
+  scopeSyntaxWarnings,
+  shadowedPageWarnings,
+  unservedHostWarnings,
 } from "./gateway-review.ts";
 import {
-  emptyBackends,
-  failingBackends,
-  missingPorts,
-  mistakenSyntax,
-  overriddenTimeouts,
-  unknownBackends,
+  emptyBackendWarnings,
+  failingBackendWarnings,
+  missingPortWarnings,
+  regexSyntaxWarnings,
+  timeoutWarnings,
+  unknownBackendWarnings,
 } from "./review.ts";
 
 function rulesOf(service: string, spec: object): ServiceRules {
@@ -39,7 +39,7 @@ test.each([
       rules: [{ name: "short", timeout: "500ms", backends: [{ service: "orders" }] }],
     });
     const orders = rulesOf("orders", { rules: [{ name: "own", timeout }] });
-    expect(overriddenTimeouts(edge, () => orders)).toEqual(warnings);
+    expect(timeoutWarnings(edge, () => orders)).toEqual(warnings);
   },
 );
 
@@ -48,9 +48,10 @@ test("a backend port that no instance has causes a warning", () => {
     ports: [{ name: "main", port: 80, protocol: "http1" }],
   } as unknown as Endpoint;
   const warnings = (port = "") =>
-    missingPorts(rulesOf("edge", { rules: [{ backends: [{ service: "web", port }] }] }), () => [
-      endpoint,
-    ]);
+    missingPortWarnings(
+      rulesOf("edge", { rules: [{ backends: [{ service: "web", port }] }] }),
+      () => [endpoint],
+    );
   expect(warnings("nope")).toEqual([expect.stringContaining("has the port nope")]);
   expect(warnings("main")).toEqual([]);
 });
@@ -65,14 +66,14 @@ test.each([
     const metadata = new Map([["version", "v1"]]);
     const endpoint = { state: "healthy", weight: 100, metadata, ports: [] } as unknown as Endpoint;
     const rules = rulesOf("web", { backends: [{ subset: { version } }], whenEmpty });
-    expect(failingBackends(rules, () => [endpoint])).toHaveLength(count);
+    expect(failingBackendWarnings(rules, () => [endpoint])).toHaveLength(count);
   },
 );
 
 test("a rule whose only backend service does not exist causes a warning", () => {
   const rules = rulesOf("edge", { rules: [{ name: "shop", backends: [{ service: "ordrs" }] }] });
-  expect(unknownBackends(rules, () => true)).toEqual([]);
-  expect(unknownBackends(rules, () => false)).toEqual([
+  expect(unknownBackendWarnings(rules, () => true)).toEqual([]);
+  expect(unknownBackendWarnings(rules, () => false)).toEqual([
     "rule shop sends its requests to default/ordrs, which does not exist",
   ]);
 });
@@ -80,7 +81,7 @@ test("a rule whose only backend service does not exist causes a warning", () => 
 test("a Route review warns about regular expression syntax that would be treated as literal text", () => {
   const matches = [{ path: { regex: "/([[:digit:]]+)" } }];
   const rules = rulesOf("edge", { rules: [{ matches, rewrite: { path: "/$1/$2" } }] });
-  expect(mistakenSyntax(rules)).toEqual([
+  expect(regexSyntaxWarnings(rules)).toEqual([
     expect.stringContaining("the rewrite of rule rule-1 sends $2 as text"),
     expect.stringContaining("[:digit:] is no syntax"),
   ]);
@@ -90,23 +91,31 @@ test.each([
   [[{ service: "a" }], "its requests fail with 503"],
   [[{ service: "a" }, { service: "b" }], "goes to the rule's other backends"],
   [[{ subset: { version: "v1" } }], "other instances take its share"],
-])("a Route review explains what happens when the backends %j have no instances: %s", (backends, effect) => {
-  expect(emptyBackends(rulesOf("edge", { rules: [{ backends }] }), () => [])[0]).toContain(effect);
-});
+])(
+  "a Route review explains what happens when the backends %j have no instances: %s",
+  (backends, effect) => {
+    expect(emptyBackendWarnings(rulesOf("edge", { rules: [{ backends }] }), () => [])[0]).toContain(
+      effect,
+    );
+  },
+);
 
 test.each([
   ["admn.test", 1],
   ["admin.test", 0],
   ["*.test", 0],
   [undefined, 0],
-])("a Route review warns about a guard whose host no rule serves (host %s, warnings: %i)", (host, count) => {
-  const rules = rulesOf("edge", {
-    guards: [{ matches: [{ host, path: { prefix: "/a" } }], networks: { allow: [] } }],
-    rules: [{ matches: [{ host: "admin.test" }] }],
-  });
-  expect(unservedGuardHosts(rules, () => [])).toHaveLength(count);
-  expect(unservedGuardHosts(rules, () => [{} as Endpoint])).toEqual([]);
-});
+])(
+  "a Route review warns about a guard whose host no rule serves (host %s, warnings: %i)",
+  (host, count) => {
+    const rules = rulesOf("edge", {
+      guards: [{ matches: [{ host, path: { prefix: "/a" } }], networks: { allow: [] } }],
+      rules: [{ matches: [{ host: "admin.test" }] }],
+    });
+    expect(unservedHostWarnings(rules, () => [])).toHaveLength(count);
+    expect(unservedHostWarnings(rules, () => [{} as Endpoint])).toEqual([]);
+  },
+);
 
 test("a Route review warns about a required JWT scope that contains a space", () => {
   const issuer = { issuer: "a", audiences: ["api"], jwksUri: "https://a.test/keys" };
@@ -114,7 +123,7 @@ test("a Route review warns about a required JWT scope that contains a space", ()
     { ...issuer, issuer: "b", requiredClaims: { scp: { anyOf: ["a", "b c"] } } },
   ];
   const jwt = { ...issuer, otherIssuers, requiredClaims: { scope: "read write", name: "A B" } };
-  expect(scopesWithSpaces(rulesOf("edge", { guards: [{ jwt }] }))).toEqual([
+  expect(scopeSyntaxWarnings(rulesOf("edge", { guards: [{ jwt }] }))).toEqual([
     expect.stringContaining('allOf: ["read","write"]'),
     expect.stringContaining('scp "b c"'),
   ]);
@@ -126,17 +135,22 @@ test.each([
   [[{ statuses: [502] }, { statuses: [503] }, { statuses: [502, 503] }], 1],
   [[{ matches: [{ host: "*.test" }] }, { matches: [{ host: "a.test" }] }], 1],
   [[{ matches: [{ path: { prefix: "/api" } }] }, {}], 0],
-])("a Route review finds error pages hidden by earlier pages (pages %j, hidden: %i)", (pages, count) => {
-  const errorPages = pages.map((page) => ({ ...page, body: "x" }));
-  expect(unreachablePages(rulesOf("edge", { errorPages }), SPEC_READERS)).toHaveLength(count);
-});
+])(
+  "a Route review finds error pages hidden by earlier pages (pages %j, hidden: %i)",
+  (pages, count) => {
+    const errorPages = pages.map((page) => ({ ...page, body: "x" }));
+    expect(shadowedPageWarnings(rulesOf("edge", { errorPages }), SPEC_VALUE_PARSERS)).toHaveLength(
+      count,
+    );
+  },
+);
 
 test("unknown placeholders in error pages cause a warning", () => {
   const errorPages = [
     { body: '{"a":{{status}}} {{reason}}' },
     { body: "{{ status }} {{requestId}}" },
   ];
-  expect(unknownPlaceholders(rulesOf("edge", { errorPages }))).toEqual([
+  expect(placeholderWarnings(rulesOf("edge", { errorPages }))).toEqual([
     expect.stringContaining("page 2 sends {{ status }}, {{requestId}} as text"),
   ]);
 });

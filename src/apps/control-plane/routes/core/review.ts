@@ -1,14 +1,14 @@
-import { endpointClass, ORDINARY_CLASS } from "../../../../balancing/core/endpoint-class.ts";
+import { endpointRank, ORDINARY_RANK } from "../../../../balancing/core/endpoint-class.ts";
 import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import { findForeignRegexSyntax } from "../../../../routing/core/foreign-syntax.ts";
 import { isInSubset } from "../../../../routing/core/label-subset.ts";
-import type { Match } from "../../../../routing/core/request-match.ts";
-import { groupCount, referencedGroupNumbers } from "../../../../routing/core/rule-path.ts";
-import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
-import { type Backend, serviceNamed } from "../../../../routing/core/split.ts";
+import type { CompiledMatch } from "../../../../routing/core/request-match.ts";
+import { countCaptureGroups, referencedGroupNumbers } from "../../../../routing/core/rule-path.ts";
+import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { type Backend, resolveServiceKey } from "../../../../routing/core/split.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
-import { type RoutedClient, settingsIgnoredByClient } from "../../xds/core/client-routes.ts";
+import { settingsIgnoredByClient, type XdsClientProfile } from "../../xds/core/client-routes.ts";
 import { implies } from "./match-overlap.ts";
 
 /** Looks up a service's endpoints for the checks below, which find valid but probably unintended Route settings. */
@@ -19,14 +19,14 @@ export type EndpointsLookup = (service: ServiceKey) => readonly Endpoint[] | und
 const ANY_PATH = /^\^?\/?\.\*\$?$/;
 
 /** Warns about matches that an earlier match shadows: one with the same host and path, or a catch-all expression. */
-export function unreachableRules({ index }: ServiceRules): string[] {
-  const catchAlls: Match<Rule>[] = [];
-  const byPath = new Map<string, Match<Rule>[]>();
-  const hiders = new Map<Match<Rule>, Rule>();
+export function shadowedRuleWarnings({ index }: ServiceRules): string[] {
+  const catchAlls: CompiledMatch<CompiledRule>[] = [];
+  const byPath = new Map<string, CompiledMatch<CompiledRule>[]>();
+  const hiders = new Map<CompiledMatch<CompiledRule>, CompiledRule>();
   for (const match of index.matches) {
     const place = `${match.host} ${match.pathKind} ${match.path}`;
     const earlier = byPath.get(place) ?? [];
-    const hides = (other: Match<Rule>): boolean =>
+    const hides = (other: CompiledMatch<CompiledRule>): boolean =>
       other.host === match.host &&
       other.conditions.every((wide) => match.conditions.some((narrow) => implies(narrow, wide)));
     const hider = catchAlls.find(hides) ?? earlier.find(hides);
@@ -43,9 +43,11 @@ export function unreachableRules({ index }: ServiceRules): string[] {
 }
 
 /** Warns about capture group references and regular expression syntax that are treated as literal text. */
-export function mistakenSyntax({ rules, index }: ServiceRules): string[] {
+export function regexSyntaxWarnings({ rules, index }: ServiceRules): string[] {
   const groups = index.matches.flatMap(({ target: { name, spec }, pattern }) => {
-    const lacking = referencedGroupNumbers(spec).find((number) => number > groupCount(pattern));
+    const lacking = referencedGroupNumbers(spec).find(
+      (number) => number > countCaptureGroups(pattern),
+    );
     return lacking === undefined
       ? []
       : `the ${spec.redirect ? "redirect" : "rewrite"} of rule ${name} sends $${lacking} as text, because a match has no such group; match by path: { regex } with (...)`;
@@ -72,11 +74,11 @@ export function weakGuardWarnings(
   const isReachable = guarded.length > 0 && (known(own) ?? []).length > 0;
   const lines = guarded.flatMap(({ name, spec: { externalAuth } }) => {
     if (externalAuth === undefined) return [];
-    const [service, { port }] = [serviceNamed(externalAuth.service, own), externalAuth];
+    const [service, { port }] = [resolveServiceKey(externalAuth.service, own), externalAuth];
     const ports = (known(service) ?? []).flatMap((endpoint) => endpoint.ports);
     if (port !== undefined && ports.length > 0 && ports.every((one) => one.name !== port))
       return `no instance of ${service} has the port ${port}, so requests fail (in ${name})`;
-    const isDown = judged(service)?.every((one) => endpointClass(one) !== ORDINARY_CLASS);
+    const isDown = judged(service)?.every((one) => endpointRank(one) !== ORDINARY_RANK);
     return isDown ? `${service} has no healthy instance to ask, so requests fail (in ${name})` : [];
   });
   const isOpen = [route, ...(route.rules ?? [])].some(
@@ -91,7 +93,7 @@ export function weakGuardWarnings(
   return lines;
 }
 
-export function ineffectiveFields(
+export function unusedFieldWarnings(
   { service, spec: route }: ServiceRules,
   known: EndpointsLookup,
 ): string[] {
@@ -119,7 +121,7 @@ export function isTcpOnly(endpoints: readonly Endpoint[] = []): boolean {
   );
 }
 
-export function rulesIgnoredForTcp(
+export function tcpOnlyWarnings(
   { index, guards, service }: ServiceRules,
   endpointsOf: EndpointsLookup,
 ): string[] {
@@ -129,13 +131,13 @@ export function rulesIgnoredForTcp(
   ];
 }
 
-export function healthyCount({ subset }: Backend, endpoints: readonly Endpoint[]): number {
+export function healthyEndpointCount({ subset }: Backend, endpoints: readonly Endpoint[]): number {
   return endpoints.filter(
-    (one) => endpointClass(one) === ORDINARY_CLASS && isInSubset(one.metadata, subset),
+    (one) => endpointRank(one) === ORDINARY_RANK && isInSubset(one.metadata, subset),
   ).length;
 }
 
-function effectOfEmpty(backend: Backend, { split }: Rule, own: ServiceKey): string {
+function effectOfEmpty(backend: Backend, { split }: CompiledRule, own: ServiceKey): string {
   if (split.failsWhenEmpty) return "its share fails";
   if (backend.service === own) return "other instances take its share, if there are any";
   return split.backends.some((other) => other !== backend && other.status === undefined)
@@ -144,7 +146,7 @@ function effectOfEmpty(backend: Backend, { split }: Rule, own: ServiceKey): stri
 }
 
 /** Warns about backends without a healthy instance. @param endpointsOf returns `undefined` to skip a service */
-export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
+export function emptyBackendWarnings(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
   const own = rules.spec.backends === undefined ? [] : [rules.fallback];
   const uses = [...own, ...rules.rules].flatMap((rule) => {
     const { spec, split, handling } = rule;
@@ -166,12 +168,12 @@ export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsLookup)
   return [...groups].flatMap(([text, those]) => {
     const { backend } = those[0] ?? {};
     const endpoints = backend && endpointsOf(backend.service);
-    if (!backend || !endpoints || healthyCount(backend, endpoints) > 0) return [];
+    if (!backend || !endpoints || healthyEndpointCount(backend, endpoints) > 0) return [];
     return `the backend ${text} (in ${formatNames(those.map(({ rule }) => rule.name))})`;
   });
 }
 
-export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
+export function missingPortWarnings(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
   const mirrors = rules.rules.flatMap((rule) =>
     rule.handling.mirror ? { rule, backend: rule.handling.mirror.backend } : [],
   );
@@ -190,19 +192,22 @@ export function missingPorts(rules: ServiceRules, endpointsOf: EndpointsLookup):
 }
 
 /** Warns about backends whose requests fail, although their service has healthy instances. */
-export function failingBackends(rules: ServiceRules, endpointsOf: EndpointsLookup): string[] {
+export function failingBackendWarnings(
+  rules: ServiceRules,
+  endpointsOf: EndpointsLookup,
+): string[] {
   const lines = backendsIn(rules).flatMap(({ rule, backend }) => {
     if (!rule.split.failsWhenEmpty || backend.status !== undefined) return [];
     const endpoints = endpointsOf(backend.service) ?? [];
-    const isUp = endpoints.some((one) => endpointClass(one) === ORDINARY_CLASS);
-    if (!isUp || healthyCount(backend, endpoints) > 0) return [];
+    const isUp = endpoints.some((one) => endpointRank(one) === ORDINARY_RANK);
+    if (!isUp || healthyEndpointCount(backend, endpoints) > 0) return [];
     return `no healthy instance is in the backend ${backend.name}, so requests fail (in ${rule.name})`;
   });
-  return [...new Set(lines), ...missingPorts(rules, endpointsOf)];
+  return [...new Set(lines), ...missingPortWarnings(rules, endpointsOf)];
 }
 
 /** Warns about rules that send all requests to services that do not exist, which suggests a typo. */
-export function unknownBackends(
+export function unknownBackendWarnings(
   { fallback, rules, service: own }: ServiceRules,
   exists: (service: ServiceKey) => boolean,
 ): string[] {
@@ -214,7 +219,7 @@ export function unknownBackends(
 }
 
 /** Warns about timeouts that a backend's own Route overrides with a longer timeout. */
-export function overriddenTimeouts(
+export function timeoutWarnings(
   rules: ServiceRules,
   rulesOf: (service: ServiceKey) => ServiceRules | undefined,
 ): string[] {
@@ -230,7 +235,7 @@ export function overriddenTimeouts(
   return [...new Set(lines)];
 }
 
-function backendsIn({ fallback, rules }: ServiceRules): { rule: Rule; backend: Backend }[] {
+function backendsIn({ fallback, rules }: ServiceRules): { rule: CompiledRule; backend: Backend }[] {
   return [fallback, ...rules].flatMap((rule) =>
     rule.split.backends.map((backend) => ({ rule, backend })),
   );
@@ -246,10 +251,13 @@ const CLIENT_NAMES: Readonly<Record<XdsClientKind, string>> = {
 };
 
 /** Warns about the parts of the rules that these xDS clients would ignore. */
-export function ignoredParts(rules: ServiceRules, clients: readonly RoutedClient[]): string[] {
+export function xdsSupportWarnings(
+  rules: ServiceRules,
+  clients: readonly XdsClientProfile[],
+): string[] {
   const kinds = Map.groupBy(clients, ({ kind, takesRoutes }) => `${kind} ${takesRoutes}`);
   return [...kinds.values()].flatMap((those) => {
-    const [first] = those as [RoutedClient];
+    const [first] = those as [XdsClientProfile];
     const subject = `${CLIENT_NAMES[first.kind]} (${formatNames([...new Set(those.map(({ id }) => id.slice(0, 100)))])})`;
     const parts = [...settingsIgnoredByClient(first, rules)].flatMap(([rule, all]) =>
       all.map((part) => ({ rule, part })),

@@ -1,7 +1,7 @@
 import { serviceKeyFromWire } from "../../../../api/grpc/lease-keys.ts";
 import { type RouteServiceServer, RouteServiceService } from "../../../../gen/weir/v1/route.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
-import { unary } from "../../../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 import type { RouteService } from "../route-service.ts";
 
@@ -10,14 +10,14 @@ const MAX_HEAD_LENGTH = 64 * 1024;
 
 export function routeService(routes: RouteService): GrpcService {
   const handlers: RouteServiceServer = {
-    explainRoute: unary((request, { principal }) => {
+    explainRoute: unaryHandler((request, { principal }) => {
       if ([request.path, ...request.headers].flat().join("").length > MAX_HEAD_LENGTH)
         throw invalidArgument([
           { field: "headers", description: "are larger than 64 KiB, with the path" },
         ]);
       return routes.explain(principal, serviceKeyFromWire(request), request);
     }),
-    reviewRoute: unary((request, { principal }) =>
+    reviewRoute: unaryHandler((request, { principal }) =>
       routes.review(principal, serviceKeyFromWire(request), request.spec),
     ),
   };

@@ -25,7 +25,7 @@ export interface WeightSettings extends OperatorWeights {
   readonly slowStartMs: number;
 }
 
-export interface WeightParts {
+export interface WeightInputs {
   readonly base: number;
   readonly source: WeightSource;
   readonly rule?: LabelWeight;
@@ -39,7 +39,7 @@ export interface WeightParts {
 export function baseWeight(
   { id, weight, metadata }: Endpoint,
   { instances = {}, labels = [] }: OperatorWeights,
-): Pick<WeightParts, "base" | "source" | "rule"> {
+): Pick<WeightInputs, "base" | "source" | "rule"> {
   const own = Object.hasOwn(instances, id) ? instances[id] : undefined;
   if (own !== undefined) return { base: own, source: "instance" };
   const rule = labels.findLast(({ match }) => hasLabels(metadata, match));
@@ -52,7 +52,7 @@ export function hasLabels(metadata: Endpoint["metadata"], match: LabelWeight["ma
 }
 
 /** The slow start multiplier, which rises in steps from 0.1 to 1. */
-export function startFactor(ageMs: number, slowStartMs: number): number {
+export function slowStartFactor(ageMs: number, slowStartMs: number): number {
   if (ageMs >= slowStartMs || slowStartMs === 0) return 1;
   return Math.max(1, Math.floor((SLOW_START_STEPS * ageMs) / slowStartMs)) / SLOW_START_STEPS;
 }
@@ -62,8 +62,8 @@ export function startFactor(ageMs: number, slowStartMs: number): number {
  * slow start steps. Scaling all weights allows the steps and keeps the proportions.
  * @param parts the weight inputs of every instance of the service
  */
-export function slowStartWeightScale(parts: readonly WeightParts[]): number {
-  const isTooCoarse = ({ base, startFactor }: WeightParts): boolean =>
+export function slowStartWeightScale(parts: readonly WeightInputs[]): number {
+  const isTooCoarse = ({ base, startFactor }: WeightInputs): boolean =>
     startFactor < 1 && base < SMALL_WEIGHT && base % SLOW_START_STEPS !== 0;
   if (!parts.some(isTooCoarse)) return 1;
   const largest = parts.reduce(
@@ -79,12 +79,12 @@ export function effectiveWeightOf({
   loadFactor = 1,
   startFactor,
   scale = 1,
-}: WeightParts): number {
+}: WeightInputs): number {
   if (base === 0) return 0;
   return Math.min(MAX_WEIGHT, Math.max(1, Math.round(base * scale * loadFactor * startFactor)));
 }
 
-export function explainWeight(parts: WeightParts, isAuto: boolean): ExplainedWeight {
+export function explainWeight(parts: WeightInputs, isAuto: boolean): ExplainedWeight {
   const { base, source, rule, loadFactor, startFactor, scale = 1 } = parts;
   const labels = Object.entries(rule?.match ?? {}).map((pair) => pair.join("="));
   const origin = {

@@ -4,7 +4,7 @@ import { aTrafficReport } from "../../../../../test/support/telemetry/traffic-re
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
 import { InboundCounter } from "../../../../telemetry/core/served-counter.ts";
 import type { EndpointTraffic } from "../../../../telemetry/core/traffic-report.ts";
-import { type LoadFactor, MAX_FACTOR, MIN_FACTOR, nextFactors } from "./load-factors.ts";
+import { type LoadFactor, MAX_FACTOR, MIN_FACTOR, nextLoadFactors } from "./load-factors.ts";
 import { RequestCosts } from "./request-costs.ts";
 
 interface Fleet {
@@ -67,7 +67,7 @@ function run(fleet: Fleet, seconds: number, seed: number): number[][] {
       return one.counter.take(one.id) ?? [];
     });
     if (nowMs % 2_000 !== 0) continue;
-    for (const [id, next] of nextFactors(costs.measure(nowMs), (id) => factors.get(id), nowMs))
+    for (const [id, next] of nextLoadFactors(costs.measure(nowMs), (id) => factors.get(id), nowMs))
       factors.set(id, next);
   }
   return history;
@@ -104,15 +104,18 @@ test.each([
   ["with one slot each", { ms: Array(5).fill(20), slots: 1, perSecond: 175 }],
   ["nearly idle", { ms: Array(3).fill(50), perSecond: 4, sigma: 1 }],
   ["with very unequal requests", { ms: Array(5).fill(20), perSecond: 200, sigma: 1.5 }],
-])("the load factors of identical instances average between 0.8 and 1.2 when the instances are %s", (_name, fleet) => {
-  for (const seed of SEEDS) {
-    const history = run(fleet, 120, seed);
-    for (const i of fleet.ms.keys()) {
-      const mean = history.reduce((sum, row) => sum + (row[i] ?? 0), 0) / history.length;
-      expect(Math.abs(mean - 1)).toBeLessThan(0.2);
+])(
+  "the load factors of identical instances average between 0.8 and 1.2 when the instances are %s",
+  (_name, fleet) => {
+    for (const seed of SEEDS) {
+      const history = run(fleet, 120, seed);
+      for (const i of fleet.ms.keys()) {
+        const mean = history.reduce((sum, row) => sum + (row[i] ?? 0), 0) / history.length;
+        expect(Math.abs(mean - 1)).toBeLessThan(0.2);
+      }
     }
-  }
-});
+  },
+);
 
 test.each([
   [0.5, "failure", 0.75],

@@ -36,7 +36,7 @@ const NEUTRAL: LoadFactor = { level: 0, error: 0, factor: 1 };
  * Source: Dropbox's Robinhood, with in-flight requests as the signal.
  * @returns the next factors of the instances measured at `nowMs`; empty if there are fewer than two costs
  */
-export function nextFactors(
+export function nextLoadFactors(
   costs: ReadonlyMap<string, RequestCost>,
   present: (id: string) => LoadFactor | undefined,
   nowMs: number,

@@ -2,9 +2,9 @@ import { AttemptCounter } from "../../../../telemetry/core/attempt-counter.ts";
 import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../../telemetry/core/latency-histogram.ts";
 import type { ServiceTraffic } from "../../../../telemetry/core/traffic-report.ts";
 
-export const STALE_AFTER_MS = 30_000;
+export const MAX_COST_AGE_MS = 30_000;
 
-export const MIN_REQUESTS = 10;
+export const MIN_REQUESTS_PER_COST = 10;
 
 /** Added to every latency, so that smaller differences (network and scheduler noise) have little effect. */
 const LATENCY_FLOOR_MS = 1;
@@ -70,12 +70,12 @@ export class RequestCosts {
 function costsOf(meters: Map<string, Meter>, nowMs: number): Map<string, RequestCost> {
   const costs = new Map<string, RequestCost>();
   for (const [id, meter] of meters) {
-    if (meter.sum.ended >= MIN_REQUESTS) {
+    if (meter.sum.ended >= MIN_REQUESTS_PER_COST) {
       meter.cost = costOf(meter.sum, nowMs);
       meter.sum = new AttemptCounter();
       meter.sinceMs = nowMs;
     }
-    if (nowMs - meter.sinceMs > STALE_AFTER_MS) meters.delete(id);
+    if (nowMs - meter.sinceMs > MAX_COST_AGE_MS) meters.delete(id);
     else if (meter.cost !== undefined) costs.set(id, meter.cost);
   }
   return costs;

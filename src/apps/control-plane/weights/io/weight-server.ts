@@ -1,12 +1,12 @@
 import { serviceNameFromWire } from "../../../../api/grpc/lease-keys.ts";
 import type { WeightService } from "../../../../api/weight-service.ts";
 import { type WeightServiceServer, WeightServiceService } from "../../../../gen/weir/v1/weight.ts";
-import { unary } from "../../../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../shared/grpc/server/server.ts";
 
 export function weightService(weights: WeightService): GrpcService {
   const handlers: WeightServiceServer = {
-    setWeight: unary(async (request, { principal }) => {
+    setWeight: unaryHandler(async (request, { principal }) => {
       const { instanceId, labels, weight } = request;
       const change = { ...serviceNameFromWire(request), instanceId, labels, weight };
       const { revision, warnings, ...result } = await weights.set(principal, change);

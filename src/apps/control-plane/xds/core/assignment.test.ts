@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Endpoint, EndpointState } from "../../../../shared/core/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../../../../shared/core/names.ts";
-import { type AssignmentRules, assignmentOf, type EndpointGroup } from "./assignment.ts";
+import { type AssignmentRules, type EndpointGroup, endpointAssignmentOf } from "./assignment.ts";
 
 const RULES: AssignmentRules = {
   traffic: "grpc",
@@ -32,7 +32,7 @@ function endpoint(text: string): Endpoint {
 
 function assign(texts: string, rules: Partial<AssignmentRules> = {}): readonly EndpointGroup[] {
   const endpoints = texts.split(" ").filter((text) => text !== "");
-  return assignmentOf(endpoints.map(endpoint), { ...RULES, ...rules }).groups;
+  return endpointAssignmentOf(endpoints.map(endpoint), { ...RULES, ...rules }).groups;
 }
 
 const inWords = (groups: readonly EndpointGroup[]): string =>

@@ -1,8 +1,8 @@
 import {
-  DRAINING_CLASS,
-  endpointClass,
-  ORDINARY_CLASS,
-  UNUSABLE_CLASS,
+  DRAINING_RANK,
+  endpointRank,
+  ORDINARY_RANK,
+  UNUSABLE_RANK,
 } from "../../../../balancing/core/endpoint-class.ts";
 import type { SplitShare } from "../../../../discovery/core/split-shares.ts";
 import { choosePort, type TrafficKind } from "../../../../routing/core/port-choice.ts";
@@ -59,12 +59,12 @@ export interface AssignmentRules {
 /** Whether two serving endpoints share a priority. gRPC clients fail calls if every endpoint is ejected. */
 export function hasSpareEndpoint(endpoints: readonly Endpoint[]): boolean {
   const priorities = endpoints
-    .filter((one) => endpointClass(one) === ORDINARY_CLASS)
+    .filter((one) => endpointRank(one) === ORDINARY_RANK)
     .map(({ priority }) => priority);
   return new Set(priorities).size < priorities.length;
 }
 
-export interface Assignment {
+export interface EndpointAssignment {
   readonly groups: readonly EndpointGroup[];
   /** Whether only draining endpoints are left, so that clients keep calling them. */
   readonly keepsDraining: boolean;
@@ -76,16 +76,19 @@ export interface Assignment {
  * Builds an endpoint list that all xDS clients accept, without duplicate addresses. gRPC clients use every listed
  * endpoint, so only the best-ranked endpoints are listed. Other endpoints appear only for existing sessions.
  */
-export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRules): Assignment {
+export function endpointAssignmentOf(
+  endpoints: readonly Endpoint[],
+  rules: AssignmentRules,
+): EndpointAssignment {
   const usable = usableOf(endpoints, rules);
-  const best = usable.reduce((least, { rank }) => Math.min(least, rank), UNUSABLE_CLASS);
+  const best = usable.reduce((least, { rank }) => Math.min(least, rank), UNUSABLE_RANK);
   const seen = new Set<string>();
   const groups = new Map<string, EndpointGroup & { weight: number; members: GroupMember[] }>();
-  const serving = usable.filter(({ rank }) => rank === best && rank < UNUSABLE_CLASS);
+  const serving = usable.filter(({ rank }) => rank === best && rank < UNUSABLE_RANK);
   const staying = usable
     .filter(
       ({ endpoint, rank }) =>
-        rank > best && rank < UNUSABLE_CLASS && rules.keepsSessions?.(endpoint),
+        rank > best && rank < UNUSABLE_RANK && rules.keepsSessions?.(endpoint),
     )
     .map((one) => ({ ...one, member: { ...one.member, isForSessions: true } }));
   // A duplicate address is listed once, at its most preferred priority.
@@ -107,9 +110,9 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
     else if (rules.weighsLocalities) group.weight += member.weight;
     groups.set(key, group);
   }
-  const keepsDraining = best >= DRAINING_CLASS && best < UNUSABLE_CLASS;
+  const keepsDraining = best >= DRAINING_RANK && best < UNUSABLE_RANK;
   const sessionsAt = staying.flatMap(({ endpoint, rank }) =>
-    rank >= DRAINING_CLASS ? [endpoint.registrationId] : [],
+    rank >= DRAINING_RANK ? [endpoint.registrationId] : [],
   );
   return { groups: withoutGaps([...groups.values()]), keepsDraining, sessionsAt };
 }
@@ -117,7 +120,7 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
 function usableOf(endpoints: readonly Endpoint[], rules: AssignmentRules) {
   const all = endpoints.flatMap((endpoint) => {
     const member = memberOf(endpoint, rules);
-    const rank = endpointClass(endpoint);
+    const rank = endpointRank(endpoint);
     const { priority } = endpoint;
     return member === undefined ? [] : [{ endpoint, member, rank, priority, backend: "" }];
   });
@@ -127,7 +130,7 @@ function usableOf(endpoints: readonly Endpoint[], rules: AssignmentRules) {
     const share = shares.get(endpoint);
     if (share === undefined) {
       if (shares.size === 0 || !rules.isReplaced?.(endpoint)) return [];
-      const weightless = endpointClass({ state: endpoint.state, weight: 0 });
+      const weightless = endpointRank({ state: endpoint.state, weight: 0 });
       return [{ endpoint, member, rank: weightless, priority: 0, backend: "" }];
     }
     const { backend, priority, weight } = share;

@@ -1,8 +1,8 @@
 import { isEnvoy, type XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import { isFailClosedRule } from "../../../../routing/core/guarded-route.ts";
-import type { Condition, Match } from "../../../../routing/core/request-match.ts";
+import type { CompiledMatch, MatchCondition } from "../../../../routing/core/request-match.ts";
 import { ignoredFields, mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
-import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { clusterName, type XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
 
 /** Decides which routing rules each kind of xDS client supports. Clients ACK even the settings they ignore. */
@@ -19,20 +19,23 @@ export const GRPC_RETRY_NAMES: Readonly<Record<number, string>> = {
   504: "deadline-exceeded",
 };
 
-export interface RoutedClient {
+export interface XdsClientProfile {
   readonly id: string;
   readonly kind: XdsClientKind;
   /** Whether the client subscribes to the service's routes. False for a proxy with its own routes. */
   readonly takesRoutes: boolean;
 }
 
-export interface WeightedName {
+export interface ClusterWeight {
   readonly name: string;
   readonly weight: number;
 }
 
 /** Returns a rule's weighted clusters: one for the service's own backends, and one per other service. */
-export function clustersOf({ split }: Rule, named: XdsResourceName): WeightedName[] {
+export function weightedClustersOf(
+  { split }: CompiledRule,
+  named: XdsResourceName,
+): ClusterWeight[] {
   const total = split.backends.reduce((sum, { weight }) => sum + weight, 0);
   return [...Map.groupBy(split.backends, ({ service }) => service)].map(([key, backends]) => {
     const share = backends.reduce((sum, { weight }) => sum + weight, 0) / total;
@@ -42,7 +45,7 @@ export function clustersOf({ split }: Rule, named: XdsResourceName): WeightedNam
 }
 
 /** Returns the names of the clusters that a service's splits need in addition to its default cluster. */
-export function splitClusters({ service: key, rules, fallback }: ServiceRules): string[] {
+export function splitClusterNames({ service: key, rules, fallback }: ServiceRules): string[] {
   const splits = new Set(rules.map(({ split }) => split));
   splits.delete(fallback.split);
   return [...splits]
@@ -62,14 +65,21 @@ const UNUSUAL_PATHS = {
  * Drops the conditions that a client cannot test from a deny-all rule. Skipping the rule instead would send its
  * requests to a broader rule.
  */
-function dropUntestableConditions(client: XdsClientKind, match: Match<Rule>): Match<Rule> {
+function dropUntestableConditions(
+  client: XdsClientKind,
+  match: CompiledMatch<CompiledRule>,
+): CompiledMatch<CompiledRule> {
   const host = isEnvoy(client) ? match.host : "*";
-  const isTested = (one: Condition) => !whySkipped(client, { ...match, host, conditions: [one] });
+  const isTested = (one: MatchCondition) =>
+    !whySkipped(client, { ...match, host, conditions: [one] });
   return { ...match, host, conditions: match.conditions.filter(isTested) };
 }
 
 /** Returns the matches to send to a client, in order of precedence, with the conditions that it must test. */
-export function matchesFor(client: XdsClientKind, { index }: ServiceRules): Match<Rule>[] {
+export function matchesForClient(
+  client: XdsClientKind,
+  { index }: ServiceRules,
+): CompiledMatch<CompiledRule>[] {
   const closed = index.matches.find(({ target }) => isFailClosedRule(target.spec));
   const first = closed && isEnvoy(client) ? [{ ...closed, ...UNUSUAL_PATHS }] : [];
   return [...first, ...index.matches].flatMap((given) => {
@@ -79,17 +89,18 @@ export function matchesFor(client: XdsClientKind, { index }: ServiceRules): Matc
     if (whySkipped(client, match) !== undefined) return [];
     if (isEnvoy(client)) return [match];
     // Evaluate method and query conditions here: gRPC calls are POSTs without a query, and grpc-js ignores such tests.
-    const isMet = ({ source, holds }: Condition): boolean =>
+    const isMet = ({ source, holds }: MatchCondition): boolean =>
       source === "header" || holds(source === "method" ? "POST" : "");
     const conditions = match.conditions.filter(({ source }) => source === "header");
     return match.conditions.every(isMet) ? [{ ...match, conditions }] : [];
   });
 }
 
-function whySkipped(client: XdsClientKind, match: Match<Rule>): string | undefined {
+function whySkipped(client: XdsClientKind, match: CompiledMatch<CompiledRule>): string | undefined {
   if (match.conditions.some(({ source }) => source === "caller")) return "a match by caller";
   if (isEnvoy(client)) {
-    const isAbsence = ({ source, text }: Condition) => source === "query" && text.present === false;
+    const isAbsence = ({ source, text }: MatchCondition) =>
+      source === "query" && text.present === false;
     return match.conditions.some(isAbsence) ? "a match by an absent query parameter" : undefined;
   }
   // Node's gRPC library rejects all routes if any route is a redirect.
@@ -97,14 +108,14 @@ function whySkipped(client: XdsClientKind, match: Match<Rule>): string | undefin
   return match.host === "*" ? undefined : "a match by host";
 }
 
-export function timeoutFor(client: XdsClientKind, { handling }: Rule): number | undefined {
+export function timeoutFor(client: XdsClientKind, { handling }: CompiledRule): number | undefined {
   const { timeoutMs } = handling;
   return client === "c-core" && (timeoutMs ?? 0) < MIN_C_CORE_TIMEOUT_MS ? undefined : timeoutMs;
 }
 
 /** Returns human-readable descriptions of the settings that a client ignores, by rule name. */
 export function settingsIgnoredByClient(
-  { kind: client, takesRoutes }: RoutedClient,
+  { kind: client, takesRoutes }: XdsClientProfile,
   rules: ServiceRules,
 ): Map<string, string[]> {
   const skipped = Map.groupBy(rules.index.matches, ({ target }) => target);
@@ -129,7 +140,7 @@ export function settingsIgnoredByClient(
   return new Map(all.filter(([, parts]) => parts.length > 0));
 }
 
-function ignoredSplitSettings({ split }: Rule, { service: own }: ServiceRules): string[] {
+function ignoredSplitSettings({ split }: CompiledRule, { service: own }: ServiceRules): string[] {
   const { backends, sticky, failsWhenEmpty } = split;
   const others = backends.filter(({ service }) => service !== own);
   const isSplit = backends.length > 1;
@@ -145,7 +156,11 @@ function ignoredSplitSettings({ split }: Rule, { service: own }: ServiceRules): 
   });
 }
 
-function ignoredHandlingSettings(client: XdsClientKind, rule: Rule, rules: ServiceRules): string[] {
+function ignoredHandlingSettings(
+  client: XdsClientKind,
+  rule: CompiledRule,
+  rules: ServiceRules,
+): string[] {
   const { spec, handling } = rule;
   // Omit `sticky` here: it applies only to splits, so `ignoredSplitSettings` reports it.
   const whole = ignoredFields(isEnvoy(client) ? "envoy" : "xdsGrpc", {
@@ -156,7 +171,7 @@ function ignoredHandlingSettings(client: XdsClientKind, rule: Rule, rules: Servi
   if (isEnvoy(client)) {
     return truthyKeys({
       ...ignored,
-      "a mirror that is a subset": !hasPlainMirror(rule, rules) && spec.mirror !== undefined,
+      "a mirror that is a subset": !mirrorsToOtherService(rule, rules) && spec.mirror !== undefined,
       "retries of injected faults": spec.fault && spec.retries,
     });
   }
@@ -173,7 +188,10 @@ function ignoredHandlingSettings(client: XdsClientKind, rule: Rule, rules: Servi
 }
 
 /** Whether the rule mirrors to another service's default cluster, which every proxy has. */
-export function hasPlainMirror({ handling }: Rule, { service }: ServiceRules): boolean {
+export function mirrorsToOtherService(
+  { handling }: CompiledRule,
+  { service }: ServiceRules,
+): boolean {
   const { backend } = handling.mirror ?? {};
   return backend !== undefined && backend.service !== service && backend.subset === undefined;
 }

@@ -3,8 +3,8 @@ import type { Address } from "../../../../shared/core/instance.ts";
 import { speaksMeshTls } from "../../../../shared/core/mesh-tls.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import type { DeliveredResource } from "../../../../shared/core/resource.ts";
-import { serviceId } from "../../../../shared/core/spiffe-id.ts";
-import type { Trust } from "../../../../shared/core/trust.ts";
+import { serviceSpiffeId } from "../../../../shared/core/spiffe-id.ts";
+import type { ClusterTrust } from "../../../../shared/core/trust.ts";
 
 /** TLS to endpoints outside the mesh. */
 export interface BackendTls {
@@ -23,34 +23,37 @@ export interface ClusterTls {
   readonly backend: BackendTls | undefined;
 }
 
-export interface SecuredService {
+export interface ServiceTlsInputs {
   readonly key: ServiceKey;
   readonly resources: readonly DeliveredResource[] | undefined;
   endpoints(): readonly Endpoint[];
 }
 
 /** @param trust `undefined` for a client without an identity */
-export function clusterTlsOf(service: SecuredService, trust: Trust | undefined): ClusterTls {
+export function clusterTlsOf(
+  service: ServiceTlsInputs,
+  trust: ClusterTrust | undefined,
+): ClusterTls {
   const spec = specOf<{ serverName?: string; ca?: string }>(service, "BackendTls");
   const unmarked = trust || spec ? service.endpoints().filter((one) => !speaksMeshTls(one)) : [];
   const names = spec?.serverName ? [spec.serverName] : namesOf(unmarked.map((one) => one.address));
   const backend = spec && { names, ca: spec.ca };
   if (trust === undefined) return { serverId: undefined, isMutualOnly: false, backend };
   const isMutualOnly = unmarked.length === 0 || requiresMeshTls(service, trust);
-  return { serverId: serviceId(trust.trustDomain, service.key), isMutualOnly, backend };
+  return { serverId: serviceSpiffeId(trust.trustDomain, service.key), isMutualOnly, backend };
 }
 
 /** Returns the endpoints to send to a client, which excludes plaintext endpoints if mutual TLS is required. */
 export function reachableEndpoints(
-  service: SecuredService,
-  trust: Trust | undefined,
+  service: ServiceTlsInputs,
+  trust: ClusterTrust | undefined,
 ): readonly Endpoint[] {
   const endpoints = service.endpoints();
   return trust && requiresMeshTls(service, trust) ? endpoints.filter(speaksMeshTls) : endpoints;
 }
 
 /** In strict mode, a caller with an identity must use mutual TLS, unless the service has a `BackendTls`. */
-function requiresMeshTls(service: SecuredService, trust: Trust): boolean {
+function requiresMeshTls(service: ServiceTlsInputs, trust: ClusterTrust): boolean {
   const mode = specOf<{ mode?: string }>(service, "Access")?.mode ?? trust.mode;
   return mode === "strict" && specOf(service, "BackendTls") === undefined;
 }
@@ -61,7 +64,7 @@ function namesOf(addresses: readonly Address[]): string[] {
   ].sort();
 }
 
-function specOf<Spec>({ resources }: SecuredService, kind: string): Spec | undefined {
+function specOf<Spec>({ resources }: ServiceTlsInputs, kind: string): Spec | undefined {
   const json = resources?.find((one) => one.kind === kind)?.spec;
   return json === undefined ? undefined : JSON.parse(json);
 }

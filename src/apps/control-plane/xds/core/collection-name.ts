@@ -19,7 +19,7 @@ export function collectionName(
 ): string {
   const { namespace, service } = splitServiceKey(key);
   const ofSplit = split === undefined ? "" : `/${split}`;
-  return `${PREFIX}${namespace}/${service}/${port}${ofSplit}/${groupId(group)}/*`;
+  return `${PREFIX}${namespace}/${service}/${port}${ofSplit}/${localityHash(group)}/*`;
 }
 
 /** @returns `undefined` if `name` is not a collection name */
@@ -34,7 +34,7 @@ export function parseCollectionName(
 }
 
 /** Returns an id that is stable as long as the group's locality is unchanged. */
-export function groupId({ locality: { region, zone, subZone } }: EndpointGroup): string {
+export function localityHash({ locality: { region, zone, subZone } }: EndpointGroup): string {
   return hash32(`${region}/${zone}/${subZone}`).toString(36);
 }
 

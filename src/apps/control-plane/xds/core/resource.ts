@@ -1,4 +1,4 @@
-import type { Balancing } from "../../../../balancing/core/balancing.ts";
+import type { BalancingConfig } from "../../../../balancing/core/balancing.ts";
 import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
 import type { XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
@@ -49,7 +49,7 @@ export type XdsContent =
       readonly name: string;
       readonly protocol: Protocol;
       /** Contains only the balancing settings that the client supports. */
-      readonly balancing: Balancing;
+      readonly balancing: BalancingConfig;
       /** Whether another endpoint can receive the requests of an ejected endpoint. */
       readonly hasSpare: boolean;
       readonly client: XdsClientKind;

@@ -1,5 +1,5 @@
-import type { Balancing } from "../../../../balancing/core/balancing.ts";
-import { detectsOutliers } from "../../../../discovery/core/xds/client-balancing.ts";
+import type { BalancingConfig } from "../../../../balancing/core/balancing.ts";
+import { allowsOutlierDetection } from "../../../../discovery/core/xds/client-balancing.ts";
 import { isEnvoy } from "../../../../discovery/core/xds/client-kind.ts";
 import {
   Cluster,
@@ -14,9 +14,9 @@ import type { Any } from "../../../../gen/google/protobuf/any.ts";
 import type { Protocol } from "../../../../shared/core/instance.ts";
 import type { XdsContent } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
-import { THIS_SERVER, THIS_STREAM } from "./config-source.ts";
+import { ADS_CONFIG_SOURCE, SELF_CONFIG_SOURCE } from "./config-source.ts";
 import { hashPolicies } from "./hash-policy.ts";
-import { CIRCUIT_BREAKERS, ENVOY_OUTLIERS, GRPC_OUTLIERS } from "./resilience.ts";
+import { CIRCUIT_BREAKERS, ENVOY_OUTLIER_CONFIG, GRPC_OUTLIER_CONFIG } from "./resilience.ts";
 import { envoyTransportSockets, grpcTransportSockets } from "./transport-socket.ts";
 
 const CONNECT_TIMEOUT = { seconds: 5n, nanos: 0 };
@@ -31,7 +31,7 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
   return Cluster.encode({
     name,
     clusterDiscoveryType: { $case: "type", value: DiscoveryType.EDS },
-    edsClusterConfig: { edsConfig: THIS_STREAM, serviceName: name },
+    edsClusterConfig: { edsConfig: ADS_CONFIG_SOURCE, serviceName: name },
     connectTimeout: CONNECT_TIMEOUT,
     lbPolicy,
     lbConfig: lbPolicy === LbPolicy.LEAST_REQUEST ? BY_WEIGHT : undefined,
@@ -44,15 +44,15 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
       ? new Map([[HTTP_OPTIONS, httpOptions(protocol, balancing)]])
       : new Map(),
     ...(isProxy ? envoyTransportSockets(content.tls, protocol) : grpcTransportSockets(content.tls)),
-    lrsServer: isProxy || client === "node" ? undefined : THIS_SERVER,
+    lrsServer: isProxy || client === "node" ? undefined : SELF_CONFIG_SOURCE,
   }).finish();
 }
 
 function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetection"] {
-  if (isEnvoy(client)) return ENVOY_OUTLIERS;
-  if (!detectsOutliers(client)) return undefined;
+  if (isEnvoy(client)) return ENVOY_OUTLIER_CONFIG;
+  if (!allowsOutlierDetection(client)) return undefined;
   // Disabled rather than omitted, because Node's gRPC library ignores an update that only adds fields.
-  return hasSpare ? GRPC_OUTLIERS : { ...GRPC_OUTLIERS, enforcingFailurePercentage: 0 };
+  return hasSpare ? GRPC_OUTLIER_CONFIG : { ...GRPC_OUTLIER_CONFIG, enforcingFailurePercentage: 0 };
 }
 
 /**
@@ -69,7 +69,7 @@ const SESSIONS_STAY = {
   ],
 };
 
-function commonConfig({ maxLoad, session }: Balancing): Cluster["commonLbConfig"] {
+function commonConfig({ maxLoad, session }: BalancingConfig): Cluster["commonLbConfig"] {
   return {
     // At 1 %, Envoy uses ejected endpoints only when no other endpoint is left.
     healthyPanicThreshold: { value: 1 },
@@ -129,7 +129,7 @@ function policies(...configs: readonly Any[]): LoadBalancingPolicy {
 
 const HTTP_OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 
-function httpOptions(protocol: Protocol, { hashOn = "ip" }: Balancing): Any {
+function httpOptions(protocol: Protocol, { hashOn = "ip" }: BalancingConfig): Any {
   const isHttp2 = protocol === "grpc" || protocol === "http2";
   const protocolConfig = isHttp2
     ? { $case: "http2ProtocolOptions" as const, value: {} }

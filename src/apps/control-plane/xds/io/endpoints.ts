@@ -5,7 +5,7 @@ import {
   type LocalityLbEndpoints,
 } from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
 import type { EndpointGroup, GroupMember } from "../core/assignment.ts";
-import { THIS_STREAM } from "./config-source.ts";
+import { ADS_CONFIG_SOURCE } from "./config-source.ts";
 import { MESH_TLS_ENDPOINT_METADATA } from "./transport-socket.ts";
 
 /** @param collectionOf returns the name of a group's member collection; if omitted, members are listed inline */
@@ -20,7 +20,7 @@ export function encodeEndpoints(
     if (collectionOf === undefined) {
       return { ...common, lbEndpoints: members.map(memberToWire), lbConfig: undefined };
     }
-    const value = { ledsConfig: THIS_STREAM, ledsCollectionName: collectionOf(group) };
+    const value = { ledsConfig: ADS_CONFIG_SOURCE, ledsCollectionName: collectionOf(group) };
     return { ...common, lbEndpoints: [], lbConfig: { $case: "ledsClusterLocalityConfig", value } };
   });
   return ClusterLoadAssignment.encode({ clusterName, endpoints }).finish();

@@ -1,4 +1,4 @@
-import type { HashOn } from "../../../../balancing/core/balancing.ts";
+import type { HashKeySource } from "../../../../balancing/core/balancing.ts";
 import type { RouteAction_HashPolicy as HashPolicy } from "../../../../gen/envoy/config/route/v3/route.ts";
 
 type Key = HashPolicy["policySpecifier"];
@@ -11,7 +11,7 @@ const CLIENTS: Readonly<Record<"address" | "channel", Key>> = {
 
 /** Hashes the key that `hashOn` names. As in agents, a request without that key is hashed by client identity. */
 export function hashPolicies(
-  hashOn: HashOn | undefined,
+  hashOn: HashKeySource | undefined,
   client: keyof typeof CLIENTS,
 ): HashPolicy[] {
   const fallback = { policySpecifier: CLIENTS[client], terminal: false };
@@ -19,7 +19,7 @@ export function hashPolicies(
   return [{ policySpecifier: keyOf(hashOn), terminal: true }, fallback];
 }
 
-function keyOf(hashOn: HashOn): Key {
+function keyOf(hashOn: HashKeySource): Key {
   if (hashOn === "path") {
     const withoutQuery = { pattern: { regex: "\\?.*" }, substitution: "" };
     return { $case: "header", value: { headerName: ":path", regexRewrite: withoutQuery } };

@@ -2,7 +2,7 @@ import { Listener } from "../../../../gen/envoy/config/listener/v3/listener.ts";
 import { HttpConnectionManager } from "../../../../gen/envoy/extensions/filters/network/http_connection_manager/v3/http_connection_manager.ts";
 import type { ServiceSession } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
-import { THIS_STREAM } from "./config-source.ts";
+import { ADS_CONFIG_SOURCE } from "./config-source.ts";
 import { FAULT_FILTER, faultFilterConfig } from "./routes.ts";
 import { sessionFilter } from "./session-filter.ts";
 
@@ -22,7 +22,7 @@ export function encodeListener(
     statPrefix: name,
     routeSpecifier: {
       $case: "rds",
-      value: { configSource: THIS_STREAM, routeConfigName: name },
+      value: { configSource: ADS_CONFIG_SOURCE, routeConfigName: name },
     },
     httpFilters: filters.map(({ name: filter, value }) => ({
       name: filter,

@@ -38,7 +38,7 @@ const EJECTION = {
 };
 
 /** Ejects an endpoint after five consecutive failures: 5xx responses, resets and failed connects. */
-export const ENVOY_OUTLIERS: OutlierDetection = {
+export const ENVOY_OUTLIER_CONFIG: OutlierDetection = {
   ...EJECTION,
   consecutive5xx: FAILURES,
   // Envoy checks for expired ejections only at this interval.
@@ -52,7 +52,7 @@ export const ENVOY_OUTLIERS: OutlierDetection = {
 };
 
 /** Ejects by failure percentage, because gRPC libraries do not count consecutive failures. Source: gRFC A50. */
-export const GRPC_OUTLIERS: OutlierDetection = {
+export const GRPC_OUTLIER_CONFIG: OutlierDetection = {
   ...EJECTION,
   consecutive5xx: undefined,
   interval: msToDuration(2_000),

@@ -13,26 +13,26 @@ import { HTTPFault } from "../../../../gen/envoy/extensions/filters/http/fault/v
 import type { StringMatcher } from "../../../../gen/envoy/type/matcher/v3/string.ts";
 import type { FractionalPercent } from "../../../../gen/envoy/type/v3/percent.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
-import { grpcCodeOfStatus } from "../../../../proxy/core/grpc-status.ts";
-import type { Fault } from "../../../../routing/core/fault.ts";
+import { grpcCodeOfHttpStatus } from "../../../../proxy/core/grpc-status.ts";
+import type { InjectedFault } from "../../../../routing/core/fault.ts";
 import type { HeaderChanges } from "../../../../routing/core/message-changes.ts";
 import {
-  type Condition,
+  type CompiledMatch,
   coversHost,
-  type Match,
+  type MatchCondition,
   prefixMatch,
 } from "../../../../routing/core/request-match.ts";
 import type { RedirectSpec, RewriteSpec, TextSpec } from "../../../../routing/core/route-spec.ts";
-import { groupCount } from "../../../../routing/core/rule-path.ts";
-import type { Rule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { countCaptureGroups } from "../../../../routing/core/rule-path.ts";
+import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { clusterName, type XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
 import { msToDuration } from "../../../../shared/wire/duration.ts";
 import {
-  clustersOf,
   GRPC_RETRY_NAMES,
-  hasPlainMirror,
-  matchesFor,
+  matchesForClient,
+  mirrorsToOtherService,
   timeoutFor,
+  weightedClustersOf,
 } from "../core/client-routes.ts";
 import type { XdsContent } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
@@ -66,7 +66,7 @@ export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Ui
     queryParameters: [],
   };
   const plain: Route = { ...NO_ROUTE, match, action: { $case: "route", value: action } };
-  const matches = routing === undefined ? [] : matchesFor(routing.client, routing.rules);
+  const matches = routing === undefined ? [] : matchesForClient(routing.client, routing.rules);
   const hosts = new Set(["*", ...matches.map(({ host }) => host)]);
   // Envoy uses only the best-matching virtual host, so each also needs the routes of broader host patterns.
   const virtualHosts = [...hosts].map((host) => {
@@ -83,13 +83,14 @@ export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Ui
   return RouteConfiguration.encode({ name, virtualHosts, ignorePortInHostMatching }).finish();
 }
 
-function routesOf(match: Match<Rule>, translation: Translation): Route[] {
+function routesOf(match: CompiledMatch<CompiledRule>, translation: Translation): Route[] {
   const { target: rule, conditions } = match;
   const { spec, handling } = rule;
   const isProxy = isEnvoy(translation.client);
   const changes = isProxy ? handling.changes : undefined;
   const rewrite = isProxy ? (spec.redirect ?? spec.rewrite) : undefined;
-  const of = (wanted: Condition["source"]) => conditions.filter(({ source }) => source === wanted);
+  const of = (wanted: MatchCondition["source"]) =>
+    conditions.filter(({ source }) => source === wanted);
   const common = {
     name: rule.name,
     requestHeadersToAdd: headersToAdd(changes?.request),
@@ -122,7 +123,7 @@ function routesOf(match: Match<Rule>, translation: Translation): Route[] {
  * gRPC libraries reject segment prefixes, and Envoy cannot rewrite them.
  */
 function pathsOf(
-  { pathKind, path }: Match<Rule>,
+  { pathKind, path }: CompiledMatch<CompiledRule>,
   isProxy: boolean,
   rewrite: RewriteSpec | undefined,
 ): { pathSpecifier: RouteMatch["pathSpecifier"]; prefixRewrite: string }[] {
@@ -143,7 +144,7 @@ function pathsOf(
   return [one({ $case: "path", value: path }, replacement === "" ? "/" : replacement), below];
 }
 
-function headerMatcher({ source, name, text }: Condition): HeaderMatcher {
+function headerMatcher({ source, name, text }: MatchCondition): HeaderMatcher {
   const headerMatchSpecifier =
     text.present === undefined
       ? ({ $case: "stringMatch", value: stringMatcher(text) } as const)
@@ -165,17 +166,20 @@ function headersToAdd(changes: HeaderChanges | undefined): HeaderValueOption[] {
 }
 
 /** Builds a regex rewrite, converting `$1` group references to Envoy's `\1` syntax. */
-function substitutionOf(path: string, { pattern, path: regex }: Match<Rule>) {
+function substitutionOf(path: string, { pattern, path: regex }: CompiledMatch<CompiledRule>) {
   const plain = path.replaceAll("\\", "\\\\");
-  const count = groupCount(pattern);
+  const count = countCaptureGroups(pattern);
   const substitution = plain.replace(/\$([1-9])/g, (text, n) => (n <= count ? `\\${n}` : text));
   const hasGroups = substitution !== plain;
   return { pattern: { regex: hasGroups ? `^(?:${regex})$` : "^.+$" }, substitution, hasGroups };
 }
 
-function actionOf(match: Match<Rule>, { client, named, rules, action }: Translation): RouteAction {
+function actionOf(
+  match: CompiledMatch<CompiledRule>,
+  { client, named, rules, action }: Translation,
+): RouteAction {
   const { target: rule } = match;
-  const clusters = clustersOf(rule, named);
+  const clusters = weightedClustersOf(rule, named);
   const [only] = clusters;
   const clusterSpecifier =
     only !== undefined && clusters.length === 1
@@ -188,7 +192,7 @@ function actionOf(match: Match<Rule>, { client, named, rules, action }: Translat
     return { ...action, clusterSpecifier, maxStreamDuration, retryPolicy: grpcRetries(rule) };
   }
   const { host, path } = rule.spec.rewrite ?? {};
-  const mirror = hasPlainMirror(rule, rules) ? rule.handling.mirror : undefined;
+  const mirror = mirrorsToOtherService(rule, rules) ? rule.handling.mirror : undefined;
   return {
     ...action,
     clusterSpecifier,
@@ -210,7 +214,7 @@ const NO_RETRY = {
   retriableStatusCodes: [],
 };
 
-function grpcRetries({ handling: { retries } }: Rule): RetryPolicy | undefined {
+function grpcRetries({ handling: { retries } }: CompiledRule): RetryPolicy | undefined {
   const retryOn = (retries?.on ?? []).flatMap((status) => GRPC_RETRY_NAMES[status] ?? []).join(",");
   if (retryOn === "" || !retries?.attempts) return undefined;
   return { ...NO_RETRY, retryOn, numRetries: retries.attempts };
@@ -225,7 +229,7 @@ const OTHER_HOST = {
 } as const;
 
 /** As in agents, an unprocessed request is retried twice unless the rule overrides the number of attempts. */
-function proxyRetries({ handling: { retries, attemptTimeoutMs } }: Rule): RetryPolicy {
+function proxyRetries({ handling: { retries, attemptTimeoutMs } }: CompiledRule): RetryPolicy {
   const { attempts = 2, on = [] } = retries ?? {};
   const statuses = on.length === 0 ? [] : ["retriable-status-codes"];
   const codes = on.flatMap((status) => GRPC_RETRY_NAMES[status] ?? []);
@@ -242,7 +246,11 @@ function proxyRetries({ handling: { retries, attemptTimeoutMs } }: Rule): RetryP
 /** In the order of Envoy's `RedirectResponseCode`. */
 const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
-function redirectOf(spec: RedirectSpec, prefixRewrite: string, match: Match<Rule>): RedirectAction {
+function redirectOf(
+  spec: RedirectSpec,
+  prefixRewrite: string,
+  match: CompiledMatch<CompiledRule>,
+): RedirectAction {
   const { scheme, host = "", port = 0, path, status = 302 } = spec;
   const byPrefix =
     prefixRewrite === "" ? undefined : ({ $case: "prefixRewrite", value: prefixRewrite } as const);
@@ -261,12 +269,12 @@ function redirectOf(spec: RedirectSpec, prefixRewrite: string, match: Match<Rule
 }
 
 /** Without `fault`, the config injects nothing. */
-export function faultFilterConfig(fault?: Fault, isProxy = false): Any {
+export function faultFilterConfig(fault?: InjectedFault, isProxy = false): Any {
   const { delayMs = 0, delayShare = 0, abortStatus = 0, abortShare = 0 } = fault ?? {};
   const faultDelaySecifier = { $case: "fixedDelay", value: msToDuration(delayMs) } as const;
   const errorType = isProxy
     ? ({ $case: "httpStatus", value: abortStatus } as const)
-    : ({ $case: "grpcStatus", value: grpcCodeOfStatus(abortStatus) } as const);
+    : ({ $case: "grpcStatus", value: grpcCodeOfHttpStatus(abortStatus) } as const);
   return packEnvoyAny(
     "extensions.filters.http.fault.v3.HTTPFault",
     HTTPFault.encode({

@@ -3,7 +3,7 @@ import { StatefulSession } from "../../../../gen/envoy/extensions/filters/http/s
 import { CookieBasedSessionState } from "../../../../gen/envoy/extensions/http/stateful_session/cookie/v3/cookie.ts";
 import { HeaderBasedSessionState } from "../../../../gen/envoy/extensions/http/stateful_session/header/v3/header.ts";
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
-import { serviceCookie } from "../../../../routing/core/session-cookie.ts";
+import { sessionCookieName } from "../../../../routing/core/session-cookie.ts";
 import type { ServiceSession } from "../core/resource.ts";
 import { packEnvoyAny } from "./any.ts";
 
@@ -23,7 +23,7 @@ export function sessionFilter(session: ServiceSession | undefined): Any {
 function stateOf({ service, field }: ServiceSession): TypedExtensionConfig {
   const [kind, name = ""] = field.split(":", 2);
   // xDS clients get a separate cookie. They cannot read an agent's session cookie, and would overwrite it.
-  const cookie = { name: `${serviceCookie(name, service)}.xds`, path: "/" };
+  const cookie = { name: `${sessionCookieName(name, service)}.xds`, path: "/" };
   const typedConfig =
     kind === "header"
       ? packEnvoyAny(

@@ -3,7 +3,7 @@ import {
   registerOrders,
   XdsTestClient,
 } from "../../../../../test/support/control-plane/xds-client.ts";
-import { aCaller, aSecuredPlane } from "../../../../../test/support/identity/rights.ts";
+import { aCaller, aSecuredControlPlane } from "../../../../../test/support/identity/rights.ts";
 import { Cluster } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";
 import type { TransportSocket } from "../../../../gen/envoy/config/core/v3/base.ts";
 import { ClusterLoadAssignment } from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
@@ -32,7 +32,7 @@ const tlsOf = (socket: TransportSocket | undefined) =>
   socket?.configType && UpstreamTlsContext.decode(socket.configType.value.value);
 
 function withOrders(mode: "permissive" | "strict", ...instances: object[]) {
-  const secured = aSecuredPlane(mode);
+  const secured = aSecuredControlPlane(mode);
   for (const [i, more] of instances.entries()) registerOrders(secured.plane, i + 1, more);
   secured.clock.advance(10);
   return secured;

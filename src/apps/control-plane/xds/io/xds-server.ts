@@ -19,7 +19,7 @@ import { NO_LOCALITY } from "../../../../shared/core/instance.ts";
 import type { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
   type CallContext,
-  duplex,
+  duplexHandler,
   type OutgoingStream,
   type StreamListener,
 } from "../../../../shared/grpc/server/handler.ts";
@@ -52,15 +52,15 @@ const definition = {
 /** xDS for gRPC libraries and Envoy: `AggregatedDiscoveryService` and `LoadReportingService`. */
 export function xdsServices(xds: XdsService): GrpcService[] {
   const discovery: AggregatedDiscoveryServiceServer = {
-    streamAggregatedResources: duplex(
+    streamAggregatedResources: duplexHandler(
       (stream, context) => new XdsConnection(stream, context, xds, "state", stateRequest),
     ),
-    deltaAggregatedResources: duplex(
+    deltaAggregatedResources: duplexHandler(
       (stream, context) => new XdsConnection(stream, context, xds, "delta", deltaRequest),
     ),
   };
   const loads: LoadReportingServiceServer = {
-    streamLoadStats: duplex((stream, context) => new LoadStream(stream, context, xds)),
+    streamLoadStats: duplexHandler((stream, context) => new LoadStream(stream, context, xds)),
   };
   return [
     { definition, handlers: discovery },

@@ -1,27 +1,27 @@
 import { coversHost } from "../../../../routing/core/request-match.ts";
-import { type Listener, listenerAllowsRoute } from "./listeners.ts";
+import { listenerAllowsRoute, type PlannedListener } from "./listeners.ts";
 import {
-  type Cluster,
+  type ClusterResources,
+  type ConditionProblem,
   type Gateway,
+  type GatewayApiRoute,
   keyOf,
-  type Problem,
-  type Reference,
-  type Route,
+  type ObjectReference,
   type Service,
   unsupportedValue,
 } from "./objects.ts";
 import { tcpPorts } from "./references.ts";
-import type { RouteDocument } from "./route-document.ts";
+import type { WeirRouteBuilder } from "./route-document.ts";
 import type { TranslatedRoute } from "./rules.ts";
 
 /** A Gateway of one of this controller's classes. */
 export interface GatewayPlan {
   readonly gateway: Gateway;
   /** Why the whole Gateway is rejected, regardless of its listeners. */
-  readonly refusal: Problem | undefined;
-  readonly listeners: readonly Listener[];
+  readonly refusal: ConditionProblem | undefined;
+  readonly listeners: readonly PlannedListener[];
   /** The Weir Route for each port that has a served listener. */
-  readonly documents: ReadonlyMap<number, RouteDocument>;
+  readonly documents: ReadonlyMap<number, WeirRouteBuilder>;
 }
 
 export const ROUTE_TOO_LARGE = unsupportedValue(
@@ -30,11 +30,11 @@ export const ROUTE_TOO_LARGE = unsupportedValue(
 
 /** @returns the problem if none of the listeners that `reference` selects accepts the route */
 export function attachToGateway(
-  cluster: Cluster,
+  cluster: ClusterResources,
   plan: GatewayPlan,
   translated: TranslatedRoute,
-  reference: Reference,
-): Problem | undefined {
+  reference: ObjectReference,
+): ConditionProblem | undefined {
   const takers = acceptingListeners(cluster, plan, translated.route, reference);
   if ("reason" in takers) return takers;
   if (translated.refusal !== undefined) return translated.refusal;
@@ -50,11 +50,11 @@ export function attachToGateway(
 }
 
 function acceptingListeners(
-  cluster: Cluster,
+  cluster: ClusterResources,
   { gateway, listeners, refusal }: GatewayPlan,
-  route: Route,
-  { sectionName, port }: Reference,
-): Listener[] | Problem {
+  route: GatewayApiRoute,
+  { sectionName, port }: ObjectReference,
+): PlannedListener[] | ConditionProblem {
   if (refusal !== undefined)
     return {
       reason: "NoMatchingParent",
@@ -88,9 +88,9 @@ function acceptingListeners(
 
 /** The specification forbids an HTTPRoute and a GRPCRoute to share a hostname on one listener. */
 function rivalOf(
-  { routes }: Listener,
-  { kind, spec: { hostnames = [] } }: Route,
-): Route | undefined {
+  { routes }: PlannedListener,
+  { kind, spec: { hostnames = [] } }: GatewayApiRoute,
+): GatewayApiRoute | undefined {
   for (const other of routes) {
     const theirs = other.kind === kind ? [] : (other.spec.hostnames ?? []);
     if (theirs.some((host) => sharedHosts(host, hostnames).length > 0)) return other;
@@ -98,7 +98,7 @@ function rivalOf(
   return undefined;
 }
 
-function hostsOf({ spec }: Route): readonly string[] {
+function hostsOf({ spec }: GatewayApiRoute): readonly string[] {
   return spec.hostnames?.length ? spec.hostnames : ["*"];
 }
 
@@ -111,7 +111,11 @@ function sharedHosts(own: string, hosts: readonly string[]): string[] {
 }
 
 /** The route's hostnames that a listener serves. Excludes hostnames covered by a narrower listener on the same port. */
-function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route): string[] {
+function ownHosts(
+  { listeners }: GatewayPlan,
+  listener: PlannedListener,
+  route: GatewayApiRoute,
+): string[] {
   const narrower = listeners.filter(
     ({ spec, host }) =>
       spec.port === listener.spec.port && host !== listener.host && coversHost(listener.host, host),
@@ -123,10 +127,10 @@ function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route):
 
 /** Returns why a Service cannot be the route's parent. Weir's rules apply to all callers and ports of a service. */
 export function serviceParentProblem(
-  route: Route,
+  route: GatewayApiRoute,
   service: Service | undefined,
-  { port, sectionName, name }: Reference,
-): Problem | undefined {
+  { port, sectionName, name }: ObjectReference,
+): ConditionProblem | undefined {
   if (service === undefined)
     return { reason: "NoMatchingParent", message: `there is no Service ${name}` };
   if (service.metadata.namespace !== route.metadata.namespace)

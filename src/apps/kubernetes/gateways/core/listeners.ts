@@ -1,48 +1,48 @@
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import {
-  type Cluster,
+  type ClusterResources,
+  type ConditionProblem,
   GATEWAY_API_GROUP,
   type Gateway,
+  type GatewayApiRoute,
   type GatewayClass,
+  type LabelSelector,
   type ListenerSpec,
-  type Problem,
-  type Reference,
+  type ObjectReference,
   ROUTE_KINDS,
-  type Route,
   type Secret,
-  type Selector,
   unknownFields,
   unsupportedValue,
 } from "./objects.ts";
 import { isCoreKind, whyNotGranted } from "./references.ts";
 
 /** The port for probes and metrics on a gateway's pods. */
-export const PROBE_PORT = 15_003;
+export const GATEWAY_PROBE_PORT = 15_003;
 
 const ADMIN_PORT = 15_002;
 
 /** The Gateway annotation that sets the type of the Gateway's Service. */
 export const SERVICE_TYPE_ANNOTATION = "weir.mesh/service-type";
 
-export interface Listener {
+export interface PlannedListener {
   readonly spec: ListenerSpec;
   /** The listener's hostname: an exact name, `*.example.com` or `*`. */
   readonly host: string;
   /** The accepted route kinds. */
   readonly kinds: readonly string[];
-  readonly refusal: Problem | undefined;
-  readonly unresolved: Problem | undefined;
+  readonly refusal: ConditionProblem | undefined;
+  readonly unresolved: ConditionProblem | undefined;
   /** The Secrets with valid certificates. */
   readonly certificates: readonly Secret[];
   readonly isServed: boolean;
   /** The attached routes, filled in by `attachToGateway`. */
-  readonly routes: Set<Route>;
+  readonly routes: Set<GatewayApiRoute>;
 }
 
 /** @returns why a Secret's certificate and key cannot be used, if so */
 export type CertificateCheck = (secret: Secret) => string | undefined;
 
-export function classRefusal({ spec, metadata }: GatewayClass): Problem | undefined {
+export function classRefusal({ spec, metadata }: GatewayClass): ConditionProblem | undefined {
   const message = `the GatewayClass ${metadata.name} has a parametersRef, which Weir does not take`;
   return spec.parametersRef && { reason: "InvalidParameters", message };
 }
@@ -55,7 +55,7 @@ const GATEWAY_FIELDS = [
   "infrastructure",
 ];
 
-export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined {
+export function gatewayRefusal({ spec, metadata }: Gateway): ConditionProblem | undefined {
   if (spec.addresses?.length)
     return { reason: "UnsupportedAddress", message: "spec.addresses is not supported" };
   if (spec.infrastructure?.parametersRef !== undefined)
@@ -74,11 +74,11 @@ export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined
 
 /** @param refusal why the whole Gateway is rejected, if it is */
 export function listenersOf(
-  cluster: Cluster,
+  cluster: ClusterResources,
   gateway: Gateway,
-  refusal: Problem | undefined,
+  refusal: ConditionProblem | undefined,
   check: CertificateCheck,
-): Listener[] {
+): PlannedListener[] {
   return gateway.spec.listeners.map((spec) => {
     const { kinds, problem } = kindsOf(spec);
     const references = spec.protocol === "HTTPS" ? (spec.tls?.certificateRefs ?? []) : [];
@@ -103,13 +103,16 @@ function isSupported({ protocol }: ListenerSpec): boolean {
   return protocol === "HTTP" || protocol === "HTTPS";
 }
 
-function listenerRefusal(spec: ListenerSpec, all: readonly ListenerSpec[]): Problem | undefined {
+function listenerRefusal(
+  spec: ListenerSpec,
+  all: readonly ListenerSpec[],
+): ConditionProblem | undefined {
   const { protocol, port, tls } = spec;
   if (!isSupported(spec)) {
     const message = `the protocol ${protocol} is not supported; use HTTP or HTTPS`;
     return { reason: "UnsupportedProtocol", message };
   }
-  if (port === ADMIN_PORT || port === PROBE_PORT)
+  if (port === ADMIN_PORT || port === GATEWAY_PROBE_PORT)
     return { reason: "PortUnavailable", message: `the gateway needs the port ${port} itself` };
   if (all.some((other) => other.port === port && other.protocol !== protocol && isSupported(other)))
     return { reason: "ProtocolConflict", message: `the port ${port} has both HTTP and HTTPS` };
@@ -121,7 +124,7 @@ function listenerRefusal(spec: ListenerSpec, all: readonly ListenerSpec[]): Prob
   return undefined;
 }
 
-function kindsOf(spec: ListenerSpec): { kinds: string[]; problem?: Problem } {
+function kindsOf(spec: ListenerSpec): { kinds: string[]; problem?: ConditionProblem } {
   const possible: string[] = isSupported(spec) ? [...ROUTE_KINDS] : [];
   const named = (spec.allowedRoutes?.kinds ?? []).map(({ group = GATEWAY_API_GROUP, kind }) =>
     group === GATEWAY_API_GROUP ? kind : `${kind}.${group}`,
@@ -135,13 +138,16 @@ function kindsOf(spec: ListenerSpec): { kinds: string[]; problem?: Problem } {
 }
 
 function resolveSecret(
-  cluster: Cluster,
+  cluster: ClusterResources,
   { metadata }: Gateway,
-  reference: Reference,
+  reference: ObjectReference,
   check: CertificateCheck,
-): Secret | Problem {
+): Secret | ConditionProblem {
   const { name, namespace = metadata.namespace } = reference;
-  const invalid = (message: string): Problem => ({ reason: "InvalidCertificateRef", message });
+  const invalid = (message: string): ConditionProblem => ({
+    reason: "InvalidCertificateRef",
+    message,
+  });
   if (!isCoreKind(reference, "Secret")) return invalid(`the certificate ${name} is not a Secret`);
   const from = { kind: "Gateway", namespace: metadata.namespace };
   const refusal = whyNotGranted(cluster, from, { kind: "Secret", namespace, name });
@@ -154,10 +160,10 @@ function resolveSecret(
 }
 
 export function listenerAllowsRoute(
-  cluster: Cluster,
+  cluster: ClusterResources,
   gateway: Gateway,
-  listener: Listener,
-  route: Route,
+  listener: PlannedListener,
+  route: GatewayApiRoute,
 ): boolean {
   if (listener.refusal !== undefined || !listener.kinds.includes(route.kind)) return false;
   const { from = "Same", selector } = listener.spec.allowedRoutes?.namespaces ?? {};
@@ -167,7 +173,7 @@ export function listenerAllowsRoute(
   return found !== undefined && selector !== undefined && selects(selector, found.metadata.labels);
 }
 
-function selects({ matchLabels = {}, matchExpressions = [] }: Selector, labels: Labels = {}) {
+function selects({ matchLabels = {}, matchExpressions = [] }: LabelSelector, labels: Labels = {}) {
   const given = new Map(Object.entries(labels));
   return (
     Object.entries(matchLabels).every(([key, value]) => given.get(key) === value) &&

@@ -2,7 +2,7 @@ import type { MatchSpec, TextSpec } from "../../../../routing/core/route-spec.ts
 import type { NamedValue, RouteMatch } from "./objects.ts";
 
 /** Converts a Gateway API match to a Weir match, without a host. */
-export function matchOf({ path, method, headers, queryParams }: RouteMatch): MatchSpec {
+export function toWeirMatch({ path, method, headers, queryParams }: RouteMatch): MatchSpec {
   return omitUndefinedFields({
     ...(typeof method === "object" ? callOf(method) : { method, path: path && pathOf(path) }),
     headers: namedValuesToRecord(headers, (name) => name.toLowerCase(), textOf),

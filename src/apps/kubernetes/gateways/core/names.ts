@@ -14,6 +14,6 @@ export function workloadName({ metadata }: Gateway): string {
 }
 
 /** The Route that one port of a Gateway exposes, as `NAMESPACE/NAME`. */
-export function portRoute(gateway: Gateway, port: number): string {
+export function portRouteKey(gateway: Gateway, port: number): string {
   return `${gateway.metadata.namespace}/${workloadName(gateway)}-${port}`;
 }

@@ -11,7 +11,7 @@ export function keyOf({ metadata }: KubernetesObject): string {
   return objectKey(metadata);
 }
 
-export interface Condition {
+export interface StatusCondition {
   readonly type: string;
   readonly status: string;
   readonly reason: string;
@@ -21,9 +21,9 @@ export interface Condition {
 }
 
 /** The reason and message of a failed status condition. */
-export type Problem = Pick<Condition, "reason" | "message">;
+export type ConditionProblem = Pick<StatusCondition, "reason" | "message">;
 
-export interface Reference {
+export interface ObjectReference {
   readonly group?: string;
   readonly kind?: string;
   readonly namespace?: string;
@@ -33,11 +33,11 @@ export interface Reference {
 }
 
 export interface GatewayClass extends KubernetesObject {
-  readonly spec: { readonly controllerName: string; readonly parametersRef?: Reference };
-  readonly status?: { readonly conditions?: readonly Condition[] };
+  readonly spec: { readonly controllerName: string; readonly parametersRef?: ObjectReference };
+  readonly status?: { readonly conditions?: readonly StatusCondition[] };
 }
 
-export interface Selector {
+export interface LabelSelector {
   readonly matchLabels?: Labels;
   readonly matchExpressions?: readonly {
     readonly key: string;
@@ -53,12 +53,12 @@ export interface ListenerSpec {
   readonly hostname?: string;
   readonly tls?: {
     readonly mode?: string;
-    readonly certificateRefs?: readonly Reference[];
+    readonly certificateRefs?: readonly ObjectReference[];
     readonly options?: Labels;
   };
   readonly allowedRoutes?: {
     readonly kinds?: readonly { readonly group?: string; readonly kind: string }[];
-    readonly namespaces?: { readonly from?: string; readonly selector?: Selector };
+    readonly namespaces?: { readonly from?: string; readonly selector?: LabelSelector };
   };
 }
 
@@ -71,14 +71,14 @@ export interface Gateway extends KubernetesObject {
     readonly infrastructure?: {
       readonly labels?: Labels;
       readonly annotations?: Labels;
-      readonly parametersRef?: Reference;
+      readonly parametersRef?: ObjectReference;
     };
   };
   readonly status?: {
-    readonly conditions?: readonly Condition[];
+    readonly conditions?: readonly StatusCondition[];
     readonly listeners?: readonly {
       readonly name: string;
-      readonly conditions: readonly Condition[];
+      readonly conditions: readonly StatusCondition[];
     }[];
   };
 }
@@ -104,12 +104,12 @@ export interface UrlFilter {
 }
 
 export interface MirrorFilter {
-  readonly backendRef: Reference;
+  readonly backendRef: ObjectReference;
   readonly percent?: number;
   readonly fraction?: { readonly numerator: number; readonly denominator?: number };
 }
 
-export interface Filter {
+export interface GatewayApiFilter {
   readonly type: string;
   readonly requestHeaderModifier?: HeaderFilter;
   readonly responseHeaderModifier?: HeaderFilter;
@@ -117,7 +117,7 @@ export interface Filter {
   readonly urlRewrite?: UrlFilter;
   readonly requestMirror?: MirrorFilter;
   readonly cors?: Partial<CorsSpec>;
-  readonly extensionRef?: Reference;
+  readonly extensionRef?: ObjectReference;
 }
 
 export interface RouteMatch {
@@ -130,15 +130,15 @@ export interface RouteMatch {
     | { readonly type?: string; readonly service?: string; readonly method?: string };
 }
 
-export interface BackendReference extends Reference {
+export interface BackendReference extends ObjectReference {
   readonly weight?: number;
-  readonly filters?: readonly Filter[];
+  readonly filters?: readonly GatewayApiFilter[];
 }
 
 export interface RouteRule {
   readonly name?: string;
   readonly matches?: readonly RouteMatch[];
-  readonly filters?: readonly Filter[];
+  readonly filters?: readonly GatewayApiFilter[];
   readonly backendRefs?: readonly BackendReference[];
   readonly timeouts?: { readonly request?: string; readonly backendRequest?: string };
 }
@@ -146,15 +146,15 @@ export interface RouteRule {
 export const ROUTE_KINDS = ["HTTPRoute", "GRPCRoute"] as const;
 
 export interface ParentStatus {
-  readonly parentRef: Reference;
+  readonly parentRef: ObjectReference;
   readonly controllerName: string;
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly StatusCondition[];
 }
 
-export interface Route extends KubernetesObject {
+export interface GatewayApiRoute extends KubernetesObject {
   readonly kind: (typeof ROUTE_KINDS)[number];
   readonly spec: {
-    readonly parentRefs?: readonly Reference[];
+    readonly parentRefs?: readonly ObjectReference[];
     readonly hostnames?: readonly string[];
     readonly rules?: readonly RouteRule[];
   };
@@ -163,8 +163,8 @@ export interface Route extends KubernetesObject {
 
 export interface ReferenceGrant extends KubernetesObject {
   readonly spec: {
-    readonly from: readonly Omit<Reference, "name">[];
-    readonly to: readonly Partial<Reference>[];
+    readonly from: readonly Omit<ObjectReference, "name">[];
+    readonly to: readonly Partial<ObjectReference>[];
   };
 }
 
@@ -204,10 +204,10 @@ export interface Deployment extends KubernetesObject {
 }
 
 /** The Kubernetes objects to translate. Maps are keyed by `NAMESPACE/NAME`, except `namespaces`, which is keyed by name. */
-export interface Cluster {
+export interface ClusterResources {
   readonly classes: readonly GatewayClass[];
   readonly gateways: readonly Gateway[];
-  readonly routes: readonly Route[];
+  readonly routes: readonly GatewayApiRoute[];
   readonly grants: readonly ReferenceGrant[];
   readonly services: ReadonlyMap<string, Service>;
   /** The Secrets of type `kubernetes.io/tls`. */
@@ -220,6 +220,6 @@ export function unknownFields(object: object, known: readonly string[]): string[
   return Object.keys(object).filter((field) => !known.includes(field));
 }
 
-export function unsupportedValue(message: string): Problem {
+export function unsupportedValue(message: string): ConditionProblem {
   return { reason: "UnsupportedValue", message };
 }

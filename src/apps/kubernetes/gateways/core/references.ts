@@ -1,9 +1,9 @@
 import {
-  type Cluster,
+  type ClusterResources,
+  type ConditionProblem,
   GATEWAY_API_GROUP,
-  type Problem,
-  type Reference,
-  type Route,
+  type GatewayApiRoute,
+  type ObjectReference,
   type Service,
   type ServicePort,
 } from "./objects.ts";
@@ -14,16 +14,16 @@ interface Referrer {
 }
 
 /** Whether a reference points to `kind` in the core API group. A reference without a kind also matches. */
-export function isCoreKind({ group = "", kind: given }: Reference, kind: string): boolean {
+export function isCoreKind({ group = "", kind: given }: ObjectReference, kind: string): boolean {
   return group === "" && (given ?? kind) === kind;
 }
 
 /** Returns a problem if a cross-namespace reference lacks a ReferenceGrant. @param to an object of the core group */
 export function whyNotGranted(
-  { grants }: Pick<Cluster, "grants">,
+  { grants }: Pick<ClusterResources, "grants">,
   from: Referrer,
   to: Referrer & { readonly name: string },
-): Problem | undefined {
+): ConditionProblem | undefined {
   const isGranted =
     from.namespace === to.namespace ||
     grants.some(
@@ -59,10 +59,10 @@ export interface ResolvedBackend {
 const TLS_PROTOCOLS = ["https", "tls", "kubernetes.io/wss"];
 
 export function resolveBackend(
-  cluster: Cluster,
-  route: Route,
-  reference: Reference,
-): ResolvedBackend | Problem {
+  cluster: ClusterResources,
+  route: GatewayApiRoute,
+  reference: ObjectReference,
+): ResolvedBackend | ConditionProblem {
   const { name, namespace = route.metadata.namespace, port: number } = reference;
   if (!isCoreKind(reference, "Service"))
     return { reason: "InvalidKind", message: `the backend ${name} is not a Service` };

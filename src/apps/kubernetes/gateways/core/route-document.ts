@@ -14,7 +14,7 @@ interface Part {
 }
 
 /** Builds one Weir Route from several Gateway API routes. Among equal matches, the route added first wins. */
-export class RouteDocument {
+export class WeirRouteBuilder {
   readonly #parts = new Map<TranslatedRoute, Part>();
   readonly #closedHosts: readonly string[];
   #bytes = 0;

@@ -4,9 +4,9 @@ import {
   aRuleForServices,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
-import type { Route, RouteRule } from "./objects.ts";
+import type { GatewayApiRoute, RouteRule } from "./objects.ts";
 
-function ruleOf(rule: RouteRule, kind: Route["kind"] = "HTTPRoute") {
+function ruleOf(rule: RouteRule, kind: GatewayApiRoute["kind"] = "HTTPRoute") {
   const routes = [{ ...aRoute("web", [rule]), kind }];
   return translateObjects({ routes }).documents.get("shop/edge-weir-80")?.rules?.[0];
 }
@@ -66,13 +66,10 @@ test.each([
   [{ service: "shop.Orders", method: "Get" }, { grpc: { service: "shop.Orders", method: "Get" } }],
   [{ method: "Get" }, { path: { regex: "/(?:[^/]+)/(?:Get)" } }],
   [{ type: "RegularExpression", service: "^a|b$" }, { path: { regex: "/(?:a|b)/(?:[^/]+)" } }],
-])(
-  "the GRPCRoute method match %o translates to the Weir match %o",
-  (method, match) => {
-    const rule = ruleOf({ matches: [{ method }], ...aRuleForServices("none") }, "GRPCRoute");
-    expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });
-  },
-);
+])("the GRPCRoute method match %o translates to the Weir match %o", (method, match) => {
+  const rule = ruleOf({ matches: [{ method }], ...aRuleForServices("none") }, "GRPCRoute");
+  expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });
+});
 
 test("a CORS filter keeps its fields, also when combined with a redirect", () => {
   const cors = { allowOrigins: ["https://*.example.com"], allowMethods: ["*"], maxAge: 5 };

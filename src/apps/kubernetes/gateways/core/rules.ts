@@ -4,16 +4,16 @@ import type {
   RedirectSpec,
   RuleSpec,
 } from "../../../../routing/core/route-spec.ts";
-import { matchOf, namedValuesToRecord, omitUndefinedFields } from "./matches.ts";
+import { namedValuesToRecord, omitUndefinedFields, toWeirMatch } from "./matches.ts";
 import { toDnsLabel } from "./names.ts";
 import {
-  type Cluster,
-  type Filter,
+  type ClusterResources,
+  type ConditionProblem,
+  type GatewayApiFilter,
+  type GatewayApiRoute,
   type HeaderFilter,
   type MirrorFilter,
-  type Problem,
-  type Reference,
-  type Route,
+  type ObjectReference,
   type RouteRule,
   type UrlFilter,
   unknownFields,
@@ -26,27 +26,31 @@ export type RuleCheck = (rule: RuleSpec) => string | undefined;
 
 /** A Gateway API route translated to Weir rules, independent of its parents. */
 export interface TranslatedRoute {
-  readonly route: Route;
+  readonly route: GatewayApiRoute;
   /** The translated rules. Their matches have no host yet. */
   readonly rules: readonly RuleSpec[];
   readonly services: ReadonlySet<string>;
-  readonly unresolved: Problem | undefined;
+  readonly unresolved: ConditionProblem | undefined;
   /** Set if no rule is valid. */
-  readonly refusal: Problem | undefined;
+  readonly refusal: ConditionProblem | undefined;
   /** Set if only some of the rules are invalid. */
-  readonly dropped: Problem | undefined;
+  readonly dropped: ConditionProblem | undefined;
 }
 
 const RULE_FIELDS = ["name", "matches", "filters", "backendRefs", "timeouts"];
 
 /** Requests that match an unsupported rule fail. Otherwise a broader rule would serve them without the filters. */
-export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck): TranslatedRoute {
+export function translateRoute(
+  cluster: ClusterResources,
+  route: GatewayApiRoute,
+  check: RuleCheck,
+): TranslatedRoute {
   const references = new References(cluster, route);
   const given = route.spec.rules ?? [];
   const faults: string[] = [];
   const rules = given.flatMap((rule, i) => {
     const name = `${toDnsLabel(route.metadata.name, 36)}-${rule.name ? toDnsLabel(rule.name, 20) : i + 1}`;
-    const matches = rule.matches?.length ? rule.matches.map(matchOf) : [{}];
+    const matches = rule.matches?.length ? rule.matches.map(toWeirMatch) : [{}];
     const spec = { name, matches, ...handlingOf(rule, references) };
     const fault = whyUnsupported(rule) ?? check(spec);
     if (fault === undefined) return spec;
@@ -71,21 +75,21 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
 class References {
   readonly services = new Set<string>();
   /** The first reference that could not be resolved. */
-  unresolved: Problem | undefined;
+  unresolved: ConditionProblem | undefined;
   /** The response that replaces an invalid backend. gRPC maps 503 to UNAVAILABLE. */
   readonly failing: BackendSpec;
   /** The response for a rule without backends. gRPC maps 404 to UNIMPLEMENTED. */
   readonly missing: BackendSpec;
-  readonly #resolve: (reference: Reference) => ResolvedBackend | Problem;
+  readonly #resolve: (reference: ObjectReference) => ResolvedBackend | ConditionProblem;
 
-  constructor(cluster: Cluster, route: Route) {
+  constructor(cluster: ClusterResources, route: GatewayApiRoute) {
     const isGrpc = route.kind === "GRPCRoute";
     this.failing = { status: isGrpc ? 503 : 500 };
     this.missing = { status: isGrpc ? 404 : 500 };
     this.#resolve = (reference) => resolveBackend(cluster, route, reference);
   }
 
-  backend(reference: Reference): ResolvedBackend | undefined {
+  backend(reference: ObjectReference): ResolvedBackend | undefined {
     const found = this.#resolve(reference);
     if ("reason" in found) this.unresolved ??= found;
     else this.services.add(found.service);
@@ -111,7 +115,7 @@ function whyUnsupported(rule: RouteRule): string | undefined {
 }
 
 function handlingOf(rule: RouteRule, references: References): RuleSpec {
-  const filters: Omit<Filter, "type"> = Object.assign({}, ...(rule.filters ?? []));
+  const filters: Omit<GatewayApiFilter, "type"> = Object.assign({}, ...(rule.filters ?? []));
   const { requestRedirect, urlRewrite, requestMirror, extensionRef } = filters;
   const backends = (rule.backendRefs ?? [])
     .map((one) => ({ ...(references.backend(one) ?? references.failing), weight: one.weight ?? 1 }))

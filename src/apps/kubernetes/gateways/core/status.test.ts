@@ -6,15 +6,20 @@ import {
   aRuleForServices,
   aService,
   type ClusterObjects,
-  CONTROLLER_NAME,
   GATEWAY_CLASS,
+  GATEWAY_CONTROLLER,
   HTTP_LISTENER,
   httpsListener,
   translateObjects,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import type { GatewayPlan } from "./attachment.ts";
-import type { Condition, Deployment, Gateway, Route } from "./objects.ts";
-import { classStatus, gatewayStatus, type ProvisionedWorkload, routeStatus } from "./status.ts";
+import type { Deployment, Gateway, GatewayApiRoute, StatusCondition } from "./objects.ts";
+import {
+  gatewayClassStatus,
+  gatewayStatus,
+  type ProvisionedWorkload,
+  routeStatus,
+} from "./status.ts";
 
 const aDeployment = (status: Deployment["status"] & object): Deployment => ({
   metadata: { name: "edge-weir", generation: 2 },
@@ -47,7 +52,7 @@ function statusOf(
 }
 
 /** Summarises the conditions that report a problem. */
-function faults(conditions: readonly Condition[] = []): string {
+function faults(conditions: readonly StatusCondition[] = []): string {
   const odd = conditions.filter(({ type, reason }) => reason !== type && reason !== "NoConflicts");
   return odd.map(({ type, status, reason }) => `${type}=${status}/${reason}`).join(" ");
 }
@@ -154,18 +159,20 @@ test("a Gateway's status lists its Service's addresses, and counts each attached
 
 test("a GatewayClass with parametersRef is rejected, and so are its Gateways", () => {
   const own = { ...GATEWAY_CLASS, spec: { ...GATEWAY_CLASS.spec, parametersRef: { name: "a" } } };
-  expect(faults(classStatus(own, "now").conditions)).toBe("Accepted=False/InvalidParameters");
+  expect(faults(gatewayClassStatus(own, "now").conditions)).toBe(
+    "Accepted=False/InvalidParameters",
+  );
   expect(faults(statusOf(aGateway(), {}, { classes: [own] }).conditions)).toContain(
     "InvalidParameters",
   );
 });
 
 test("updating a route's status keeps the entries of other controllers", () => {
-  const statusAt = (route: Route, now: string) =>
+  const statusAt = (route: GatewayApiRoute, now: string) =>
     routeStatus(
       route,
       translateObjects({ routes: [route] }).verdicts.get(route) ?? [],
-      CONTROLLER_NAME,
+      GATEWAY_CONTROLLER,
       now,
     );
   const theirs = {

@@ -1,18 +1,18 @@
 import type { KubernetesObject } from "../../../../shared/kubernetes/core/object.ts";
 import type { GatewayPlan } from "./attachment.ts";
-import { classRefusal, type Listener } from "./listeners.ts";
+import { classRefusal, type PlannedListener } from "./listeners.ts";
 import {
-  type Condition,
+  type ConditionProblem,
   type Deployment,
   GATEWAY_API_GROUP,
+  type GatewayApiRoute,
   type GatewayClass,
+  type ObjectReference,
   type ParentStatus,
-  type Problem,
-  type Reference,
-  type Route,
   type Service,
+  type StatusCondition,
 } from "./objects.ts";
-import type { ParentResult } from "./translate.ts";
+import type { RouteParentResult } from "./translate.ts";
 
 /** The condition types that this controller sets. Status updates preserve the entries of other controllers. */
 
@@ -21,7 +21,7 @@ const OWN_TYPES = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "Part
 /** The API server rejects a status message above 32,768 characters. */
 const MAX_MESSAGE = 4_096;
 
-function condition(type: string, problem: Problem | undefined): Condition {
+function condition(type: string, problem: ConditionProblem | undefined): StatusCondition {
   if (problem === undefined) return { type, status: "True", reason: type, message: "" };
   return { type, status: "False", ...problem };
 }
@@ -29,17 +29,17 @@ function condition(type: string, problem: Problem | undefined): Condition {
 /** @param now the RFC 3339 time for conditions whose status changes */
 function mergeStampedConditions(
   { metadata }: KubernetesObject,
-  former: readonly Condition[] | undefined,
-  wanted: readonly Condition[],
+  former: readonly StatusCondition[] | undefined,
+  wanted: readonly StatusCondition[],
   now: string,
-): Condition[] {
+): StatusCondition[] {
   const own = wanted.map((one) => {
     const same = former?.find(({ type, status }) => type === one.type && status === one.status);
     const lastTransitionTime = same?.lastTransitionTime ?? now;
     const message = one.message.slice(0, MAX_MESSAGE);
     return { ...one, message, observedGeneration: metadata.generation, lastTransitionTime };
   });
-  const isOwn = ({ type }: Condition) => OWN_TYPES.includes(type);
+  const isOwn = ({ type }: StatusCondition) => OWN_TYPES.includes(type);
   return inPlace(former ?? [], own, isOwn, (a, b) => a.type === b.type);
 }
 
@@ -84,7 +84,7 @@ const FEATURES = [
   "ReferenceGrant",
 ];
 
-export function classStatus(own: GatewayClass, now: string) {
+export function gatewayClassStatus(own: GatewayClass, now: string) {
   const accepted = condition("Accepted", classRefusal(own));
   return {
     conditions: mergeStampedConditions(own, own.status?.conditions, [accepted], now),
@@ -93,8 +93,8 @@ export function classStatus(own: GatewayClass, now: string) {
 }
 
 export function routeStatus(
-  route: Route,
-  verdicts: readonly ParentResult[],
+  route: GatewayApiRoute,
+  verdicts: readonly RouteParentResult[],
   controllerName: string,
   now: string,
 ): { parents: ParentStatus[] } {
@@ -114,7 +114,7 @@ export function routeStatus(
   return { parents: inPlace(former, own, isOwn, (a, b) => isSameParent(a.parentRef, b.parentRef)) };
 }
 
-function isSameParent(a: Reference, b: Reference): boolean {
+function isSameParent(a: ObjectReference, b: ObjectReference): boolean {
   const fields = ["group", "kind", "namespace", "name", "port", "sectionName"] as const;
   return fields.every((field) => a[field] === b[field]);
 }
@@ -123,7 +123,7 @@ export interface ProvisionedWorkload {
   readonly deployment: Deployment | undefined;
   readonly service: Service | undefined;
   /** Why the Gateway's Kubernetes objects or Weir Routes could not be written, if a write failed. */
-  readonly problem: Problem | undefined;
+  readonly problem: ConditionProblem | undefined;
 }
 
 export function gatewayStatus(plan: GatewayPlan, provisioned: ProvisionedWorkload, now: string) {
@@ -157,7 +157,7 @@ export function gatewayStatus(plan: GatewayPlan, provisioned: ProvisionedWorkloa
   };
 }
 
-function acceptance({ refusal, listeners }: GatewayPlan): Condition {
+function acceptance({ refusal, listeners }: GatewayPlan): StatusCondition {
   const invalid = listeners.filter(({ isServed }) => !isServed).map(({ spec }) => spec.name);
   if (refusal !== undefined || invalid.length === 0) return condition("Accepted", refusal);
   return {
@@ -170,9 +170,9 @@ function acceptance({ refusal, listeners }: GatewayPlan): Condition {
 
 function listenerConditions(
   plan: GatewayPlan,
-  { refusal, unresolved, isServed }: Listener,
-  pending: Problem | undefined,
-): Condition[] {
+  { refusal, unresolved, isServed }: PlannedListener,
+  pending: ConditionProblem | undefined,
+): StatusCondition[] {
   const invalid = {
     reason: "Invalid",
     message: (plan.refusal ?? refusal ?? unresolved)?.message ?? "",
@@ -193,7 +193,7 @@ function listenerConditions(
 function whyPending(
   { gateway }: GatewayPlan,
   { deployment, problem }: ProvisionedWorkload,
-): Problem | undefined {
+): ConditionProblem | undefined {
   if (problem !== undefined) return problem;
   const { observedGeneration, replicas, updatedReplicas, availableReplicas } =
     deployment?.status ?? {};

@@ -12,7 +12,7 @@ import {
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import { readRules } from "../../../../routing/schema/route-documents.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
-import type { Route, RouteRule } from "./objects.ts";
+import type { GatewayApiRoute, RouteRule } from "./objects.ts";
 
 const EDGE = "shop/edge-weir-80";
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
@@ -27,7 +27,7 @@ function backendsAt(objects: ClusterObjects, url: string, key = EDGE): string {
   return match?.target.split.backends.map(({ name }) => name).join(", ") ?? "no rule";
 }
 
-function verdictOf(route: Route, objects: ClusterObjects = {}) {
+function verdictOf(route: GatewayApiRoute, objects: ClusterObjects = {}) {
   return translateObjects({ ...objects, routes: [route, ...(objects.routes ?? [])] }).verdicts.get(
     route,
   )?.[0];
@@ -37,7 +37,7 @@ const at = (value: string, rule: object): RouteRule => ({
   matches: [{ path: { value } }],
   ...rule,
 });
-const since = (year: number, route: Route): Route => ({
+const since = (year: number, route: GatewayApiRoute): GatewayApiRoute => ({
   ...route,
   metadata: { ...route.metadata, creationTimestamp: `${year}-01-01T00:00:00Z` },
 });
@@ -145,16 +145,13 @@ describe("unsupported rules", () => {
       },
       "linear time",
     ],
-  ])(
-    "requests that match an unsupported rule with %j get status 500",
-    (fields, text) => {
-      const rule = at("/x", { ...aRuleForServices("a"), ...fields });
-      const route = aRoute("web", [aRuleForServices("b"), rule]);
-      expect(backendsAt({ routes: [route] }, "x/x")).toBe("status 500");
-      expect(verdictOf(route)?.dropped?.message).toMatch(new RegExp(`^Dropped Rule 2: .*${text}`));
-      expect(verdictOf(aRoute("web", [rule]))?.refusal?.reason).toBe("UnsupportedValue");
-    },
-  );
+  ])("requests that match an unsupported rule with %j get status 500", (fields, text) => {
+    const rule = at("/x", { ...aRuleForServices("a"), ...fields });
+    const route = aRoute("web", [aRuleForServices("b"), rule]);
+    expect(backendsAt({ routes: [route] }, "x/x")).toBe("status 500");
+    expect(verdictOf(route)?.dropped?.message).toMatch(new RegExp(`^Dropped Rule 2: .*${text}`));
+    expect(verdictOf(aRoute("web", [rule]))?.refusal?.reason).toBe("UnsupportedValue");
+  });
 
   test("a rule with an ExtensionRef filter or without backends responds with 500", () => {
     const filters = [{ type: "ExtensionRef", extensionRef: { kind: "Auth", name: "login" } }];
@@ -194,7 +191,7 @@ test.each([
 );
 
 test("a route's status gives the reason why a Gateway rejected the route", () => {
-  const reasonOf = (spec: Partial<Route["spec"]>, objects: ClusterObjects = {}) =>
+  const reasonOf = (spec: Partial<GatewayApiRoute["spec"]>, objects: ClusterObjects = {}) =>
     verdictOf(aRoute("web", [aRuleForServices("a")], spec), objects)?.refusal?.reason;
   const hostnames = ["a.example.com"];
   expect(reasonOf({ parentRefs: [{ name: "edge", port: 81 }] })).toBe("NoMatchingParent");

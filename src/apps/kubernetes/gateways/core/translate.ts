@@ -6,18 +6,18 @@ import {
   serviceParentProblem,
 } from "./attachment.ts";
 import { type CertificateCheck, classRefusal, gatewayRefusal, listenersOf } from "./listeners.ts";
-import { portRoute } from "./names.ts";
+import { portRouteKey } from "./names.ts";
 import {
-  type Cluster,
+  type ClusterResources,
+  type ConditionProblem,
   GATEWAY_API_GROUP,
   type Gateway,
+  type GatewayApiRoute,
   type GatewayClass,
   keyOf,
-  type Problem,
-  type Reference,
-  type Route,
+  type ObjectReference,
 } from "./objects.ts";
-import { RouteDocument } from "./route-document.ts";
+import { WeirRouteBuilder } from "./route-document.ts";
 import { type RuleCheck, type TranslatedRoute, translateRoute } from "./rules.ts";
 
 export interface TranslationContext {
@@ -30,16 +30,17 @@ export interface TranslationContext {
   readonly checkCertificate: CertificateCheck;
 }
 
-export interface ParentResult extends Pick<TranslatedRoute, "refusal" | "unresolved" | "dropped"> {
-  readonly parentRef: Reference;
+export interface RouteParentResult
+  extends Pick<TranslatedRoute, "refusal" | "unresolved" | "dropped"> {
+  readonly parentRef: ObjectReference;
 }
 
-export interface Translation {
+export interface GatewayTranslation {
   /** The GatewayClasses of this controller. */
   readonly classes: readonly GatewayClass[];
   readonly gateways: readonly GatewayPlan[];
   /** Each route's results by parent. Parents that belong to other controllers are omitted. */
-  readonly verdicts: ReadonlyMap<Route, readonly ParentResult[]>;
+  readonly verdicts: ReadonlyMap<GatewayApiRoute, readonly RouteParentResult[]>;
   /** The Weir Routes that should exist, by `NAMESPACE/NAME`. Excludes Routes that others manage. */
   readonly documents: ReadonlyMap<string, RouteSpec>;
   /** The Services that must be imported into Weir, as `NAMESPACE/NAME`. */
@@ -47,7 +48,10 @@ export interface Translation {
 }
 
 /** Translates Gateway API objects to Weir Routes and Gateway plans. The order of the objects does not matter. */
-export function translateCluster(cluster: Cluster, context: TranslationContext): Translation {
+export function translateCluster(
+  cluster: ClusterResources,
+  context: TranslationContext,
+): GatewayTranslation {
   const classes = cluster.classes.filter(
     (one) => one.spec.controllerName === context.controllerName,
   );
@@ -75,9 +79,9 @@ export function translateCluster(cluster: Cluster, context: TranslationContext):
 }
 
 function planOf(
-  cluster: Cluster,
+  cluster: ClusterResources,
   gateway: Gateway,
-  refusal: Problem | undefined,
+  refusal: ConditionProblem | undefined,
   { checkCertificate }: TranslationContext,
 ): GatewayPlan {
   const listeners = listenersOf(cluster, gateway, refusal, checkCertificate);
@@ -85,34 +89,39 @@ function planOf(
     .filter(([, those]) => those.some(({ isServed }) => isServed))
     .sort(([a], [b]) => a - b);
   const documents = new Map(
-    ports.map(([port, those]) => [port, new RouteDocument(those.map(({ host }) => host))]),
+    ports.map(([port, those]) => [port, new WeirRouteBuilder(those.map(({ host }) => host))]),
   );
   return { gateway, refusal, listeners, documents };
 }
 
 /** Sorts routes in the specification's tie-breaking order: by age, then by name. */
-function oldestFirst(a: Route, b: Route): number {
-  const rank = (one: Route) => `${one.metadata.creationTimestamp} ${keyOf(one)} ${one.kind}`;
+function oldestFirst(a: GatewayApiRoute, b: GatewayApiRoute): number {
+  const rank = (one: GatewayApiRoute) =>
+    `${one.metadata.creationTimestamp} ${keyOf(one)} ${one.kind}`;
   return rank(a) < rank(b) ? -1 : 1;
 }
 
 class Parents {
-  readonly ofPorts = new Map<string, RouteDocument>();
-  readonly ofServices = new Map<string, RouteDocument>();
+  readonly ofPorts = new Map<string, WeirRouteBuilder>();
+  readonly ofServices = new Map<string, WeirRouteBuilder>();
   readonly #gateways: ReadonlyMap<string, GatewayPlan>;
-  readonly #cluster: Cluster;
+  readonly #cluster: ClusterResources;
   readonly #context: TranslationContext;
 
-  constructor(cluster: Cluster, plans: readonly GatewayPlan[], context: TranslationContext) {
+  constructor(
+    cluster: ClusterResources,
+    plans: readonly GatewayPlan[],
+    context: TranslationContext,
+  ) {
     this.#cluster = cluster;
     this.#context = context;
     this.#gateways = new Map(plans.map((plan) => [keyOf(plan.gateway), plan]));
     for (const { gateway, documents } of plans)
       for (const [port, document] of documents)
-        this.ofPorts.set(portRoute(gateway, port), document);
+        this.ofPorts.set(portRouteKey(gateway, port), document);
   }
 
-  attach(route: Route): ParentResult[] {
+  attach(route: GatewayApiRoute): RouteParentResult[] {
     let translated: TranslatedRoute | undefined;
     return (route.spec.parentRefs ?? []).flatMap((parentRef) => {
       const {
@@ -134,13 +143,13 @@ class Parents {
     });
   }
 
-  #attachToService(key: string, translated: TranslatedRoute, reference: Reference) {
+  #attachToService(key: string, translated: TranslatedRoute, reference: ObjectReference) {
     const service = this.#cluster.services.get(key);
     const refusal =
       serviceParentProblem(translated.route, service, reference) ?? translated.refusal;
     if (refusal !== undefined) return refusal;
     if (this.#context.foreign.has(key) || this.ofPorts.has(key)) return routeConflictProblem(key);
-    const document = this.ofServices.get(key) ?? new RouteDocument();
+    const document = this.ofServices.get(key) ?? new WeirRouteBuilder();
     const step = document.prepare(translated, ["*"]);
     if (step === undefined) return ROUTE_TOO_LARGE;
     step();
@@ -149,7 +158,7 @@ class Parents {
   }
 }
 
-export function routeConflictProblem(key: string): Problem {
+export function routeConflictProblem(key: string): ConditionProblem {
   const message = `the Weir Route ${key} has another author, and stays as it is; delete it to apply these rules`;
   return { reason: "Conflicted", message };
 }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import {
   aGateway,
   aGrant,
-  CONTROLLER_NAME,
+  GATEWAY_CONTROLLER,
   HTTP_LISTENER,
   httpsListener,
   translateObjects,
@@ -10,18 +10,18 @@ import {
 import { isName } from "../../../../shared/core/names.ts";
 import { gatewayConfigFrom, gatewaySettings } from "../../../agent/gateway/config.ts";
 import type { GatewayPlan } from "./attachment.ts";
-import { portRoute, workloadName } from "./names.ts";
+import { portRouteKey, workloadName } from "./names.ts";
 import type { Gateway } from "./objects.ts";
-import { containsDeepSubset, ownerOf, workloadOf } from "./workload.ts";
+import { buildWorkload, containsDeepSubset, owningGateway } from "./workload.ts";
 
 function workloadFor(gateway: Gateway) {
   const [plan] = translateObjects({ gateways: [gateway], grants: [aGrant("Gateway", "Secret")] })
     .gateways as [GatewayPlan];
-  return workloadOf(plan, {
+  return buildWorkload(plan, {
     image: "weir",
     controlPlane: ["weir:7400"],
     pin: undefined,
-    controllerName: CONTROLLER_NAME,
+    controllerName: GATEWAY_CONTROLLER,
   });
 }
 
@@ -67,10 +67,9 @@ test("a Gateway's Service counts as up to date when the API server has only adde
     [defaulted, labelled, { ...plain, spec: {} }].map((one) => containsDeepSubset(one, plain)),
   ).toEqual([true, false, false]);
   const metadata = plain?.metadata ?? { name: "" };
-  expect([CONTROLLER_NAME, "example.com/other"].map((name) => ownerOf(metadata, name))).toEqual([
-    "edge",
-    undefined,
-  ]);
+  expect(
+    [GATEWAY_CONTROLLER, "example.com/other"].map((name) => owningGateway(metadata, name)),
+  ).toEqual(["edge", undefined]);
 });
 
 test("Gateway names that are not DNS labels map to distinct, valid workload names", () => {
@@ -78,5 +77,5 @@ test("Gateway names that are not DNS labels map to distinct, valid workload name
   const gateways = names.map((name) => ({ ...aGateway(), metadata: { name, namespace: "shop" } }));
   expect(new Set(gateways.map(workloadName)).size).toBe(names.length);
   for (const gateway of gateways)
-    expect(isName(portRoute(gateway, 65_535).slice("shop/".length))).toBe(true);
+    expect(isName(portRouteKey(gateway, 65_535).slice("shop/".length))).toBe(true);
 });

@@ -9,8 +9,8 @@ import {
 } from "../../injection/core/pod-access.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import { WATCHED_KINDS } from "./kinds.ts";
-import { PROBE_PORT, SERVICE_TYPE_ANNOTATION } from "./listeners.ts";
-import { portRoute, toDnsLabel, workloadName } from "./names.ts";
+import { GATEWAY_PROBE_PORT, SERVICE_TYPE_ANNOTATION } from "./listeners.ts";
+import { portRouteKey, toDnsLabel, workloadName } from "./names.ts";
 import { GATEWAY_API_GROUP, type Gateway, type Secret } from "./objects.ts";
 
 /** The label on every object created for a Gateway. Its value is the workload name. */
@@ -42,7 +42,7 @@ const CERTIFICATES = { name: "certificates", mountPath: "/etc/weir/certificates"
 const LINGER_SECONDS = 10;
 
 /** Builds the Kubernetes objects that run a Gateway; none if no listener is valid. `replicas` is left unset. */
-export function workloadOf(
+export function buildWorkload(
   plan: GatewayPlan,
   settings: WorkloadSettings,
 ): Partial<Record<WorkloadKind, WorkloadObject>> {
@@ -118,13 +118,13 @@ function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: b
   const name = workloadName(plan.gateway);
   const { env, volumeMounts, volumes } = podJoinConfig(settings);
   const secret = { name: CERTIFICATES.name, secret: { secretName: name } };
-  const probe = { httpGet: { path: "/ready", port: PROBE_PORT }, timeoutSeconds: 3 };
+  const probe = { httpGet: { path: "/ready", port: GATEWAY_PROBE_PORT }, timeoutSeconds: 3 };
   const container = {
     name: "gateway",
     image: settings.image,
     args: ["gateway", "--config-text", JSON.stringify(gatewaySettings(plan))],
     env: [{ name: "POD_NAME", valueFrom: { fieldRef: { fieldPath: "metadata.name" } } }, ...env],
-    ports: [{ name: "metrics", containerPort: PROBE_PORT }],
+    ports: [{ name: "metrics", containerPort: GATEWAY_PROBE_PORT }],
     readinessProbe: { ...probe, periodSeconds: 2, failureThreshold: 5 },
     lifecycle: { preStop: { sleep: { seconds: LINGER_SECONDS } } },
     resources: { requests: { cpu: "100m", memory: "128Mi" } },
@@ -157,12 +157,12 @@ function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
           return { cert: `${path}.crt`, key: `${path}.key`, host: spec.hostname };
         }),
       );
-    return { listen: `0.0.0.0:${port}`, route: portRoute(gateway, port), certificates };
+    return { listen: `0.0.0.0:${port}`, route: portRouteKey(gateway, port), certificates };
   });
   return {
     id: `$(POD_NAME).${namespace}`,
     namespace,
-    probes: `0.0.0.0:${PROBE_PORT}`,
+    probes: `0.0.0.0:${GATEWAY_PROBE_PORT}`,
     // An HTTPRoute without `timeouts` gets the same limit as a call within the mesh.
     timeouts: { request: "15s" },
     listeners: ports,
@@ -170,7 +170,7 @@ function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
 }
 
 /** The name of the Gateway that owns an object; `undefined` unless this controller created the object. */
-export function ownerOf(metadata: ObjectMeta, controllerName: string): string | undefined {
+export function owningGateway(metadata: ObjectMeta, controllerName: string): string | undefined {
   if (metadata.annotations?.[CONTROLLER] !== controllerName) return undefined;
   return metadata.ownerReferences?.find(({ kind }) => kind === WATCHED_KINDS.Gateway.kind)?.name;
 }

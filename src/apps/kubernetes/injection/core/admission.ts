@@ -1,6 +1,6 @@
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../shared/kubernetes/core/pod-readiness.ts";
-import { type InjectionOptions, inject } from "./inject.ts";
+import { type InjectionOptions, injectAgent } from "./inject.ts";
 import type { Pod } from "./pod.ts";
 
 /** The `response` of an AdmissionReview, with its patch not yet encoded. */
@@ -11,16 +11,16 @@ export interface Admission {
   readonly status?: { readonly code: number; readonly message: string };
 }
 
-export function lacksAgent(pod: Pod): boolean {
+export function needsInjection(pod: Pod): boolean {
   const hasAgent = pod.spec.initContainers?.some(({ name }) => name === AGENT_CONTAINER);
   return !hasAgent && pod.metadata?.labels?.[AGENT_LABEL] === "true";
 }
 
 /** Injects an agent into a pod that requests one and has none. Works without the pod's name, which may not be set yet. */
-export function admit(pod: Pod, injection: InjectionOptions): Admission {
-  if (!lacksAgent(pod)) return { allowed: true };
+export function reviewPod(pod: Pod, injection: InjectionOptions): Admission {
+  if (!needsInjection(pod)) return { allowed: true };
   try {
-    const { edits, warnings } = inject(pod, injection);
+    const { edits, warnings } = injectAgent(pod, injection);
     const patch = edits.map((edit) => ({ ...edit, path: edit.path.map(pointerStep).join("") }));
     return { allowed: true, patch, warnings: warnings.map((text) => `weir: ${text}`) };
   } catch (error) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { admit } from "./admission.ts";
-import { inject } from "./inject.ts";
+import { reviewPod } from "./admission.ts";
+import { injectAgent } from "./inject.ts";
 import type { Container, Pod } from "./pod.ts";
 import { SAFE_TO_EVICT_ANNOTATION } from "./pod-access.ts";
 
@@ -29,9 +29,9 @@ function aPod({ annotations = {}, app, spec }: Given = {}): Pod {
   };
 }
 
-function injected(pod: Pod, target: Parameters<typeof inject>[1] = TARGET) {
+function injected(pod: Pod, target: Parameters<typeof injectAgent>[1] = TARGET) {
   const result = JSON.parse(JSON.stringify(pod));
-  const { edits, warnings } = inject(pod, target);
+  const { edits, warnings } = injectAgent(pod, target);
   for (const { op, path, value } of edits) {
     const parent = path.slice(0, -1).reduce((node, step) => node[step], result);
     if (op === "add" && Array.isArray(parent)) parent.splice(Number(path.at(-1)), 0, value);
@@ -286,19 +286,19 @@ it.each<[Given, string]>([
   [{ annotations: { settings: "[]" } }, "holds a map"],
   [{ annotations: { settings: '{"listen":"a:1"}' } }, "cannot set listen"],
 ])("injection rejects a pod with %j", (given, message) => {
-  expect(() => inject(aPod(given), TARGET)).toThrow(message);
+  expect(() => injectAgent(aPod(given), TARGET)).toThrow(message);
 });
 
 describe("the webhook", () => {
   it("the webhook patches only pods that request an agent and have none", () => {
-    expect(admit(aPod(), TARGET).patch?.[0]?.path).toBe("/metadata/labels/weir.mesh~1agent");
-    expect(admit(CALLER, TARGET)).toEqual({ allowed: true });
-    expect(admit(injected(aPod()).pod, TARGET)).toEqual({ allowed: true });
+    expect(reviewPod(aPod(), TARGET).patch?.[0]?.path).toBe("/metadata/labels/weir.mesh~1agent");
+    expect(reviewPod(CALLER, TARGET)).toEqual({ allowed: true });
+    expect(reviewPod(injected(aPod()).pod, TARGET)).toEqual({ allowed: true });
   });
 
   it("the webhook rejects a pod whose injection fails, instead of admitting it without an agent", () => {
     const metadata = { ...aPod().metadata, annotations: { "weir.mesh/port": "80" } };
-    expect(admit({ ...CALLER, metadata }, TARGET)).toMatchObject({
+    expect(reviewPod({ ...CALLER, metadata }, TARGET)).toMatchObject({
       allowed: false,
       status: { message: expect.stringContaining("has no effect without") },
     });

@@ -4,17 +4,17 @@ import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../shared/kubernetes/core
 import type { ServiceObject } from "../../services/core/objects.ts";
 import { clampToLimitRanges, type LimitRange } from "./limit-range.ts";
 import {
-  annotationOf,
+  annotatedService,
   applicationContainersOf,
   CAPTURE_CONTAINER,
   type Container,
-  type Edit,
+  type ContainerResources,
+  type JsonPatchEdit,
   type Pod,
-  type Resources,
-  serviceOf,
+  weirAnnotationOf,
 } from "./pod.ts";
 import {
-  agentSecurity,
+  agentSecurityContext,
   type PodControlPlaneConfig,
   podJoinConfig,
   RESTRICTED_SECURITY_CONTEXT,
@@ -22,11 +22,11 @@ import {
   STATE_VOLUME,
 } from "./pod-access.ts";
 import { metadataEdits, upsertByNameEdits } from "./pod-edits.ts";
-import { injectionError, podInstance } from "./pod-instance.ts";
-import { podProbes } from "./pod-probes.ts";
+import { injectionError, podInstanceSettings } from "./pod-instance.ts";
+import { agentProbesOf } from "./pod-probes.ts";
 import { agentResources } from "./pod-resources.ts";
 import { podUpstreams } from "./pod-upstreams.ts";
-import { podVariables } from "./pod-variables.ts";
+import { containerVariables } from "./pod-variables.ts";
 import { annotationsFromService } from "./selecting-service.ts";
 
 export interface InjectionOptions extends PodControlPlaneConfig {
@@ -38,7 +38,7 @@ export interface InjectionOptions extends PodControlPlaneConfig {
   /** The LimitRanges in the pod's namespace. They bound the agent's resources, unless resources are set explicitly. */
   readonly limitRanges?: readonly LimitRange[];
   /** The agent's resources for pods without a resources annotation. */
-  readonly agentResources?: Resources | undefined;
+  readonly agentResources?: ContainerResources | undefined;
   /** `none` avoids a local volume, which would make `kubectl drain` require an extra flag. */
   readonly agentVolume?: "disk" | "none" | undefined;
   /** @throws Error if the text is not valid YAML */
@@ -49,7 +49,7 @@ export interface InjectionOptions extends PodControlPlaneConfig {
 
 export interface InjectionResult {
   /** The edits to the pod, in the order in which they must be applied. */
-  readonly edits: readonly Edit[];
+  readonly edits: readonly JsonPatchEdit[];
   readonly warnings: readonly string[];
   /** The service that the agent registers, if any. */
   readonly service: string | undefined;
@@ -92,7 +92,7 @@ const ONLY_PORT =
  * each program's hook delays its SIGTERM until the drain completes.
  * @throws MeshError INVALID_ARGUMENT
  */
-export function inject(given: Pod, injection: InjectionOptions): InjectionResult {
+export function injectAgent(given: Pod, injection: InjectionOptions): InjectionResult {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const derived = annotationsFromService(given, injection.services ?? [], warn);
@@ -108,14 +108,18 @@ export function inject(given: Pod, injection: InjectionOptions): InjectionResult
       `only clients that follow proxy settings can call ${one}, because the pod listens on that port; for others, set weir.mesh/capture: "true"`,
     );
   const { containers, initContainers } = pod.spec;
-  const proxy = annotationOf(pod, "proxy");
+  const proxy = weirAnnotationOf(pod, "proxy");
   const forPrograms = (list: "containers" | "initContainers") =>
     (pod.spec[list] ?? []).flatMap((one, i) =>
       [AGENT_CONTAINER, CAPTURE_CONTAINER].includes(one.name)
         ? []
-        : upsertByNameEdits(["spec", list, i, "env"], one.env, podVariables(one, proxy, upstreams)),
+        : upsertByNameEdits(
+            ["spec", list, i, "env"],
+            one.env,
+            containerVariables(one, proxy, upstreams),
+          ),
     );
-  const service = serviceOf(pod);
+  const service = annotatedService(pod);
   const labels = { [AGENT_LABEL]: "true" };
   const edits = [
     ...metadataEdits(given, { labels, annotations: { ...derived, ...stored.annotations } }),
@@ -139,14 +143,14 @@ export function inject(given: Pod, injection: InjectionOptions): InjectionResult
 }
 
 function isCaptured(pod: Pod): boolean {
-  return annotationOf(pod, "capture") === "true";
+  return weirAnnotationOf(pod, "capture") === "true";
 }
 
 function portsOf(pod: Pod): number[] {
   const declared = applicationContainersOf(pod)
     .flatMap(({ ports }) => ports ?? [])
     .map(({ containerPort }) => containerPort);
-  return [...declared, ...(annotationOf(pod, "port") ?? "").split(",").map(Number)];
+  return [...declared, ...(weirAnnotationOf(pod, "port") ?? "").split(",").map(Number)];
 }
 
 /** The init container that installs the capture rules, so that the agent itself needs no privileges. */
@@ -185,10 +189,10 @@ function check(pod: Pod, { pin }: InjectionOptions): void {
   if (unknown !== undefined)
     throw injectionError(`${unknown} is no annotation of pods; known: ${ANNOTATIONS.join(", ")}`);
   for (const name of ["proxy", "capture", "while-selected"])
-    if (!["true", "false"].includes(annotationOf(pod, name) ?? "true"))
+    if (!["true", "false"].includes(weirAnnotationOf(pod, name) ?? "true"))
       throw injectionError(`weir.mesh/${name} must be "true" or "false"`);
-  const service = serviceOf(pod);
-  const idle = FOR_A_SERVICE.find((name) => annotationOf(pod, name) !== undefined);
+  const service = annotatedService(pod);
+  const idle = FOR_A_SERVICE.find((name) => weirAnnotationOf(pod, name) !== undefined);
   if (service === undefined && idle !== undefined)
     throw injectionError(
       `weir.mesh/${idle} has no effect without the annotation weir.mesh/service`,
@@ -210,11 +214,13 @@ function agentContainer(
   warn: (text: string) => void,
 ) {
   const mapOf = (name: string) => annotatedMap(pod, name, injection);
-  const service = serviceOf(pod);
+  const service = annotatedService(pod);
   const instances =
-    service === undefined ? [] : [{ ...podInstance(pod, service, warn), ...mapOf("instance") }];
+    service === undefined
+      ? []
+      : [{ ...podInstanceSettings(pod, service, warn), ...mapOf("instance") }];
   const [followed] = instances.filter((one) => !("probe" in one));
-  const probes = followed && podProbes(pod, followed.ports[0]?.port ?? 0);
+  const probes = followed && agentProbesOf(pod, followed.ports[0]?.port ?? 0);
   if (probes?.needsKubelet && injection.pin === undefined) warn(ONLY_PORT);
   const graceSeconds = pod.spec.terminationGracePeriodSeconds ?? 30;
   const settings = {
@@ -251,7 +257,7 @@ function agentContainer(
       mapOf("resources") ??
       injection.agentResources ??
       clampToLimitRanges(agentResources(pod), injection.limitRanges ?? []),
-    securityContext: agentSecurity(pod, injection.agentVolume !== "none"),
+    securityContext: agentSecurityContext(pod, injection.agentVolume !== "none"),
     volumeMounts,
   };
 }
@@ -265,7 +271,7 @@ function fieldsOf(pod: Pod): object[] {
 }
 
 function annotatedMap(pod: Pod, name: string, { readYaml }: InjectionOptions): object | undefined {
-  const text = annotationOf(pod, name);
+  const text = weirAnnotationOf(pod, name);
   if (text === undefined) return undefined;
   let value: unknown;
   try {
@@ -312,7 +318,7 @@ function volumeEdits(pod: Pod, volumes: readonly { readonly name: string }[]) {
     return { annotations, edits: upsertByNameEdits(path, present, volumes) };
   }
   const value = present?.filter((one) => !isState(one));
-  const removal: Edit[] = present?.some(isState) ? [{ op: "add", path, value }] : [];
+  const removal: JsonPatchEdit[] = present?.some(isState) ? [{ op: "add", path, value }] : [];
   return { annotations: {}, edits: [...removal, ...upsertByNameEdits(path, value, volumes)] };
 }
 
@@ -320,7 +326,7 @@ function hookEdits(
   { name, lifecycle }: Container,
   i: number,
   warn: (text: string) => void,
-): Edit[] {
+): JsonPatchEdit[] {
   const path = ["spec", "containers", i, "lifecycle"];
   const preStop = { httpGet: { path: "/drained", port: PROBE_PORT } };
   if (!lifecycle) return [{ op: "add", path, value: { preStop } }];

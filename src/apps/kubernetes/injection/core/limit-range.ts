@@ -1,7 +1,7 @@
 import type { KubernetesKind } from "../../../../shared/kubernetes/core/object.ts";
-import type { Quantities, Resources } from "./pod.ts";
+import type { ContainerResources, Quantities } from "./pod.ts";
 
-export const LIMIT_RANGE: KubernetesKind = {
+export const LIMIT_RANGE_KIND: KubernetesKind = {
   apiVersion: "v1",
   kind: "LimitRange",
   plural: "limitranges",
@@ -33,7 +33,10 @@ export function parseQuantity(quantity: string | number | undefined): number {
   return Number(digits) * (binary ? 1_024 : 1_000) ** power;
 }
 
-export function clampToLimitRanges(wanted: Resources, ranges: readonly LimitRange[]): Resources {
+export function clampToLimitRanges(
+  wanted: ContainerResources,
+  ranges: readonly LimitRange[],
+): ContainerResources {
   const all = ranges.flatMap(({ spec }) => spec?.limits ?? []);
   const bounds = all.filter(({ type }) => type === "Container");
   const [requests, limits] = [{ ...wanted.requests }, { ...wanted.limits }];

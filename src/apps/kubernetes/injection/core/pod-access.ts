@@ -1,4 +1,4 @@
-import { ACCOUNT_AUDIENCE } from "../../../../identity/core/token-text.ts";
+import { K8S_TOKEN_AUDIENCE } from "../../../../identity/core/token-text.ts";
 import type { Pod } from "./pod.ts";
 
 export interface PodControlPlaneConfig {
@@ -22,7 +22,7 @@ export const RESTRICTED_SECURITY_CONTEXT = {
  * without a volume, because only the image's user can write the state; and in a shared process namespace, because the
  * pod's user could read the agent's key.
  */
-export function agentSecurity({ spec }: Pod, hasVolume: boolean) {
+export function agentSecurityContext({ spec }: Pod, hasVolume: boolean) {
   const user = spec.securityContext?.runAsUser || spec.containers[0]?.securityContext?.runAsUser;
   const isFree = hasVolume && spec.shareProcessNamespace !== true;
   const runAsUser = (isFree && user) || RESTRICTED_SECURITY_CONTEXT.runAsUser;
@@ -52,7 +52,7 @@ export function podJoinConfig({ controlPlane, pin }: PodControlPlaneConfig, hasV
   ];
   const [mounts, state] = hasVolume ? [[STATE], [{ name: STATE.name, emptyDir: {} }]] : [[], []];
   if (pin === undefined) return { env, volumeMounts: mounts, volumes: state };
-  const token = { audience: ACCOUNT_AUDIENCE, expirationSeconds: TOKEN_SECONDS, path: "token" };
+  const token = { audience: K8S_TOKEN_AUDIENCE, expirationSeconds: TOKEN_SECONDS, path: "token" };
   return {
     env: [
       ...env,

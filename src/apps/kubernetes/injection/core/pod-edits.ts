@@ -1,10 +1,10 @@
-import type { Edit, Pod } from "./pod.ts";
+import type { JsonPatchEdit, Pod } from "./pod.ts";
 
 /** Sets labels and annotations, and keeps all others. */
 export function metadataEdits(
   { metadata }: Pod,
   wanted: Readonly<Record<"labels" | "annotations", Readonly<Record<string, string>>>>,
-): Edit[] {
+): JsonPatchEdit[] {
   const parts = (["labels", "annotations"] as const).filter(
     (part) => Object.keys(wanted[part]).length > 0,
   );
@@ -12,7 +12,7 @@ export function metadataEdits(
     const value = Object.fromEntries(parts.map((part) => [part, wanted[part]]));
     return [{ op: "add", path: ["metadata"], value }];
   }
-  return parts.flatMap((part): Edit[] =>
+  return parts.flatMap((part): JsonPatchEdit[] =>
     metadata[part]
       ? Object.entries(wanted[part]).map(([key, value]) => ({
           op: "add",
@@ -25,11 +25,11 @@ export function metadataEdits(
 
 /** Returns edits that replace list entries by name, and add the rest. @param isFirst prepend instead of append */
 export function upsertByNameEdits(
-  path: Edit["path"],
+  path: JsonPatchEdit["path"],
   list: readonly { readonly name: string }[] | null | undefined,
   entries: readonly { readonly name: string }[],
   isFirst = false,
-): Edit[] {
+): JsonPatchEdit[] {
   if (!list) return [{ op: "add", path, value: isFirst ? entries.toReversed() : entries }];
   let end = list.length;
   return entries.map((value) => {

@@ -2,11 +2,11 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import {
-  annotationOf,
   applicationContainersOf,
   type Container,
   type ContainerPort,
   type Pod,
+  weirAnnotationOf,
 } from "./pod.ts";
 
 const PROTOCOLS = ["http1", "http2", "grpc", "tcp"];
@@ -22,12 +22,12 @@ const VERSION_LABEL = /(^|\/)(version|pod-template-hash|controller-revision-hash
  * @param warn receives warnings for the user
  * @throws MeshError INVALID_ARGUMENT
  */
-export function podInstance(pod: Pod, service: string, warn: (text: string) => void) {
+export function podInstanceSettings(pod: Pod, service: string, warn: (text: string) => void) {
   if (!isName(service))
     throw injectionError(
       `weir.mesh/service: ${quoteUntrusted(service)} is no name; use at most 63 of a-z, 0-9 and -`,
     );
-  const [wanted, all] = [annotationOf(pod, "port"), tcpPorts(applicationContainersOf(pod))];
+  const [wanted, all] = [weirAnnotationOf(pod, "port"), tcpPorts(applicationContainersOf(pod))];
   const own = tcpPorts(pod.spec.containers);
   const chosen = chosenPorts(wanted, wanted === undefined && own.length > 0 ? own : all);
   if (wanted === undefined && all.length > 1)
@@ -37,7 +37,7 @@ export function podInstance(pod: Pod, service: string, warn: (text: string) => v
   const ports = chosen.map(({ name, containerPort: port }, i) => ({
     name: name ?? (i === 0 ? "http" : `port-${port}`),
     port,
-    protocol: protocolOf(annotationOf(pod, "protocol"), name),
+    protocol: protocolOf(weirAnnotationOf(pod, "protocol"), name),
   }));
   const labels = Object.entries(pod.metadata?.labels ?? {}).filter(
     ([key]) => key.length <= 63 && !/^weir[.-]/.test(key),

@@ -1,8 +1,8 @@
 import {
   applicationContainersOf,
   type Container,
+  type ContainerProbe,
   type Pod,
-  type Probe,
   portNumber,
 } from "./pod.ts";
 
@@ -12,12 +12,12 @@ const KUBELET_HEADERS = { "user-agent": "kube-probe/1.30", accept: "*/*" };
 /** The maximum for the agent's `rise` and `fall` probe thresholds. */
 const MAX_THRESHOLD = 100;
 
-export interface PodProbes {
+export interface AgentProbes {
   readonly probes: readonly object[];
   readonly needsKubelet?: true;
 }
 
-export function podProbes(pod: Pod, servicePort: number): PodProbes {
+export function agentProbesOf(pod: Pod, servicePort: number): AgentProbes {
   const copies = applicationContainersOf(pod).flatMap((container) => [
     ...(container.startupProbe ? [copyOf(container, container.startupProbe, true)] : []),
     ...(container.readinessProbe ? [copyOf(container, container.readinessProbe, false)] : []),
@@ -32,7 +32,7 @@ export function podProbes(pod: Pod, servicePort: number): PodProbes {
 }
 
 /** Converts one probe, with Kubernetes' defaults. @returns `undefined` for an exec probe or a probe of another host */
-function copyOf(container: Container, probe: Probe, isStartup: boolean) {
+function copyOf(container: Container, probe: ContainerProbe, isStartup: boolean) {
   const { httpGet, grpc, tcpSocket } = probe;
   const port = portNumber(container, (httpGet ?? grpc ?? tcpSocket)?.port ?? 0);
   if (port === undefined || (httpGet ?? tcpSocket)?.host) return undefined;
@@ -50,7 +50,11 @@ function copyOf(container: Container, probe: Probe, isStartup: boolean) {
   };
 }
 
-function requestOf({ path = "/", scheme, httpHeaders }: NonNullable<Probe["httpGet"]>): object {
+function requestOf({
+  path = "/",
+  scheme,
+  httpHeaders,
+}: NonNullable<ContainerProbe["httpGet"]>): object {
   const given = new Map<string, string>();
   for (const { name, value } of httpHeaders ?? []) {
     const key = name.toLowerCase();

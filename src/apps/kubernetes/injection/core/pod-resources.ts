@@ -1,5 +1,5 @@
 import { parseQuantity } from "./limit-range.ts";
-import { applicationContainersOf, type Pod, type Resources } from "./pod.ts";
+import { applicationContainersOf, type ContainerResources, type Pod } from "./pod.ts";
 
 /** The agent's default resources. There is no CPU limit, because throttling a proxy delays every request. */
 const USUAL = { requests: { cpu: "50m", memory: "96Mi" }, limits: { memory: "512Mi" } };
@@ -13,7 +13,7 @@ const GUARANTEED_MEMORY = "256Mi";
  * Returns the agent's default resources for a pod. Quotas and QoS classes may require a CPU limit on every container,
  * or requests equal to limits. If the pod has these properties, the agent gets them too.
  */
-export function agentResources(pod: Pod): Resources {
+export function agentResources(pod: Pod): ContainerResources {
   // If the pod has pod-level resources, the agent gets none: container requests must fit within the pod's.
   if (pod.spec.resources?.requests ?? pod.spec.resources?.limits) return {};
   const all = applicationContainersOf(pod).map(({ resources }) => resources ?? {});
@@ -29,7 +29,7 @@ export function agentResources(pod: Pod): Resources {
 }
 
 /** Whether a container qualifies for the Guaranteed QoS class. A missing request defaults to the limit. */
-function isGuaranteed({ requests, limits }: Resources): boolean {
+function isGuaranteed({ requests, limits }: ContainerResources): boolean {
   const { cpu, memory } = { ...limits, ...requests };
   const hasSameMemory = memory !== undefined && `${memory}` === `${limits?.["memory"]}`;
   return hasSameMemory && milliOf(cpu) === milliOf(limits?.["cpu"]);

@@ -1,6 +1,6 @@
 import { isUpstreamAddress, readUpstreams } from "../../../../routing/core/upstream.ts";
 import { namesByAddress, placeUpstreams } from "../../../../routing/core/upstream-places.ts";
-import { annotationOf, type Edit, type Pod } from "./pod.ts";
+import { type JsonPatchEdit, type Pod, weirAnnotationOf } from "./pod.ts";
 import { injectionError } from "./pod-instance.ts";
 
 /** The sysctl that allows binding low ports. Pod Security `restricted` permits it. */
@@ -9,7 +9,7 @@ const LOW_PORTS = { name: "net.ipv4.ip_unprivileged_port_start", value: "0" };
 export interface PodUpstreams {
   /** The values for the agent's `upstream` setting. */
   readonly texts: readonly string[];
-  readonly edits: readonly Edit[];
+  readonly edits: readonly JsonPatchEdit[];
   /** The upstream names that have a listener. */
   readonly names: readonly string[];
   /** The `host:port` of each upstream that has no listener. Such an upstream is reachable only through the proxy. */
@@ -26,11 +26,13 @@ export function podUpstreams(
   namespace: string | undefined,
   ownPorts: readonly number[],
 ): PodUpstreams {
-  const texts = (annotationOf(pod, "upstream") ?? "").split(/[\s,]+/).filter((text) => text !== "");
+  const texts = (weirAnnotationOf(pod, "upstream") ?? "")
+    .split(/[\s,]+/)
+    .filter((text) => text !== "");
   const { upstreams, problems } = readUpstreams(texts, namespace ?? "default");
   const [problem] = problems.values();
   if (problem !== undefined) throw injectionError(`weir.mesh/upstream: ${problem}`);
-  const isCaptured = annotationOf(pod, "capture") === "true";
+  const isCaptured = weirAnnotationOf(pod, "capture") === "true";
   const written =
     namespace === undefined
       ? upstreams.map((one) => ({ ...one, names: one.names.filter((name) => name === one.host) }))
@@ -48,7 +50,7 @@ export function podUpstreams(
   };
 }
 
-function aliasEdits({ spec }: Pod, hosts: ReadonlyMap<string, string[]>): Edit[] {
+function aliasEdits({ spec }: Pod, hosts: ReadonlyMap<string, string[]>): JsonPatchEdit[] {
   const others = (spec.hostAliases ?? []).filter(({ ip }) => !isUpstreamAddress(ip));
   const names = [...hosts.values()].flat();
   const taken = others
@@ -61,7 +63,7 @@ function aliasEdits({ spec }: Pod, hosts: ReadonlyMap<string, string[]>): Edit[]
   return isSame ? [] : [{ op: "add", path: ["spec", "hostAliases"], value }];
 }
 
-function lowPortEdits({ spec: { securityContext } }: Pod): Edit[] {
+function lowPortEdits({ spec: { securityContext } }: Pod): JsonPatchEdit[] {
   const sysctls = securityContext?.sysctls ?? [];
   if (sysctls.some(({ name }) => name === LOW_PORTS.name)) return [];
   const value = { ...securityContext, sysctls: [...sysctls, LOW_PORTS] };

@@ -24,7 +24,7 @@ const APPENDED =
  * @param proxy the value of the annotation `weir.mesh/proxy`
  * @throws MeshError INVALID_ARGUMENT if an upstream needs a proxy variable that cannot be set
  */
-export function podVariables(
+export function containerVariables(
   { name, env, envFrom, command, args }: Container,
   proxy: string | undefined,
   { names, proxyOnly }: PodUpstreams,

@@ -13,7 +13,7 @@ export interface Pod {
     readonly hostNetwork?: boolean;
     readonly os?: { readonly name?: string } | null;
     readonly restartPolicy?: string;
-    readonly resources?: Resources | null;
+    readonly resources?: ContainerResources | null;
     readonly readinessGates?: readonly unknown[] | null;
     readonly hostAliases?:
       | readonly { readonly ip: string; readonly hostnames?: readonly string[] }[]
@@ -40,14 +40,14 @@ export interface Container {
   readonly lifecycle?: {
     readonly preStop?: { readonly httpGet?: { readonly port?: unknown } } | null;
   } | null;
-  readonly readinessProbe?: Probe | null;
-  readonly startupProbe?: Probe | null;
+  readonly readinessProbe?: ContainerProbe | null;
+  readonly startupProbe?: ContainerProbe | null;
   readonly restartPolicy?: string;
-  readonly resources?: Resources | null;
+  readonly resources?: ContainerResources | null;
   readonly securityContext?: { readonly runAsUser?: number } | null;
 }
 
-export interface Probe {
+export interface ContainerProbe {
   readonly httpGet?: {
     readonly path?: string;
     readonly host?: string;
@@ -66,7 +66,7 @@ export interface Probe {
 
 export type Quantities = Readonly<Record<string, string | number>>;
 
-export interface Resources {
+export interface ContainerResources {
   readonly requests?: Quantities | null | undefined;
   readonly limits?: Quantities | null | undefined;
 }
@@ -78,7 +78,7 @@ export interface ContainerPort {
 }
 
 /** One operation of a JSON Patch (RFC 6902), with its path split into segments. `add` at an array index inserts. */
-export interface Edit {
+export interface JsonPatchEdit {
   readonly op: "add" | "replace";
   readonly path: readonly (string | number)[];
   readonly value: unknown;
@@ -87,14 +87,14 @@ export interface Edit {
 export const CAPTURE_CONTAINER = "weir-capture";
 
 /** Reads `weir.mesh/NAME`. */
-export function annotationOf({ metadata }: Pod, name: string): string | undefined {
+export function weirAnnotationOf({ metadata }: Pod, name: string): string | undefined {
   const value = metadata?.annotations?.[`weir.mesh/${name}`];
   return value === undefined ? undefined : String(value);
 }
 
 /** Returns the service that the pod's annotation names. An empty annotation means no service. */
-export function serviceOf(pod: Pod): string | undefined {
-  return annotationOf(pod, "service") || undefined;
+export function annotatedService(pod: Pod): string | undefined {
+  return weirAnnotationOf(pod, "service") || undefined;
 }
 
 /** The containers that run as long as the pod, apart from the agent. */

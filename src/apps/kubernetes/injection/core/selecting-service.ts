@@ -4,7 +4,7 @@ import {
 } from "../../../../shared/kubernetes/core/service-selector.ts";
 import { declaredProtocol } from "../../services/core/imported-instance.ts";
 import { isTcp, type KubernetesPort, type ServiceObject } from "../../services/core/objects.ts";
-import { annotationOf, applicationContainersOf, type Pod, portNumber } from "./pod.ts";
+import { applicationContainersOf, type Pod, portNumber, weirAnnotationOf } from "./pod.ts";
 
 /** Matches the names of metrics ports, which scrapers call directly at the pod's address. */
 const METRICS_PORT = /(^|-)metrics$/;
@@ -12,7 +12,7 @@ const METRICS_PORT = /(^|-)metrics$/;
 /** Whether a pod's service is inferred from Kubernetes Services: the pod has no service annotation and is not a job. */
 export function isServiceInferred(pod: Pod): boolean {
   const { restartPolicy = "Always" } = pod.spec;
-  return annotationOf(pod, "service") === undefined && restartPolicy === "Always";
+  return weirAnnotationOf(pod, "service") === undefined && restartPolicy === "Always";
 }
 
 /** Returns the Services that select a pod, preferring non-headless ones. @param services the Services in its namespace */
@@ -44,7 +44,7 @@ export function annotationsFromService(
       `the Services ${[service, ...others].map(({ metadata }) => metadata.name).join(", ")} select it; name one in the annotation weir.mesh/service`,
     );
   const named = { "weir.mesh/service": name, [WHILE_SELECTED_ANNOTATION]: "true" };
-  if (annotationOf(pod, "port") !== undefined) return named;
+  if (weirAnnotationOf(pod, "port") !== undefined) return named;
   const [port, ...more] = (service.spec?.ports ?? []).filter(
     (one) => isTcp(one) && !METRICS_PORT.test(one.name ?? ""),
   );
@@ -53,7 +53,7 @@ export function annotationsFromService(
     return unregistered(
       `the Service ${name} does not lead to exactly one of its TCP ports; name them in the annotation weir.mesh/port`,
     );
-  const protocol = annotationOf(pod, "protocol") ?? target.protocol;
+  const protocol = weirAnnotationOf(pod, "protocol") ?? target.protocol;
   if (protocol === undefined)
     return unregistered(
       `nothing says what its port ${target.number} speaks; give the port of the Service ${name} the name or appProtocol http, grpc or tcp`,

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { z } from "zod";
-import { adminServer } from "../../../../shared/http/admin-server.ts";
+import { createAdminServer } from "../../../../shared/http/admin-server.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { type Listener, listen } from "../../../../shared/listener/listen.ts";
 import type { ServerCertificates } from "../../../../shared/tls/certificates.ts";
@@ -37,7 +37,7 @@ export async function startWebhook(
   certificates: ServerCertificates,
   admit: Admit,
 ): Promise<Listener> {
-  const server = adminServer((request) => respond(request, admit));
+  const server = createAdminServer((request) => respond(request, admit));
   const listener = await listen(address, { ...PORT, certificates }, server.accept).catch(
     (error: unknown) => {
       server.close();

@@ -21,7 +21,7 @@ export function matchesExportPattern(patterns: readonly string[], key: ServiceKe
  * Returns the ports for a Service that the controller created. Existing ports stay, because clients rely on them. Each
  * new port name adds a port. Instance ports may differ and change, so the first port is 80, unless it is plain TCP.
  */
-export function createdPorts(
+export function portsForCreatedService(
   present: readonly KubernetesPort[],
   endpoints: readonly Endpoint[],
 ): KubernetesPort[] {

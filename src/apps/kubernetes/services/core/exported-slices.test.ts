@@ -4,9 +4,9 @@ import { aService } from "../../../../../test/support/kubernetes/service-objects
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
-import { createdPorts, createdService, matchesExportPattern } from "./created-service.ts";
-import { exportedSlices, nonKubernetesEndpoints, sliceContent } from "./exported-slices.ts";
-import { type KubernetesPort, toKnownService } from "./objects.ts";
+import { createdService, matchesExportPattern, portsForCreatedService } from "./created-service.ts";
+import { exportedSlices, nonKubernetesEndpoints, serializeSlice } from "./exported-slices.ts";
+import { type KubernetesPort, toCachedKubeService } from "./objects.ts";
 
 const KEY = "default/billing" as ServiceKey;
 const HOSTS = new Map([["vm.test", ["192.0.2.7", "2001:db8::7"]]]);
@@ -19,7 +19,7 @@ function at(value: string, more: Partial<Endpoint> = {}): Endpoint {
 }
 
 function exported(endpoints: Endpoint[], ports: KubernetesPort[] = [{ name: "http", port: 80 }]) {
-  const service = toKnownService(aService("billing", {}, { ports }));
+  const service = toCachedKubeService(aService("billing", {}, { ports }));
   const { slices, problems } = exportedSlices(KEY, service, endpoints, (host) => HOSTS.get(host));
   const texts = [...slices.values()].map(({ addressType, ports, endpoints }) => {
     const listed = endpoints?.map(({ addresses, conditions: is }) => {
@@ -77,7 +77,7 @@ test("the export skips and reports instances that Kubernetes cannot use, and kee
 test("exported slices have at most 100 endpoints, and removing an endpoint changes only one slice", () => {
   const all = Array.from({ length: 1_000 }, (_, i) => at(`2001:db8::${i + 1}`));
   const contents = (some: Endpoint[]) =>
-    [...exported(some).slices].map(([name, slice]) => name + sliceContent(slice));
+    [...exported(some).slices].map(([name, slice]) => name + serializeSlice(slice));
   const sizes = [...exported(all).slices.values()].map(({ endpoints }) => endpoints?.length ?? 0);
   expect(Math.max(...sizes)).toBeLessThanOrEqual(100);
   expect(sizes.reduce((sum, size) => sum + size)).toBe(1_000);
@@ -98,11 +98,11 @@ test("a Service that the controller creates exposes its first HTTP port as port 
   const db: Port = { name: "db", port: 5432, protocol: "tcp" };
   const textOf = (ports: readonly KubernetesPort[] = []) =>
     ports.map(({ name, port, appProtocol }) => `${name}:${port} ${appProtocol}`);
-  const first = createdPorts([], [at("192.0.2.1")]);
+  const first = portsForCreatedService([], [at("192.0.2.1")]);
   expect(textOf(createdService(KEY, first).spec?.ports)).toEqual(["http:80 http"]);
   const later = [at("192.0.2.2", { ports: [db, http(1)] })];
-  expect(textOf(createdPorts(first, later))).toEqual(["http:80 http", "db:5432 tcp"]);
-  expect(textOf(createdPorts([], later))).toEqual(["db:5432 tcp", "http:1 http"]);
+  expect(textOf(portsForCreatedService(first, later))).toEqual(["http:80 http", "db:5432 tcp"]);
+  expect(textOf(portsForCreatedService([], later))).toEqual(["db:5432 tcp", "http:1 http"]);
 });
 
 test("an export pattern matches one service or a whole namespace", () => {

@@ -2,13 +2,13 @@ import { endpointsToMirror } from "../../../../client/core/serving.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { hash32, hash64 } from "../../../../shared/core/hash.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
-import { CLUSTER_KEY, POD_KEY } from "../../../../shared/core/kubernetes-metadata.ts";
+import { KUBE_CLUSTER_KEY, KUBE_POD_KEY } from "../../../../shared/core/kubernetes-metadata.ts";
 import { type ServiceKey, splitServiceKey } from "../../../../shared/core/names.ts";
 import {
+  type CachedKubeService,
   isTcp,
-  type KnownService,
   type KubernetesPort,
-  MANAGED_BY,
+  MANAGED_BY_LABEL,
   SERVICE_NAME_LABEL,
   type SliceEndpoint,
   type SliceObject,
@@ -49,14 +49,14 @@ export function nonKubernetesEndpoints(
   cluster: string,
 ): Endpoint[] {
   return endpoints.filter(
-    ({ metadata }) => !metadata.has(POD_KEY) && metadata.get(CLUSTER_KEY) !== cluster,
+    ({ metadata }) => !metadata.has(KUBE_POD_KEY) && metadata.get(KUBE_CLUSTER_KEY) !== cluster,
   );
 }
 
 /** The result is deterministic, so all controllers write the same slices. */
 export function exportedSlices(
   key: ServiceKey,
-  service: KnownService,
+  service: CachedKubeService,
   endpoints: readonly Endpoint[],
   addressesOf: HostAddressLookup,
 ): ExportedSlices {
@@ -67,7 +67,7 @@ export function exportedSlices(
     return problem === undefined;
   });
   const { namespace, service: name } = splitServiceKey(key);
-  const labels = { [SERVICE_NAME_LABEL]: name, [MANAGED_BY.key]: MANAGED_BY.value };
+  const labels = { [SERVICE_NAME_LABEL]: name, [MANAGED_BY_LABEL.key]: MANAGED_BY_LABEL.value };
   const ownerReferences = [{ apiVersion: "v1", kind: "Service", name, uid: service.uid }];
   const slices = new Map<string, SliceObject>();
   for (const [id, group] of groupsOf(usable, service, addressesOf)) {
@@ -82,7 +82,7 @@ export function exportedSlices(
 }
 
 /** Serializes a slice for comparison, ignoring fields that the API server adds. */
-export function sliceContent({ metadata, ports, endpoints }: SliceObject): string {
+export function serializeSlice({ metadata, ports, endpoints }: SliceObject): string {
   return JSON.stringify([
     metadata.ownerReferences?.[0]?.uid,
     (ports ?? []).map(({ name, port, appProtocol }) => [name ?? "", port, appProtocol]),
@@ -95,7 +95,7 @@ export function sliceContent({ metadata, ports, endpoints }: SliceObject): strin
 
 function whyNotExported(
   endpoint: Endpoint,
-  service: KnownService,
+  service: CachedKubeService,
   addressesOf: HostAddressLookup,
 ): string | undefined {
   const { kind, value } = endpoint.address;
@@ -118,7 +118,7 @@ function ipsOf({ address }: Endpoint, addressesOf: HostAddressLookup): string[] 
  * Matches instance ports to Service ports by name. Exception: a Service's only port maps to the instance's first port
  * if the Service port is unnamed, or if the instance has only one port.
  */
-function portsOf(ports: readonly Port[], service: KnownService): KubernetesPort[] {
+function portsOf(ports: readonly Port[], service: CachedKubeService): KubernetesPort[] {
   const wanted = service.ports.filter(isTcp);
   return wanted.flatMap(({ name = "", appProtocol }) => {
     const isOnly = wanted.length === 1 && (name === "" || ports.length === 1);
@@ -131,7 +131,7 @@ function portsOf(ports: readonly Port[], service: KnownService): KubernetesPort[
 /** Groups endpoints by address type and port numbers, which must be uniform within a slice. */
 function groupsOf(
   endpoints: readonly Endpoint[],
-  service: KnownService,
+  service: CachedKubeService,
   addressesOf: HostAddressLookup,
 ) {
   const groups = new Map<string, Group>();

@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { anEndpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { aPod, aService, aSlice } from "../../../../../test/support/kubernetes/service-objects.ts";
 import type { Instance } from "../../../../shared/core/instance.ts";
-import { CONDITION_KEY } from "../../../../shared/core/kubernetes-metadata.ts";
+import { POD_CONDITION_KEY } from "../../../../shared/core/kubernetes-metadata.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { instanceViolations } from "../../../../shared/core/validate-instance.ts";
 import type { KubernetesObject } from "../../../../shared/kubernetes/core/object.ts";
-import { ImportPlan } from "./import-plan.ts";
+import { ImportPlanner } from "./import-plan.ts";
 import { importedPorts, instanceContentHash } from "./imported-instance.ts";
 import * as objects from "./objects.ts";
 
@@ -18,10 +18,10 @@ class Cluster {
   readonly instances = new Map<string, Instance>();
   readonly required = new Set<string>();
   changeCount = 0;
-  readonly #services = new Map<string, objects.KnownService>();
-  readonly #pods = new Map<string, objects.KnownPod>();
-  readonly #slices = new Map<string, objects.KnownSlice>();
-  readonly plan = new ImportPlan({
+  readonly #services = new Map<string, objects.CachedKubeService>();
+  readonly #pods = new Map<string, objects.CachedPod>();
+  readonly #slices = new Map<string, objects.CachedSlice>();
+  readonly plan = new ImportPlanner({
     cluster: "east",
     services: this.#services,
     pods: this.#pods,
@@ -38,20 +38,20 @@ class Cluster {
   }
 
   service(object: objects.ServiceObject): this {
-    this.#services.set(SHOP, objects.toKnownService(object));
+    this.#services.set(SHOP, objects.toCachedKubeService(object));
     this.plan.serviceChanged(SHOP, 0);
     return this;
   }
 
   pod(name: string, object: KubernetesObject | undefined): this {
     if (object === undefined) this.#pods.delete(`default/${name}`);
-    else this.#pods.set(`default/${name}`, objects.toKnownPod(object));
+    else this.#pods.set(`default/${name}`, objects.toCachedPod(object));
     this.plan.podChanged(`default/${name}`, 0);
     return this;
   }
 
   slice(object: objects.SliceObject, isDeleted = false): this {
-    const [{ name }, slice] = [object.metadata, objects.toKnownSlice(object)];
+    const [{ name }, slice] = [object.metadata, objects.toCachedSlice(object)];
     this.plan.sliceChanged(name, isDeleted ? undefined : slice, this.#slices.get(name), 0);
     this.#slices.set(name, slice);
     return this;
@@ -60,7 +60,7 @@ class Cluster {
   get list(): string[] {
     return [...this.instances.values()].map(
       ({ id, address, ports, metadata }) =>
-        `${id} ${address.value}:${ports.map(({ port }) => port)} ${metadata.get(CONDITION_KEY)}`,
+        `${id} ${address.value}:${ports.map(({ port }) => port)} ${metadata.get(POD_CONDITION_KEY)}`,
     );
   }
 
@@ -202,9 +202,9 @@ test("the import plan reports a reason for each skipped Service or endpoint", ()
     });
   expect(cluster.list).toEqual([]);
   expect(cluster.problems.join()).toMatch(/ExternalName.*FQDN.*TCP port.*as cart/);
-  expect(objects.toKnownService(aService("shop", { "weir.mesh/import": "yes" })).badLabel).toBe(
-    "weir.mesh/import",
-  );
+  expect(
+    objects.toCachedKubeService(aService("shop", { "weir.mesh/import": "yes" })).badLabel,
+  ).toBe("weir.mesh/import");
 });
 
 test("an imported instance counts as changed if its pod is terminating but the instance is not yet draining", () => {

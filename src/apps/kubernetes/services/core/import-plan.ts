@@ -7,10 +7,10 @@ import {
   importedPorts,
 } from "./imported-instance.ts";
 import type {
-  KnownEndpoint,
-  KnownPod,
-  KnownService,
-  KnownSlice,
+  CachedKubeService,
+  CachedPod,
+  CachedSlice,
+  CachedSliceEndpoint,
   KubernetesPort,
 } from "./objects.ts";
 
@@ -24,15 +24,15 @@ const RANKS = { ready: 0, "not-ready": 1, terminating: 2 };
 const PORT_MARK = "_";
 
 interface Listing {
-  readonly endpoint: KnownEndpoint;
+  readonly endpoint: CachedSliceEndpoint;
   readonly ports: readonly KubernetesPort[];
 }
 
 /** The controller's cached view of the Kubernetes cluster. */
 export interface ImportSource {
   readonly cluster: string;
-  readonly services: ReadonlyMap<string, KnownService>;
-  readonly pods: ReadonlyMap<string, KnownPod>;
+  readonly services: ReadonlyMap<string, CachedKubeService>;
+  readonly pods: ReadonlyMap<string, CachedPod>;
   /** Whether a Service must be imported even without the import label. */
   isRequired(service: ServiceKey): boolean;
   /** Called for each instance that may have changed. `instance` is `undefined` if it should not exist. */
@@ -47,10 +47,10 @@ export function instanceEntryKey(service: string, id: string): string {
  * Computes the instances to register for a cluster. The cost of a change depends on the size of the changed slice, not
  * of the Service.
  */
-export class ImportPlan {
+export class ImportPlanner {
   readonly #source: ImportSource;
   /** Keyed by Service, then by slice key. */
-  readonly #slices = new Map<string, Map<string, KnownSlice>>();
+  readonly #slices = new Map<string, Map<string, CachedSlice>>();
   /** The endpoints of imported Services by name, including endpoints that are not registered. */
   readonly #imported = new Map<ServiceKey, Map<string, ImportedEndpoint>>();
   readonly #wanted = new Map<string, ImportedEndpoint>();
@@ -98,8 +98,8 @@ export class ImportPlan {
 
   sliceChanged(
     key: string,
-    slice: KnownSlice | undefined,
-    former: KnownSlice | undefined,
+    slice: CachedSlice | undefined,
+    former: CachedSlice | undefined,
     nowMs: number,
   ): void {
     if (former !== undefined) {
@@ -107,7 +107,7 @@ export class ImportPlan {
       if (siblings?.delete(key) && siblings.size === 0) this.#slices.delete(former.service);
     }
     if (slice !== undefined) {
-      const siblings = this.#slices.get(slice.service) ?? new Map<string, KnownSlice>();
+      const siblings = this.#slices.get(slice.service) ?? new Map<string, CachedSlice>();
       this.#slices.set(slice.service, siblings.set(key, slice));
     }
     const isAlike =
@@ -154,14 +154,14 @@ export class ImportPlan {
     }
   }
 
-  #updateChanged(slice: KnownSlice | undefined, other: KnownSlice | undefined, nowMs: number) {
+  #updateChanged(slice: CachedSlice | undefined, other: CachedSlice | undefined, nowMs: number) {
     const service = slice?.service as ServiceKey;
     if (slice === undefined || !this.#imported.has(service)) return;
     for (const [name, endpoint] of slice.endpoints)
       if (!isSame(endpoint, other?.endpoints.get(name))) this.#update(service, name, nowMs);
   }
 
-  #slicesOf(service: string): KnownSlice[] {
+  #slicesOf(service: string): CachedSlice[] {
     return [...(this.#slices.get(service)?.values() ?? [])].filter((one) => !isFqdnSlice(one));
   }
 
@@ -256,11 +256,11 @@ function byServer(listings: readonly Listing[]): Listing[][] {
 }
 
 /** FQDN slices are skipped: kube-proxy ignores them, and the API server does not validate their targets. */
-function isFqdnSlice({ addressType }: KnownSlice): boolean {
+function isFqdnSlice({ addressType }: CachedSlice): boolean {
   return addressType === "FQDN";
 }
 
-function isSame(one: KnownEndpoint, other: KnownEndpoint | undefined): boolean {
+function isSame(one: CachedSliceEndpoint, other: CachedSliceEndpoint | undefined): boolean {
   return (
     one.address === other?.address && one.condition === other.condition && one.zone === other.zone
   );

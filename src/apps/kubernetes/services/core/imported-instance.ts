@@ -8,9 +8,9 @@ import {
   type Protocol,
 } from "../../../../shared/core/instance.ts";
 import {
-  CLUSTER_KEY,
-  CONDITION_KEY,
-  POD_KEY,
+  KUBE_CLUSTER_KEY,
+  KUBE_POD_KEY,
+  POD_CONDITION_KEY,
 } from "../../../../shared/core/kubernetes-metadata.ts";
 import {
   type InstanceId,
@@ -20,7 +20,7 @@ import {
   splitServiceKey,
 } from "../../../../shared/core/names.ts";
 import { MAX_LEASE_MS, MAX_PORTS } from "../../../../shared/core/validate-instance.ts";
-import { isTcp, type KnownEndpoint, type KnownPod, type KubernetesPort } from "./objects.ts";
+import { type CachedPod, type CachedSliceEndpoint, isTcp, type KubernetesPort } from "./objects.ts";
 
 const PROTOCOLS = new Map<string, Protocol>([
   ["http", "http1"],
@@ -41,9 +41,9 @@ export interface ImportedEndpoint {
   readonly service: ServiceKey;
   /** The pod's name, or the address if the endpoint is not a pod. */
   readonly name: string;
-  readonly endpoint: KnownEndpoint;
+  readonly endpoint: CachedSliceEndpoint;
   readonly ports: readonly Port[];
-  readonly pod: KnownPod | undefined;
+  readonly pod: CachedPod | undefined;
 }
 
 /** Keeps the Service's order, since the first port is the default. */
@@ -70,8 +70,8 @@ export function importedId(cluster: string, name: string): InstanceId {
 export function importedInstance(of: ImportedEndpoint): Instance {
   const { cluster, name, ports, pod } = of;
   const { address, condition, zone, isPod } = of.endpoint;
-  const own = new Map([[CLUSTER_KEY, cluster]]).set(CONDITION_KEY, condition);
-  if (isPod) own.set(POD_KEY, name);
+  const own = new Map([[KUBE_CLUSTER_KEY, cluster]]).set(POD_CONDITION_KEY, condition);
+  if (isPod) own.set(KUBE_POD_KEY, name);
   const labels = Object.entries<string>(JSON.parse(pod?.labels ?? "{}"));
   return {
     ...splitServiceKey(of.service),
@@ -94,7 +94,7 @@ export function importedInstance(of: ImportedEndpoint): Instance {
 }
 
 export function isTerminating({ metadata }: Pick<Endpoint, "metadata">): boolean {
-  return metadata.get(CONDITION_KEY) === "terminating";
+  return metadata.get(POD_CONDITION_KEY) === "terminating";
 }
 
 /**

@@ -25,7 +25,10 @@ export const CREATED_LABEL = "weir.mesh/created";
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** The label on slices that the controller writes. Kubernetes does not modify these slices. */
-export const MANAGED_BY = { key: "endpointslice.kubernetes.io/managed-by", value: "weir.mesh" };
+export const MANAGED_BY_LABEL = {
+  key: "endpointslice.kubernetes.io/managed-by",
+  value: "weir.mesh",
+};
 
 export interface KubernetesPort {
   readonly name?: string;
@@ -63,7 +66,7 @@ export interface SliceObject extends KubernetesObject {
 }
 
 /** The fields of a Service that the controller caches. */
-export interface KnownService {
+export interface CachedKubeService {
   readonly uid: string;
   readonly resourceVersion: string;
   readonly isImported: boolean;
@@ -78,7 +81,7 @@ export interface KnownService {
 }
 
 /** The fields of a pod that the controller caches. */
-export interface KnownPod {
+export interface CachedPod {
   /** The pod's labels as JSON, which uses less memory than a map and compares quickly. */
   readonly labels: string;
   readonly agentService: string | undefined;
@@ -86,7 +89,7 @@ export interface KnownPod {
 
 export type EndpointCondition = "ready" | "not-ready" | "terminating";
 
-export interface KnownEndpoint {
+export interface CachedSliceEndpoint {
   readonly address: string;
   readonly condition: EndpointCondition;
   readonly zone: string;
@@ -94,16 +97,16 @@ export interface KnownEndpoint {
 }
 
 /** The cached fields of an EndpointSlice that Weir did not write. */
-export interface KnownSlice {
+export interface CachedSlice {
   /** `NAMESPACE/NAME` of the slice's Service. */
   readonly service: string;
   readonly addressType: string;
   readonly ports: readonly KubernetesPort[];
   /** Keyed by pod name, or by address if the endpoint is not a pod. */
-  readonly endpoints: ReadonlyMap<string, KnownEndpoint>;
+  readonly endpoints: ReadonlyMap<string, CachedSliceEndpoint>;
 }
 
-export function toKnownService({ metadata, spec = {} }: ServiceObject): KnownService {
+export function toCachedKubeService({ metadata, spec = {} }: ServiceObject): CachedKubeService {
   const { uid = "", resourceVersion = "", labels = {} } = metadata;
   const isBad = (key: string): boolean => !["true", "false", undefined].includes(labels[key]);
   return {
@@ -119,7 +122,7 @@ export function toKnownService({ metadata, spec = {} }: ServiceObject): KnownSer
   };
 }
 
-export function toKnownPod({ metadata }: KubernetesObject): KnownPod {
+export function toCachedPod({ metadata }: KubernetesObject): CachedPod {
   const { labels = {}, annotations = {} } = metadata;
   const hasAgent = labels[AGENT_LABEL] === "true";
   return {
@@ -129,8 +132,13 @@ export function toKnownPod({ metadata }: KubernetesObject): KnownPod {
 }
 
 /** Kubernetes uses only the first address of an endpoint. */
-export function toKnownSlice({ metadata, addressType, ports, endpoints }: SliceObject): KnownSlice {
-  const known = new Map<string, KnownEndpoint>();
+export function toCachedSlice({
+  metadata,
+  addressType,
+  ports,
+  endpoints,
+}: SliceObject): CachedSlice {
+  const known = new Map<string, CachedSliceEndpoint>();
   for (const { addresses, conditions = {}, zone = "", targetRef } of endpoints ?? []) {
     // Skip terminating pods that are not serving, as kube-proxy does. Weir would use them as a last resort.
     if (conditions.terminating === true && conditions.serving === false) continue;

@@ -1,20 +1,20 @@
 import { status as Code, experimental, type Metadata, type StatusObject } from "@grpc/grpc-js";
-import { resultOfCall } from "../../../../proxy/core/outcome.ts";
+import { resultOfGrpcCode } from "../../../../proxy/core/outcome.ts";
 import type {
   CallRequest,
   CallRoute,
   ChannelService,
 } from "../../../../proxy/upstream/channel-balancing.ts";
 import {
-  NO_INSTANCE,
+  NO_INSTANCE_RESULT,
   parseRefusalCause,
   REFUSED_BY_HEADER,
   type RequestResult,
-  SUCCESS,
+  SUCCESS_RESULT,
 } from "../../../../shared/core/request-outcome.ts";
 
 /** Records a call once, with the status that the application receives after gRPC's retries. */
-export class CountedCall extends experimental.BaseFilter {
+export class CallStatsFilter extends experimental.BaseFilter {
   /** The endpoint of the call's last attempt. */
   endpointId = "";
   readonly request: CallRequest;
@@ -55,12 +55,12 @@ export class CountedCall extends experimental.BaseFilter {
 
   #resultOf({ code, metadata }: StatusObject): RequestResult {
     // Cancelling after a message is the normal way for a caller to end a stream.
-    if (code === Code.OK || (code === Code.CANCELLED && this.#hasMessage)) return SUCCESS;
+    if (code === Code.OK || (code === Code.CANCELLED && this.#hasMessage)) return SUCCESS_RESULT;
     const refusal = parseRefusalCause(String(metadata.get(REFUSED_BY_HEADER)[0] ?? ""));
     if (refusal !== undefined) return refusal;
     // A status that the gRPC client generated locally has no metadata.
     const isOwn = metadata.get("content-type").length === 0 && this.#respondedAtMs === undefined;
-    if (!isOwn || code !== Code.UNAVAILABLE) return resultOfCall(code);
-    return this.endpointId === "" ? NO_INSTANCE : { outcome: "no_response", cause: "reset" };
+    if (!isOwn || code !== Code.UNAVAILABLE) return resultOfGrpcCode(code);
+    return this.endpointId === "" ? NO_INSTANCE_RESULT : { outcome: "no_response", cause: "reset" };
   }
 }

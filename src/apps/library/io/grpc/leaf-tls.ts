@@ -14,7 +14,7 @@ let connectionCount = 0;
  * Adds TLS to the connections of one endpoint by replacing each subchannel's connector. gRPC supports credentials only
  * per channel, but a service's endpoints differ in TLS during a migration.
  */
-export class LeafTls {
+export class EndpointTlsConnector {
   /** Called when the endpoint's leaf load balancer must reconnect with the new `options`. */
   onReplace: () => void = () => undefined;
   readonly helper: experimental.ChannelControlHelper;

@@ -4,9 +4,14 @@ import type {
   ChannelEndpoint,
   ChannelService,
 } from "../../../../proxy/upstream/channel-balancing.ts";
-import { MeshLeaf } from "./mesh-leaf.ts";
-import { type Connections, type Leaf, MeshPicker, RefusingPicker } from "./mesh-picker.ts";
-import { MESH_POLICY, MeshBalancerConfig } from "./mesh-plan.ts";
+import { EndpointConnection } from "./mesh-leaf.ts";
+import {
+  type ConnectionSnapshot,
+  type LeafBalancer,
+  MeshPicker,
+  RefusingPicker,
+} from "./mesh-picker.ts";
+import { GRPC_POLICY_NAME, MeshBalancerConfig } from "./mesh-plan.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
 
 /** Extracts the connection error from the error message of a gRPC leaf load balancer. */
@@ -26,7 +31,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
   #retries = false;
   #dialer: TlsDialer | undefined;
   #unsubscribe: () => void = () => undefined;
-  #leaves = new Map<ChannelEndpoint, Leaf>();
+  #leaves = new Map<ChannelEndpoint, LeafBalancer>();
   #lastError = "none was tried";
   /** True while connections are being added or removed. Their state changes are ignored until the set is complete. */
   #isChanging = false;
@@ -64,7 +69,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
   }
 
   getTypeName(): string {
-    return MESH_POLICY;
+    return GRPC_POLICY_NAME;
   }
 
   #follow(service: ChannelService, retries: boolean, dialer: TlsDialer | undefined): void {
@@ -109,9 +114,9 @@ export class MeshBalancer implements experimental.LoadBalancer {
     this.#refresh(service);
   }
 
-  #newLeaf(endpoint: ChannelEndpoint): Leaf | undefined {
+  #newLeaf(endpoint: ChannelEndpoint): LeafBalancer | undefined {
     if (!endpoint.isWanted) return undefined;
-    const leaf = new MeshLeaf(endpoint, this.#leafHelper, this.#options, this.#dialer);
+    const leaf = new EndpointConnection(endpoint, this.#leafHelper, this.#options, this.#dialer);
     leaf.start();
     return leaf;
   }
@@ -143,7 +148,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
   }
 }
 
-function stateOf({ leaves, unready, isConnecting }: Connections): State {
+function stateOf({ leaves, unready, isConnecting }: ConnectionSnapshot): State {
   if (unready.length < leaves.size) return State.READY;
   return isConnecting ? State.CONNECTING : State.TRANSIENT_FAILURE;
 }

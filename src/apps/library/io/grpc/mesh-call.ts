@@ -8,8 +8,8 @@ import {
   decodeOrcaReport,
   GRPC_LOAD_REPORT_TRAILER,
 } from "../../../../balancing/binary-orca-report.ts";
-import { httpStatusOf } from "../../../../proxy/core/grpc-status.ts";
-import { outcomeOfCall } from "../../../../proxy/core/outcome.ts";
+import { httpStatusOfGrpcCode } from "../../../../proxy/core/grpc-status.ts";
+import { outcomeOfGrpcCode } from "../../../../proxy/core/outcome.ts";
 import type {
   CallRoute,
   ChannelEndpoint,
@@ -18,7 +18,7 @@ import type {
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
 import { type CallListener, GrpcResponseBuffer } from "./mesh-answer.ts";
-import { RuleAppliedAttempt } from "./mesh-rule.ts";
+import { RoutedCallAttempt } from "./mesh-rule.ts";
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 type RealSubchannel = ReturnType<Subchannel["getRealSubchannel"]>;
@@ -57,7 +57,7 @@ export class MeshCall implements experimental.PickResult {
   #respondedAtMs: number | undefined;
   readonly #retries: boolean;
   readonly #route: CallRoute | undefined;
-  readonly #ruled: RuleAppliedAttempt | undefined;
+  readonly #ruled: RoutedCallAttempt | undefined;
   #isStarted = false;
   #untrack: (() => void) | undefined;
 
@@ -72,7 +72,7 @@ export class MeshCall implements experimental.PickResult {
     this.#service = service;
     this.#retries = retries || route?.decision.handling.retries?.on !== undefined;
     this.#route = route;
-    this.#ruled = route && new RuleAppliedAttempt(route);
+    this.#ruled = route && new RoutedCallAttempt(route);
     this.#endpoint = endpoint;
     this.subchannel = this.#overseen(subchannel);
     if (this.#ruled?.isSent === false) return;
@@ -94,9 +94,12 @@ export class MeshCall implements experimental.PickResult {
   }
 
   #endWith(code: Code, trailers?: Metadata): void {
-    const outcome = outcomeOfCall(code);
+    const outcome = outcomeOfGrpcCode(code);
     if (outcome === "failure" && this.#beganAtMs !== undefined)
-      this.#endpoint.failed?.(httpStatusOf(code), trailers?.get(REFUSED_BY_HEADER)[0]?.toString());
+      this.#endpoint.failed?.(
+        httpStatusOfGrpcCode(code),
+        trailers?.get(REFUSED_BY_HEADER)[0]?.toString(),
+      );
     this.#end(outcome);
   }
 
@@ -163,7 +166,7 @@ export class MeshCall implements experimental.PickResult {
         this.#untrack?.();
         this.#readReport(status.metadata);
         // End the call here too, because gRPC skips `onCallEnded` for a call that fails before it starts.
-        const outcome = outcomeOfCall(status.code);
+        const outcome = outcomeOfGrpcCode(status.code);
         const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
         this.#endWith(status.code, status.metadata);
         if (isCounted && status.metadata.get(REFUSED_BY_HEADER).length > 0)

@@ -1,18 +1,18 @@
 import { type ChannelOptions, experimental, connectivityState as State } from "@grpc/grpc-js";
 import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
 import type { ChannelEndpoint } from "../../../../proxy/upstream/channel-balancing.ts";
-import { HOST_RECHECK_MS, sharedLookup } from "../../../../shared/network/host-lookup.ts";
-import { LeafTls } from "./leaf-tls.ts";
+import { HOST_RECHECK_MS, sharedHostLookup } from "../../../../shared/network/host-lookup.ts";
+import { EndpointTlsConnector } from "./leaf-tls.ts";
 
 /**
  * The connection to one endpoint. Host names are resolved here, because gRPC would resolve them only when connecting,
  * and share the connection by name. When the addresses change, gRPC keeps a connection whose address remains; otherwise
  * it connects to a new address, then closes the old connection gracefully.
  */
-export class MeshLeaf extends experimental.LeafLoadBalancer {
+export class EndpointConnection extends experimental.LeafLoadBalancer {
   readonly #endpoint: ChannelEndpoint;
   #options: ChannelOptions;
-  readonly #tls: LeafTls | undefined;
+  readonly #tls: EndpointTlsConnector | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** The hosts last passed to gRPC, sorted and joined. */
   #hosts = "";
@@ -25,7 +25,7 @@ export class MeshLeaf extends experimental.LeafLoadBalancer {
   ) {
     const { address, port } = endpoint;
     const place = address.kind === "unix" ? { path: address.value } : { host: address.value, port };
-    const tls = endpoint.tls && new LeafTls(endpoint, endpoint.tls, dialer, helper);
+    const tls = endpoint.tls && new EndpointTlsConnector(endpoint, endpoint.tls, dialer, helper);
     const options = tls?.options(ofChannel) ?? ofChannel;
     super({ addresses: [place] }, tls?.helper ?? helper, options, "");
     this.#endpoint = endpoint;
@@ -56,7 +56,7 @@ export class MeshLeaf extends experimental.LeafLoadBalancer {
 
   async #followName(): Promise<void> {
     const { address, port } = this.#endpoint;
-    const found = await sharedLookup.addresses(address.value).catch(() => []);
+    const found = await sharedHostLookup.addresses(address.value).catch(() => []);
     if (this.#timer === undefined || (found.length === 0 && this.#hosts !== "")) return;
     // If the lookup fails, pass the name itself, so that gRPC reports the DNS error to callers.
     const hosts = found.length > 0 ? found.map((one) => one.address) : [address.value];

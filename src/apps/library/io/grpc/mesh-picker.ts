@@ -6,13 +6,13 @@ import type {
 } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
-import { callOfPick } from "./mesh-selector.ts";
+import { callFromPickArgs } from "./mesh-selector.ts";
 
-export type Leaf = InstanceType<typeof experimental.LeafLoadBalancer>;
+export type LeafBalancer = InstanceType<typeof experimental.LeafLoadBalancer>;
 
 /** A snapshot of the connection states. The balancer creates a new picker whenever they change. */
-export interface Connections {
-  readonly leaves: ReadonlyMap<ChannelEndpoint, Leaf>;
+export interface ConnectionSnapshot {
+  readonly leaves: ReadonlyMap<ChannelEndpoint, LeafBalancer>;
   readonly unready: readonly ChannelEndpoint[];
   /** Whether a connection is being established. If so, calls with no ready connection wait. */
   readonly isConnecting: boolean;
@@ -35,17 +35,17 @@ const QUEUED: experimental.PickResult = {
  */
 export class MeshPicker implements experimental.Picker {
   readonly #service: ChannelService;
-  readonly #connections: Connections;
+  readonly #connections: ConnectionSnapshot;
   readonly #retries: boolean;
 
-  constructor(service: ChannelService, connections: Connections, retries: boolean) {
+  constructor(service: ChannelService, connections: ConnectionSnapshot, retries: boolean) {
     this.#service = service;
     this.#retries = retries;
     this.#connections = connections;
   }
 
   pick(args: experimental.PickArgs): experimental.PickResult {
-    const { route, request } = callOfPick(args) ?? {};
+    const { route, request } = callFromPickArgs(args) ?? {};
     if (route !== undefined) return this.#pickByRule(route, args);
     const first = this.#service.pick(NOTHING_TRIED, request);
     if (first === undefined) return refusal(this.#service.whyEmpty(), false);
@@ -71,7 +71,7 @@ export class MeshPicker implements experimental.Picker {
   #pickAmongReady(args: experimental.PickArgs): experimental.PickResult | undefined {
     const { leaves, unready } = this.#connections;
     if (unready.length === leaves.size) return undefined;
-    const other = this.#service.pick(unready, callOfPick(args)?.request);
+    const other = this.#service.pick(unready, callFromPickArgs(args)?.request);
     return other === undefined ? undefined : this.#call(other, args);
   }
 
@@ -85,7 +85,7 @@ export class MeshPicker implements experimental.Picker {
     if (leaf?.getConnectivityState() !== State.READY) return undefined;
     const { subchannel } = leaf.getPicker().pick(args);
     if (subchannel === null) return undefined;
-    const call = callOfPick(args);
+    const call = callFromPickArgs(args);
     if (call !== undefined) call.endpointId = endpoint.id;
     return new MeshCall(this.#service, endpoint, subchannel, this.#retries, route);
   }

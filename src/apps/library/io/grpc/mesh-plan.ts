@@ -3,9 +3,9 @@ import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { MeshLookupFailure } from "./mesh-registry.ts";
 
-export const MESH_POLICY = "weir";
+export const GRPC_POLICY_NAME = "weir";
 
-export type MeshPlan =
+export type MeshResolution =
   | {
       readonly service: ChannelService;
       /** Whether calls that end with UNAVAILABLE are retried. */
@@ -16,18 +16,18 @@ export type MeshPlan =
 
 /** Passes the resolver's result to the balancer by reference, since both run in the same process. */
 export class MeshBalancerConfig implements experimental.TypedLoadBalancingConfig {
-  readonly plan: MeshPlan;
+  readonly plan: MeshResolution;
 
-  constructor(plan: MeshPlan) {
+  constructor(plan: MeshResolution) {
     this.plan = plan;
   }
 
   getLoadBalancerName(): string {
-    return MESH_POLICY;
+    return GRPC_POLICY_NAME;
   }
 
   toJsonObject(): object {
-    return { [MESH_POLICY]: {} };
+    return { [GRPC_POLICY_NAME]: {} };
   }
 
   /** Throws unless the configuration comes from Weir's resolver. gRPC skips a policy that throws here. */

@@ -2,7 +2,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { anEndpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
-import { ChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
+import { FakeChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshBalancerConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";
@@ -11,7 +11,7 @@ import { meshResolverClass } from "./mesh-resolver.ts";
 /** Creates a resolver for `weir:orders`. Records the reported plans and the open services. */
 function resolving() {
   const clock = new FakeClock();
-  const mesh = new ChannelMesh("round_robin", clock);
+  const mesh = new FakeChannelMesh("round_robin", clock);
   const opened = new Set<ChannelService>();
   const services = {
     open(namespace: string | undefined, name: string) {

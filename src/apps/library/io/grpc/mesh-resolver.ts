@@ -1,6 +1,6 @@
 import { type ChannelOptions, experimental } from "@grpc/grpc-js";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
-import type { MeshPlan } from "./mesh-plan.ts";
+import type { MeshResolution } from "./mesh-plan.ts";
 import type { MeshRegistry, RegisteredMesh } from "./mesh-registry.ts";
 import { meshConfigSelector } from "./mesh-selector.ts";
 import { meshServiceConfig } from "./mesh-service-config.ts";
@@ -88,7 +88,7 @@ class MeshResolver implements experimental.Resolver {
     this.#answer({ failure: { problem, isFinal: false } });
   }
 
-  #answer(plan: MeshPlan): void {
+  #answer(plan: MeshResolution): void {
     const config = meshServiceConfig(plan, this.#options);
     const { statusOrFromValue, CHANNEL_ARGS_CONFIG_SELECTOR_KEY: SELECTOR } = experimental;
     const host = this.#options["grpc.default_authority"] ?? authorityOf(this.#target);

@@ -1,10 +1,10 @@
 import { CallCredentials, status as Code, type experimental, Metadata } from "@grpc/grpc-js";
-import { grpcCodeOfStatus } from "../../../../proxy/core/grpc-status.ts";
-import { outcomeOfStatus } from "../../../../proxy/core/outcome.ts";
+import { grpcCodeOfHttpStatus } from "../../../../proxy/core/grpc-status.ts";
+import { outcomeOfHttpStatus } from "../../../../proxy/core/outcome.ts";
 import type { CallRoute } from "../../../../proxy/upstream/channel-balancing.ts";
 import { FAULT_TIMED_OUT } from "../../../../routing/core/fault.ts";
 import type { HeaderChanges } from "../../../../routing/core/message-changes.ts";
-import { peerTimeout } from "../../../../shared/core/peer-timeout.ts";
+import { startPeerTimeout } from "../../../../shared/core/peer-timeout.ts";
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
 import { systemClock } from "../../../../shared/timing/system-clock.ts";
 import type { CallListener } from "./mesh-answer.ts";
@@ -14,7 +14,7 @@ type CreateCall = ReturnType<Subchannel["getRealSubchannel"]>["createCall"];
 type Call = ReturnType<CreateCall>;
 
 /** Applies a routing rule's faults, timeout and header changes to one attempt of a call. */
-export class RuleAppliedAttempt {
+export class RoutedCallAttempt {
   readonly #route: CallRoute;
   readonly #delayMs: number;
   /** The status of the injected fault, or 0 if the attempt is sent. */
@@ -62,7 +62,7 @@ export class RuleAppliedAttempt {
     const call = create(metadata, changes?.host ?? host, path, changing, number);
     if (handling.attemptTimeoutMs !== undefined) {
       const end = () => call.cancelWithStatus(Code.DEADLINE_EXCEEDED, "the attempt timed out");
-      cancelTimeout = peerTimeout(systemClock, handling.attemptTimeoutMs - this.#delayMs, end);
+      cancelTimeout = startPeerTimeout(systemClock, handling.attemptTimeoutMs - this.#delayMs, end);
     }
     return call;
   }
@@ -75,9 +75,9 @@ export class RuleAppliedAttempt {
     metadata.set("x-weir-reason", "FI");
     if (this.#status !== FAULT_TIMED_OUT)
       metadata.set(REFUSED_BY_HEADER, `rule:${this.#route.decision.rule.name}`);
-    this.#route.injected(outcomeOfStatus(status), this.#delayMs);
+    this.#route.injected(outcomeOfHttpStatus(status), this.#delayMs);
     setImmediate(() =>
-      listener.onReceiveStatus({ code: grpcCodeOfStatus(status), details, metadata }),
+      listener.onReceiveStatus({ code: grpcCodeOfHttpStatus(status), details, metadata }),
     );
     const nothing = (): void => undefined;
     return {

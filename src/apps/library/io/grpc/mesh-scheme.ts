@@ -2,7 +2,7 @@ import { experimental } from "@grpc/grpc-js";
 import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
 import type { ChannelServices } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshBalancer } from "./mesh-balancer.ts";
-import { MESH_POLICY, MeshBalancerConfig } from "./mesh-plan.ts";
+import { GRPC_POLICY_NAME, MeshBalancerConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";
 import { meshResolverClass } from "./mesh-resolver.ts";
 import { MESH_SCHEME } from "./mesh-target.ts";
@@ -12,7 +12,7 @@ const registry = new MeshRegistry();
 // Register at load time, so that a client created before any mesh is open waits for a mesh instead of looking up "weir"
 // in DNS. Both registrations last for the life of the process.
 experimental.registerResolver(MESH_SCHEME, meshResolverClass(registry));
-experimental.registerLoadBalancerType(MESH_POLICY, MeshBalancer, MeshBalancerConfig);
+experimental.registerLoadBalancerType(GRPC_POLICY_NAME, MeshBalancer, MeshBalancerConfig);
 
 export interface GrpcMeshOptions {
   /**

@@ -1,8 +1,8 @@
 import { status as Code, type experimental, type MethodConfig } from "@grpc/grpc-js";
-import { grpcCodeOfStatus } from "../../../../proxy/core/grpc-status.ts";
+import { grpcCodeOfHttpStatus } from "../../../../proxy/core/grpc-status.ts";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
-import type { Handling } from "../../../../routing/core/service-rules.ts";
-import { CountedCall } from "./counted-call.ts";
+import type { RequestHandling } from "../../../../routing/core/service-rules.ts";
+import { CallStatsFilter } from "./counted-call.ts";
 import { MIN_RETRY_BACKOFF } from "./mesh-service-config.ts";
 
 /** Limits the cache of method configurations. Real applications call fewer methods. */
@@ -13,7 +13,9 @@ const NO_CONFIG: MethodConfig = { name: [] };
 /** gRPC passes this object to the picker unchanged, so it can carry a reference to the call. */
 type PickInformation = experimental.PickArgs["extraPickInfo"] & { call?: never };
 
-export function callOfPick({ extraPickInfo }: experimental.PickArgs): CountedCall | undefined {
+export function callFromPickArgs({
+  extraPickInfo,
+}: experimental.PickArgs): CallStatsFilter | undefined {
   return (extraPickInfo as PickInformation | undefined)?.call;
 }
 
@@ -33,7 +35,7 @@ export function meshConfigSelector(
       if (byPath.size < MAX_METHODS) byPath.set(path, own);
       const header = (name: string): string => metadata.get(name).join(", ");
       const route = service.route({ method: "POST", host, header }, path);
-      const call = new CountedCall(service, { path, header }, route);
+      const call = new CallStatsFilter(service, { path, header }, route);
       return {
         methodConfig: route === undefined ? own : withHandling(own, route.decision.handling),
         pickInformation: { call } as PickInformation,
@@ -55,7 +57,7 @@ function configOf(path: string, configs: readonly MethodConfig[]): MethodConfig 
   return naming(`${service}/${method}`) ?? naming(`${service}/`) ?? naming("/") ?? NO_CONFIG;
 }
 
-function withHandling(own: MethodConfig, { timeoutMs, retries }: Handling): MethodConfig {
+function withHandling(own: MethodConfig, { timeoutMs, retries }: RequestHandling): MethodConfig {
   const config = { ...own };
   const { seconds = Number.POSITIVE_INFINITY, nanos = 0 } = own.timeout ?? {};
   if (timeoutMs !== undefined && timeoutMs < seconds * 1_000 + nanos / 1e6)
@@ -63,7 +65,7 @@ function withHandling(own: MethodConfig, { timeoutMs, retries }: Handling): Meth
   if (retries === undefined) return config;
   const { retryPolicy, hedgingPolicy: _, ...rest } = config;
   const retryableStatusCodes =
-    retries.on?.map(grpcCodeOfStatus) ?? retryPolicy?.retryableStatusCodes ?? [];
+    retries.on?.map(grpcCodeOfHttpStatus) ?? retryPolicy?.retryableStatusCodes ?? [];
   if (retries.attempts === 0 || retryableStatusCodes.length === 0) return rest;
   const maxAttempts = retries.attempts + 1;
   return { ...rest, retryPolicy: { ...MIN_RETRY_BACKOFF, maxAttempts, retryableStatusCodes } };

@@ -1,10 +1,10 @@
 import { status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { ChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
+import { FakeChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
 import { MeshBalancerConfig } from "./mesh-plan.ts";
 import { meshServiceConfig } from "./mesh-service-config.ts";
 
-const { services } = new ChannelMesh();
+const { services } = new FakeChannelMesh();
 const service = services.open(undefined, "orders");
 if (service === undefined) throw new Error("no room");
 

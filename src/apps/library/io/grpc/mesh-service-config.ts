@@ -5,7 +5,7 @@ import {
   type MethodConfig,
   type ServiceConfig,
 } from "@grpc/grpc-js";
-import { MESH_POLICY, MeshBalancerConfig, type MeshPlan } from "./mesh-plan.ts";
+import { GRPC_POLICY_NAME, MeshBalancerConfig, type MeshResolution } from "./mesh-plan.ts";
 
 /** The number of attempts per call, including the first. Further attempts would be unlikely to succeed. */
 const MAX_ATTEMPTS = 3;
@@ -45,14 +45,14 @@ type WrittenMethodConfig = Omit<MethodConfig, "timeout"> & {
  * Retries are only for clients whose calls are all idempotent: an instance may have processed a call without
  * responding. Source: gRPC proposal A6.
  */
-export function meshServiceConfig(plan: MeshPlan, options: ChannelOptions): ServiceConfig {
+export function meshServiceConfig(plan: MeshResolution, options: ChannelOptions): ServiceConfig {
   const retries = "service" in plan && plan.retries;
   const written = readOption(options["grpc.service_config"]);
   const methodConfig = (written.methodConfig ?? []).map(withDuration);
   if (retries) methodConfig.push(RETRY_UNAVAILABLE);
   const retryThrottling = written.retryThrottling ?? (retries ? RETRY_THROTTLING : undefined);
   return {
-    loadBalancingConfig: [{ [MESH_POLICY]: new MeshBalancerConfig(plan) }],
+    loadBalancingConfig: [{ [GRPC_POLICY_NAME]: new MeshBalancerConfig(plan) }],
     methodConfig,
     ...(retryThrottling === undefined ? {} : { retryThrottling }),
   };

@@ -4,10 +4,10 @@ import {
   GRPC_LOAD_REPORT_TRAILER,
 } from "../../../../balancing/binary-orca-report.ts";
 import { ServerLoadMeter } from "../../../../balancing/core/served-load.ts";
-import { outcomeOfCall, resultOfCall } from "../../../../proxy/core/outcome.ts";
+import { outcomeOfGrpcCode, resultOfGrpcCode } from "../../../../proxy/core/outcome.ts";
 import { operationOf } from "../../../../routing/core/operation.ts";
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
-import { ABANDONED, type RequestResult } from "../../../../shared/core/request-outcome.ts";
+import { ABANDONED_RESULT, type RequestResult } from "../../../../shared/core/request-outcome.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { InboundCounter } from "../../../../telemetry/core/served-counter.ts";
 
@@ -43,15 +43,15 @@ export function createLoadReportInterceptor(
       start: (next) =>
         next({
           onCancel() {
-            end("cancelled", ABANDONED);
+            end("cancelled", ABANDONED_RESULT);
           },
         }),
       sendStatus(status, next) {
         const metadata = status.metadata ?? new Metadata();
-        const outcome = outcomeOfCall(status.code);
+        const outcome = outcomeOfGrpcCode(status.code);
         const report = encodeOrcaReport(served.report(clock.nowMs(), isOver ? undefined : outcome));
         metadata.set(GRPC_LOAD_REPORT_TRAILER, Buffer.from(report));
-        end(outcome, resultOfCall(status.code));
+        end(outcome, resultOfGrpcCode(status.code));
         next({ ...status, metadata });
       },
     });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { attemptFailure } from "./attempt-error.ts";
+import { classifyAttemptError } from "./attempt-error.ts";
 
 function failure(code: string, name = "Error"): Error {
   return Object.assign(new Error("it broke"), { code, name });
@@ -26,7 +26,7 @@ test.each([
 ])(
   "error $error.code is classified as $end (request sent: $sent, response begun: $relayed)",
   ({ error, sent, relayed, end }) => {
-    expect(attemptFailure(error, sent, relayed).end).toBe(end);
+    expect(classifyAttemptError(error, sent, relayed).end).toBe(end);
   },
 );
 
@@ -34,5 +34,5 @@ test("an AggregateError is described by its code and the message of its first er
   const several = Object.assign(new AggregateError([failure("ECONNREFUSED")]), {
     code: "ECONNREFUSED",
   });
-  expect(attemptFailure(several, false, false).detail).toBe("it broke (ECONNREFUSED)");
+  expect(classifyAttemptError(several, false, false).detail).toBe("it broke (ECONNREFUSED)");
 });

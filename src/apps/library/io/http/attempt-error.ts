@@ -1,30 +1,35 @@
-import type { AttemptEnd } from "../../../../proxy/core/outcome.ts";
-import { classifyConnectError, errorParts } from "../../../../shared/network/error-text.ts";
-import { NOT_SENT_DETAIL, NOT_SENT_OPTION } from "../../../../shared/network/not-sent.ts";
+import type { AttemptEndReason } from "../../../../proxy/core/outcome.ts";
+import {
+  classifyConnectError,
+  errorCodeAndMessage,
+} from "../../../../shared/network/error-text.ts";
+import { NOT_SENT_ERROR_TEXT, NOT_SENT_HEADER_TOKEN } from "../../../../shared/network/not-sent.ts";
 
 export interface AttemptFailure {
-  readonly end: AttemptEnd;
+  readonly end: AttemptEndReason;
   readonly detail: string;
 }
 
 /** The abort reason for an attempt that reached the endpoint's agent, but not the endpoint itself. */
-export const NOT_SENT_ERROR = new Error(NOT_SENT_DETAIL);
+export const NOT_SENT_ERROR = new Error(NOT_SENT_ERROR_TEXT);
 
-export function isNotSent({ connection }: Readonly<Record<string, string | string[] | undefined>>) {
-  return connection?.includes(NOT_SENT_OPTION) === true;
+export function hasNotSentHeader({
+  connection,
+}: Readonly<Record<string, string | string[] | undefined>>) {
+  return connection?.includes(NOT_SENT_HEADER_TOKEN) === true;
 }
 
 /**
  * @param wasSent whether any byte of the request may have been sent.
  * @param wasRelayed whether the client has seen a part of the response.
  */
-export function attemptFailure(
+export function classifyAttemptError(
   error: unknown,
   wasSent: boolean,
   wasRelayed: boolean,
 ): AttemptFailure {
-  if (error === NOT_SENT_ERROR) return { end: "connect-failed", detail: NOT_SENT_DETAIL };
-  const { code, message } = errorParts(error);
+  if (error === NOT_SENT_ERROR) return { end: "connect-failed", detail: NOT_SENT_ERROR_TEXT };
+  const { code, message } = errorCodeAndMessage(error);
   const detail = code === "" ? message : `${message} (${code})`;
   if (wasRelayed) return { end: "truncated", detail };
   if (!wasSent) return { end: classifyConnectError(error), detail };
@@ -67,5 +72,5 @@ const PROGRAM_FAULTS: ReadonlySet<string> = new Set([
 ]);
 
 export function isApplicationFault(error: unknown): boolean {
-  return PROGRAM_FAULTS.has(errorParts(error).code);
+  return PROGRAM_FAULTS.has(errorCodeAndMessage(error).code);
 }

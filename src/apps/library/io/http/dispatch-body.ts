@@ -10,7 +10,7 @@ const MAX_REPLAYED_BYTES = 64 * 1024;
  * stream is not read until an endpoint is connected, so a failed connect loses nothing. A short stream is buffered for
  * retries.
  */
-export class ApplicationBody {
+export class OutgoingRequestBody {
   fault: Error | undefined;
   /** True while the upload is waiting for the application's stream to produce more data. */
   isAwaited = false;

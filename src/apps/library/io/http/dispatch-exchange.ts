@@ -8,13 +8,13 @@ import {
   REPORT_HEADER,
   readOrcaReport,
 } from "../../../../balancing/core/orca-report.ts";
-import type { AttemptEnd } from "../../../../proxy/core/outcome.ts";
+import type { AttemptEndReason } from "../../../../proxy/core/outcome.ts";
 import type {
   AddedHeader,
   AttemptLimits,
   AttemptListener,
+  DirectResponse,
   Exchange,
-  OwnResponse,
   ReasonFlag,
   RequestCopy,
   RoutedPath,
@@ -23,10 +23,10 @@ import { LazyTimer } from "../../../../proxy/relay/lazy-timer.ts";
 import type { MessageChanges } from "../../../../routing/core/message-changes.ts";
 import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
-import { attemptFailure, isNotSent, NOT_SENT_ERROR } from "./attempt-error.ts";
-import { ApplicationBody } from "./dispatch-body.ts";
+import { classifyAttemptError, hasNotSentHeader, NOT_SENT_ERROR } from "./attempt-error.ts";
+import { OutgoingRequestBody } from "./dispatch-body.ts";
 import {
-  applicationFaultOf,
+  applicationCausedError,
   meshClosedAbortError,
   rejectionToMeshError,
   truncatedResponseMessage,
@@ -34,12 +34,12 @@ import {
 import {
   appendParsedHeader,
   appendRawHeader,
-  changedHeaders,
   changeParsedHeaders,
   changeRawHeaders,
   headerValue,
   withHeader,
   withoutHeader,
+  withRequestChanges,
 } from "./dispatch-headers.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
 import { deliverRuleResponse } from "./own-response.ts";
@@ -79,7 +79,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   readonly #context: DispatchContext;
   readonly #options: Dispatcher.DispatchOptions;
   readonly #handler: Handler;
-  readonly #body: ApplicationBody | undefined;
+  readonly #body: OutgoingRequestBody | undefined;
   /** Restores the request's async context for a retry, which may start in another request's context. */
   readonly #inContext = requestCreated.hasSubscribers ? AsyncLocalStorage.snapshot() : undefined;
   /** Present while an attempt runs. */
@@ -117,7 +117,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#context = context;
     this.#options = options;
     this.#handler = handler;
-    this.#body = body === undefined || body === null ? undefined : new ApplicationBody(body);
+    this.#body = body === undefined || body === null ? undefined : new OutgoingRequestBody(body);
     handler.onRequestStart?.(this, {});
   }
 
@@ -226,7 +226,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#fail(rejectionToMeshError(reason, message, this.#failure));
   }
 
-  respond(response: OwnResponse): void {
+  respond(response: DirectResponse): void {
     this.#body?.discard();
     // Respond asynchronously: handlers do not expect callbacks during `dispatch`.
     setImmediate(() => {
@@ -292,7 +292,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   onResponseStart(inner: Controller, status: number, headers: Headers, text?: string): void {
     if (this.#listener === undefined) return;
-    if (isNotSent(headers)) {
+    if (hasNotSentHeader(headers)) {
       inner.abort(NOT_SENT_ERROR);
       return;
     }
@@ -333,7 +333,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     wantsReport,
   }: AttemptListener): NonNullable<Dispatcher.DispatchOptions["headers"]> {
     const own = withHeader(this.#options.headers, "host", this.host);
-    const headers = this.#changes === undefined ? own : changedHeaders(own, this.#changes);
+    const headers = this.#changes === undefined ? own : withRequestChanges(own, this.#changes);
     return wantsReport
       ? withHeader(headers, REPORT_FORMAT_HEADER.name, REPORT_FORMAT_HEADER.value)
       : headers;
@@ -382,21 +382,21 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     if (this.#listener === undefined) return;
     const own = this.#context.isCut
       ? meshClosedAbortError(this.host, error)
-      : applicationFaultOf(error, this.#body);
+      : applicationCausedError(error, this.#body);
     if (own !== undefined) {
       this.#end("client-gone", this.#status, own.message);
       this.#fail(own);
       return;
     }
     this.#failure = error;
-    const { end, detail } = attemptFailure(error, this.#wasSent, this.#status > 0);
+    const { end, detail } = classifyAttemptError(error, this.#wasSent, this.#status > 0);
     this.#end(end, this.#status, detail);
     // The response body is truncated, and no other callback reports this to the application.
     if (this.#status > 0)
       this.#fail(rejectionToMeshError("UR", truncatedResponseMessage(this.host, detail), error));
   }
 
-  #end(end: AttemptEnd, status: number, detail: string): void {
+  #end(end: AttemptEndReason, status: number, detail: string): void {
     const listener = this.#listener;
     this.#listener = undefined;
     this.#timer.end();

@@ -1,7 +1,7 @@
 import type { ReasonFlag } from "../../../../proxy/exchange.ts";
 import { MeshError, type MeshErrorCode } from "../../../../shared/core/mesh-error.ts";
 import { isApplicationFault } from "./attempt-error.ts";
-import type { ApplicationBody } from "./dispatch-body.ts";
+import type { OutgoingRequestBody } from "./dispatch-body.ts";
 
 const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
   NR: "SERVICE_NOT_FOUND",
@@ -36,9 +36,9 @@ export function rejectionToMeshError(
 }
 
 /** Returns the error if the application caused it, by an invalid request or a failing body stream. */
-export function applicationFaultOf(
+export function applicationCausedError(
   error: Error,
-  body: ApplicationBody | undefined,
+  body: OutgoingRequestBody | undefined,
 ): Error | undefined {
   if (body?.fault !== undefined) return body.fault;
   return isApplicationFault(error) ? error : undefined;

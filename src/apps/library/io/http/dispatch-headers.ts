@@ -32,7 +32,7 @@ export function headerValue(headers: Headers | undefined, name: string): string 
 }
 
 /** Returns a flat list of alternating names and values. */
-export function changedHeaders(headers: Headers, { host, request }: MessageChanges): string[] {
+export function withRequestChanges(headers: Headers, { host, request }: MessageChanges): string[] {
   const kept = [...pairsOf(headers)].flatMap(([key, value]) => {
     const name = key.toLowerCase();
     if (request?.removed.has(name) === true || value === undefined) return [];

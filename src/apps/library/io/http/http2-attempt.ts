@@ -140,7 +140,7 @@ function isBytes(body: unknown): body is string | Uint8Array {
   return typeof body === "string" || body instanceof Uint8Array;
 }
 
-/** Matches the forms in which `ApplicationBody` passes a stream: an async iterable, or its buffered chunks. */
+/** Matches the forms in which `OutgoingRequestBody` passes a stream: an async iterable, or its buffered chunks. */
 function isChunks(body: unknown): body is Chunks {
   if (typeof body !== "object" || body === null) return false;
   return Array.isArray(body) || Symbol.asyncIterator in body;

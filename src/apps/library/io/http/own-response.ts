@@ -1,10 +1,10 @@
 import type { Dispatcher } from "undici";
-import type { OwnResponse } from "../../../../proxy/exchange.ts";
+import type { DirectResponse } from "../../../../proxy/exchange.ts";
 import { STATUS_CODES } from "../../../../shared/http/node-http.ts";
 import { changeParsedHeaders } from "./dispatch-headers.ts";
 
 export function deliverRuleResponse(
-  { status, reason, message, headers }: OwnResponse,
+  { status, reason, message, headers }: DirectResponse,
   handler: Dispatcher.DispatchHandler,
   request: Dispatcher.DispatchController & { readonly method: string },
 ): void {

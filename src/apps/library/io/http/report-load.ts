@@ -6,10 +6,10 @@ import {
   REPORT_HEADER,
 } from "../../../../balancing/core/orca-report.ts";
 import { ServerLoadMeter } from "../../../../balancing/core/served-load.ts";
-import { outcomeOfStatus, resultOfStatus } from "../../../../proxy/core/outcome.ts";
+import { outcomeOfHttpStatus, resultOfHttpStatus } from "../../../../proxy/core/outcome.ts";
 import { operationOf } from "../../../../routing/core/operation.ts";
 import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
-import { ABANDONED } from "../../../../shared/core/request-outcome.ts";
+import { ABANDONED_RESULT } from "../../../../shared/core/request-outcome.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { InboundCounter } from "../../../../telemetry/core/served-counter.ts";
 
@@ -33,17 +33,19 @@ export function enableHttpLoadReports(
     let respondedAtMs: number | undefined;
     response.once("close", () => {
       const { writableFinished, statusCode } = response;
-      const outcome: AttemptOutcome = writableFinished ? outcomeOfStatus(statusCode) : "cancelled";
+      const outcome: AttemptOutcome = writableFinished
+        ? outcomeOfHttpStatus(statusCode)
+        : "cancelled";
       const nowMs = clock.nowMs();
       served.end(begun, outcome, nowMs);
       counter?.end(outcome, nowMs - begun.startedAtMs);
-      const result = response.headersSent ? resultOfStatus(statusCode) : ABANDONED;
+      const result = response.headersSent ? resultOfHttpStatus(statusCode) : ABANDONED_RESULT;
       counter?.requests.add(operation, "", result, (respondedAtMs ?? nowMs) - begun.startedAtMs);
     });
     onHeaders(response, () => {
       respondedAtMs = clock.nowMs();
       if (request.headers[REPORT_FORMAT_HEADER.name] === undefined) return;
-      const report = served.report(respondedAtMs, outcomeOfStatus(response.statusCode));
+      const report = served.report(respondedAtMs, outcomeOfHttpStatus(response.statusCode));
       response.setHeader(REPORT_HEADER, formatOrcaReport(report));
     });
   });

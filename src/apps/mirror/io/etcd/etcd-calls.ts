@@ -33,7 +33,7 @@ type Unary<Request, Response> = (
   callback: (error: ServiceError | null, response: Response) => void,
 ) => ClientUnaryCall;
 
-export class EtcdCalls {
+export class EtcdClient {
   readonly kv: KVClient;
   readonly watch: WatchClient;
   readonly lease: LeaseClient;

@@ -6,11 +6,16 @@ import {
   type WatchResponse,
 } from "../../../../gen/etcd/rpc.ts";
 import { hash64 } from "../../../../shared/core/hash.ts";
-import { causeInWords } from "../../../../shared/grpc/client/api-error.ts";
+import { describeNetworkError } from "../../../../shared/grpc/client/api-error.ts";
 import type { ChannelAccess } from "../../../../shared/grpc/client/channel-access.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "../../entry-store.ts";
-import { CALL_TIMEOUT_MS, EtcdCalls, type EtcdUser } from "./etcd-calls.ts";
+import type {
+  ExternalRegistry,
+  StoreFolder,
+  StoreListener,
+  StoreSession,
+} from "../../entry-store.ts";
+import { CALL_TIMEOUT_MS, EtcdClient, type EtcdUser } from "./etcd-calls.ts";
 
 /**
  * How long entries survive while no mirror runs, which gives an operator time to restart it. If an instance dies in the
@@ -28,7 +33,7 @@ export interface EtcdStoreOptions {
 }
 
 /** Requires etcd 3.4 or newer. */
-export function etcdStore(options: EtcdStoreOptions): EntryStore {
+export function etcdStore(options: EtcdStoreOptions): ExternalRegistry {
   let sessions = 0;
   return {
     open(folders, listener) {
@@ -42,7 +47,7 @@ class EtcdSession implements StoreSession {
   readonly #address: string;
   readonly #options: EtcdStoreOptions;
   readonly #listener: StoreListener;
-  readonly #calls: EtcdCalls;
+  readonly #calls: EtcdClient;
   /** The revision in which each key last changed. */
   readonly #revisions = new Map<string, bigint>();
   readonly #cancels: (() => void)[] = [];
@@ -58,7 +63,7 @@ class EtcdSession implements StoreSession {
     this.#address = address;
     this.#options = options;
     this.#listener = listener;
-    this.#calls = new EtcdCalls(address, options.access);
+    this.#calls = new EtcdClient(address, options.access);
     this.#start(folders).catch((error: unknown) => this.#failed(error));
   }
 
@@ -187,7 +192,7 @@ class EtcdSession implements StoreSession {
     const known = details || message;
     void this.#options.access.explain(this.#address, known).then((why) => {
       if (!this.#isClosed)
-        this.#listener.ended(why?.message ?? `${this.#address}: ${causeInWords(known)}`);
+        this.#listener.ended(why?.message ?? `${this.#address}: ${describeNetworkError(known)}`);
     });
   }
 }

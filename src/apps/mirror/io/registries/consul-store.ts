@@ -1,10 +1,10 @@
-import { errorParts } from "../../../../shared/network/error-text.ts";
+import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { serializeConsulInstance } from "../../core/consul-format.ts";
-import { MIRROR_ENTRY_MARK } from "../../core/mirrored-service.ts";
+import { MIRROR_ENTRY_PREFIX } from "../../core/mirrored-service.ts";
 import type {
-  ServiceRegistry,
+  ListableRegistry,
   StoreFolder,
   StoreListener,
   StoreSession,
@@ -46,7 +46,7 @@ interface HealthEntry {
 }
 
 /** Each folder is a service. Writes go to the configured Consul agent. */
-export function consulStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
+export function consulStore(access: RegistryAccess, clock: Clock): ListableRegistry {
   return {
     async services() {
       const client = new RegistryClient(access);
@@ -152,7 +152,7 @@ class ConsulSession implements StoreSession {
   /** Renews the TTL checks of the entries that mirrors wrote. */
   async #report(): Promise<void> {
     const names = [...this.#answered.values()].flatMap((entries) => [...entries.keys()]);
-    for (const id of names.filter((name) => name.startsWith(MIRROR_ENTRY_MARK))) {
+    for (const id of names.filter((name) => name.startsWith(MIRROR_ENTRY_PREFIX))) {
       const path = `/v1/agent/check/pass/${encodeURIComponent(`service:${id}`)}`;
       // Ignore failures: the entry belongs to another agent, or was just removed, which the watch reports.
       await this.#client.send("PUT", path).catch(() => undefined);
@@ -162,7 +162,7 @@ class ConsulSession implements StoreSession {
   #failed(error: unknown): void {
     if (this.#isOver) return;
     this.close();
-    this.#listener.ended(errorParts(error).message);
+    this.#listener.ended(errorCodeAndMessage(error).message);
   }
 }
 
@@ -177,7 +177,7 @@ function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: s
   };
   const isCritical = Checks.some(({ Status }) => Status === "critical");
   // Flag a mirrored entry whose TTL has expired. It then differs from the desired entry, and is rewritten.
-  if (ID.startsWith(MIRROR_ENTRY_MARK))
+  if (ID.startsWith(MIRROR_ENTRY_PREFIX))
     return [ID, serializeConsulInstance({ ...fields, ...(isCritical && { IsCritical: true }) })];
   const types = Checks.map(({ Type = "" }) => Type).filter(Boolean);
   const foreign = {

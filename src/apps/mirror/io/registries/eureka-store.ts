@@ -1,9 +1,9 @@
-import { errorParts } from "../../../../shared/network/error-text.ts";
+import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { serializeEurekaInstance } from "../../core/eureka-format.ts";
 import type {
-  ServiceRegistry,
+  ListableRegistry,
   StoreFolder,
   StoreListener,
   StoreSession,
@@ -25,7 +25,7 @@ const OLD_ANSWERS_MS = 60_000;
 type Instance = Readonly<Record<string, unknown>>;
 
 /** Each folder is a Eureka application. */
-export function eurekaStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
+export function eurekaStore(access: RegistryAccess, clock: Clock): ListableRegistry {
   return {
     async services() {
       const client = new RegistryClient(access);
@@ -129,7 +129,7 @@ class EurekaSession implements StoreSession {
   #failed(error: unknown): void {
     if (this.#isOver) return;
     this.close();
-    this.#listener.ended(errorParts(error).message);
+    this.#listener.ended(errorCodeAndMessage(error).message);
   }
 }
 

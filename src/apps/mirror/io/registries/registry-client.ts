@@ -2,12 +2,12 @@ import { setMaxListeners } from "node:events";
 import { Agent as TlsAgent } from "node:https";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import {
+  clientSecureContext,
   type HttpRequest,
-  sendRequest,
-  trustContext,
+  sendHttpRequest,
 } from "../../../../shared/http/http-request.ts";
 import { Agent } from "../../../../shared/http/node-http.ts";
-import { errorParts } from "../../../../shared/network/error-text.ts";
+import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
 import type { ClientCertificates } from "../../../../shared/tls/certificates.ts";
 
 export interface RegistryAccess {
@@ -21,7 +21,7 @@ export interface RegistryAccess {
   readonly headers: () => Readonly<Record<string, string>>;
 }
 
-export interface RegistryAnswer {
+export interface RegistryResponse {
   /** `undefined` if the response body is empty or is not JSON. */
   readonly json: unknown;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
@@ -55,10 +55,10 @@ export class RegistryClient {
     const pool = { keepAlive: true, maxSockets: MAX_CONNECTIONS, timeout: IDLE_MS };
     const isTls = new URL(access.url).protocol === "https:";
     this.#connections = isTls ? new TlsAgent(pool) : new Agent(pool);
-    this.#tls = isTls ? { secureContext: trustContext(access.certificates?.current()) } : {};
+    this.#tls = isTls ? { secureContext: clientSecureContext(access.certificates?.current()) } : {};
   }
 
-  get(path: string): Promise<RegistryAnswer> {
+  get(path: string): Promise<RegistryResponse> {
     return this.send("GET", path);
   }
 
@@ -69,7 +69,7 @@ export class RegistryClient {
   async read<Content>(
     path: string,
     read: (json: unknown) => Content,
-  ): Promise<RegistryAnswer & { readonly content: Content }> {
+  ): Promise<RegistryResponse & { readonly content: Content }> {
     const answer = await this.get(path);
     try {
       return { ...answer, content: read(answer.json) };
@@ -82,9 +82,9 @@ export class RegistryClient {
   }
 
   /** @throws MeshError if there is no response, or its status is above 299 */
-  async send(method: Method, path: string, content?: unknown): Promise<RegistryAnswer> {
+  async send(method: Method, path: string, content?: unknown): Promise<RegistryResponse> {
     const { url, headers } = this.#access;
-    const answer = await sendRequest(`${url}${path}`, {
+    const answer = await sendHttpRequest(`${url}${path}`, {
       method,
       body: content === undefined ? undefined : JSON.stringify(content),
       headers: { accept: "application/json", "content-type": "application/json", ...headers() },
@@ -94,7 +94,7 @@ export class RegistryClient {
       agent: this.#connections,
       signal: this.#closed.signal,
     }).catch((error: unknown) => {
-      const { code, message } = errorParts(error);
+      const { code, message } = errorCodeAndMessage(error);
       const fix = /CERT|SIGNATURE/.test(code) ? "; name its CA with --from-ca" : "";
       throw this.#error("UNREACHABLE", `does not answer: ${message}${fix}`);
     });

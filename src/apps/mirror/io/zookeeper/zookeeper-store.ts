@@ -1,6 +1,11 @@
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "../../entry-store.ts";
+import type {
+  ExternalRegistry,
+  StoreFolder,
+  StoreListener,
+  StoreSession,
+} from "../../entry-store.ts";
 import { encodeBoolean, encodeInt, encodeString } from "./jute.ts";
 import {
   BAD_VERSION,
@@ -41,7 +46,7 @@ interface WatchedFolder {
 }
 
 /** Requires ZooKeeper 3.8 or newer. @param servers `host:port` of each server; each new session uses the next one */
-export function zookeeperStore(servers: readonly string[], clock: Clock): EntryStore {
+export function zookeeperStore(servers: readonly string[], clock: Clock): ExternalRegistry {
   let sessions = 0;
   return {
     open(folders, listener) {

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import type { RouteSpec } from "../../../../../routing/core/route-spec.ts";
-import { hostsOf, MAX_HOSTS, selectHostsToOrder } from "./hosts.ts";
+import { hostsOfRoute, MAX_HOSTS, selectHostsToOrder } from "./hosts.ts";
 
-test("hostsOf returns a Route's hosts sorted, lowercased and without duplicates", () => {
+test("hostsOfRoute returns a Route's hosts sorted, lowercased and without duplicates", () => {
   const rules = [
     { matches: [{ host: "B.test" }, {}] },
     {},
     { matches: [{ host: "b.test" }, { host: "a.test" }] },
   ];
-  expect(hostsOf({ rules } as RouteSpec)).toEqual(["a.test", "b.test"]);
+  expect(hostsOfRoute({ rules } as RouteSpec)).toEqual(["a.test", "b.test"]);
 });
 
 test("when a Route has too many hosts for ACME, hosts that already have a certificate are preferred", () => {

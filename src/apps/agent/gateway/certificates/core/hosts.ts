@@ -1,5 +1,5 @@
 import type { RouteSpec } from "../../../../../routing/core/route-spec.ts";
-import { NEEDS_FILE_PHRASE } from "../../../../../shared/core/problem-phrases.ts";
+import { NEEDS_CERT_FILE_PHRASE } from "../../../../../shared/core/problem-phrases.ts";
 
 /** The maximum number of ACME hosts. Each gateway sends its whole host list to the other gateways every second. */
 export const MAX_HOSTS = 250;
@@ -10,7 +10,7 @@ export function isDnsName(host: string): boolean {
   return DNS_NAME.test(host);
 }
 
-export function hostsOf({ rules = [] }: RouteSpec): string[] {
+export function hostsOfRoute({ rules = [] }: RouteSpec): string[] {
   const hosts = rules.flatMap(({ matches = [] }) => matches.flatMap(({ host }) => host ?? []));
   return [...new Set(hosts.map((host) => host.toLowerCase()))].sort();
 }
@@ -27,6 +27,6 @@ export function selectHostsToOrder(hosts: readonly string[], isHeld: (host: stri
   };
   const refused = hosts
     .filter((host) => !wanted.has(host))
-    .map((host) => ({ host, problem: `${whyNot(host)}; ${NEEDS_FILE_PHRASE}` }));
+    .map((host) => ({ host, problem: `${whyNot(host)}; ${NEEDS_CERT_FILE_PHRASE}` }));
   return { wanted: [...wanted], refused };
 }

@@ -1,4 +1,4 @@
-import { isOverdue } from "../../../../../shared/core/gateway-report.ts";
+import { isRenewalOverdue } from "../../../../../shared/core/gateway-report.ts";
 
 /** A certificate's validity period, in milliseconds since 1970. */
 export interface CertificateValidity {
@@ -15,9 +15,9 @@ export function isRenewalDue(
 }
 
 /** `away`: the CA did not respond. `refused`: the CA rejected the request. `limited`: a rate limit applies. */
-export const FAILURE_KINDS = ["away", "refused", "limited"] as const;
+export const ORDER_FAILURE_KINDS = ["away", "refused", "limited"] as const;
 
-export type OrderFailureKind = (typeof FAILURE_KINDS)[number];
+export type OrderFailureKind = (typeof ORDER_FAILURE_KINDS)[number];
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -54,7 +54,7 @@ const CLAIM_ROUNDS = 3;
 export const ORDER_ALONE_AFTER_MS = 60_000;
 
 /** The certificate state of one host name, which a gateway reports to the other gateways. */
-export interface HostNote {
+export interface HostCertificateReport {
   readonly host: string;
   /** The start of the certificate's validity; 0 without a certificate from the current CA. */
   readonly validFromMs: number;
@@ -82,14 +82,14 @@ export interface OrderDecisionInput {
   readonly isHurried: boolean;
   /** The number of consecutive rounds in which this gateway has announced that it wants to order. */
   readonly claimedRounds: number;
-  readonly others: readonly (HostNote & { readonly runId: string })[];
+  readonly others: readonly (HostCertificateReport & { readonly runId: string })[];
   /** For how long `others` may have been incomplete; `undefined` while that list is known to be complete. */
   readonly unsureForMs: number | undefined;
 }
 
 export function decideOrderAction(situation: OrderDecisionInput): "wait" | "claim" | "order" {
   const { runId, life, wallMs, isHurried, claimedRounds, others, unsureForMs } = situation;
-  const holdsBack = ({ failure }: Pick<HostNote, "failure">): boolean =>
+  const holdsBack = ({ failure }: Pick<HostCertificateReport, "failure">): boolean =>
     failure !== undefined && failure.waitMs > 0 && (!isHurried || failure.kind === "limited");
   if (life !== undefined && !isRenewalDue(life, wallMs)) return "wait";
   if ([situation, ...others].some(holdsBack)) return "wait";
@@ -101,6 +101,6 @@ export function decideOrderAction(situation: OrderDecisionInput): "wait" | "clai
   if (others.some(isAhead)) return "wait";
   if (unsureForMs === undefined) return claimedRounds >= CLAIM_ROUNDS ? "order" : "claim";
   // Ordering twice is better than leaving a host without a certificate.
-  const isUrgent = life === undefined || isOverdue(life, wallMs);
+  const isUrgent = life === undefined || isRenewalOverdue(life, wallMs);
   return isUrgent && unsureForMs >= ORDER_ALONE_AFTER_MS ? "order" : "wait";
 }

@@ -1,15 +1,15 @@
 import { z } from "zod";
 import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
-import { errorParts } from "../../../../../shared/network/error-text.ts";
+import { errorCodeAndMessage } from "../../../../../shared/network/error-text.ts";
 import type {
   AcmeAuthority,
+  AcmeResult,
   AuthorityFailure,
-  AuthorityResult,
   OpenedOrder,
   OrderState,
 } from "../acme.ts";
-import { AcmeError, type AcmeResponse, problemText } from "./acme-http.ts";
-import { AcmeSession, type AcmeSessionOptions, locationOf } from "./acme-session.ts";
+import { AcmeError, type AcmeResponse, describeAcmeProblem } from "./acme-http.ts";
+import { AcmeSession, type AcmeSessionOptions, createdResourceUrl } from "./acme-session.ts";
 
 /** The limit on authorizations per order. One is normal, and each adds a request to every poll. */
 const MAX_AUTHORIZATIONS = 8;
@@ -43,7 +43,7 @@ const authorizationSchema = z.object({
 type Order = z.infer<typeof orderSchema>;
 
 /** Source: RFC 8555, 7.4 and 7.5. */
-export function acmeAuthority(options: AcmeSessionOptions): AcmeAuthority {
+export function createAcmeAuthority(options: AcmeSessionOptions): AcmeAuthority {
   const session = new AcmeSession(options);
   return {
     wallMs: () => answerOf(session.readDirectory().then(({ wallMs }) => wallMs)),
@@ -56,7 +56,10 @@ async function open(session: AcmeSession, host: string): Promise<OpenedOrder> {
   const url = await session.urlOf("newOrder");
   const response = await session.post(url, { identifiers: [{ type: "dns", value: host }] });
   const { expires } = contentOf(response, orderSchema);
-  return { url: locationOf(response, url), expiresAtMs: Date.parse(expires ?? "") || undefined };
+  return {
+    url: createdResourceUrl(response, url),
+    expiresAtMs: Date.parse(expires ?? "") || undefined,
+  };
 }
 
 async function stateOf(session: AcmeSession, url: string): Promise<OrderState> {
@@ -76,7 +79,7 @@ async function stateOf(session: AcmeSession, url: string): Promise<OrderState> {
   // The authorization states the failure more precisely than the order, but cannot be read after it has expired.
   const validation = await validationOf(session, order).catch(() => undefined);
   if (validation?.status === "invalid") return validation;
-  return { status, problem: `the order is invalid: ${problemText(order.error)}` };
+  return { status, problem: `the order is invalid: ${describeAcmeProblem(order.error)}` };
 }
 
 async function validationOf(session: AcmeSession, order: Order): Promise<OrderState> {
@@ -91,14 +94,14 @@ async function validationOf(session: AcmeSession, order: Order): Promise<OrderSt
       error = order.error ?? { detail: `the authorization is ${status}` },
     } = challenge;
     if (status !== "pending" || challenge.status === "invalid")
-      return { status: "invalid", problem: `the validation failed: ${problemText(error)}` };
+      return { status: "invalid", problem: `the validation failed: ${describeAcmeProblem(error)}` };
     if (url === undefined || !/^[\w-]{1,256}$/.test(token))
       return {
         status: "invalid",
         problem: "the authority offers no challenge of the type http-01",
       };
     // Boulder, the server of Let's Encrypt, responds with 409 if the validation is already running.
-    const validate = (): AuthorityResult<unknown> =>
+    const validate = (): AcmeResult<unknown> =>
       answerOf(session.post(url, {}).catch(tolerate(409)));
     return {
       status,
@@ -117,7 +120,7 @@ async function finalize(
   key: string,
 ): Promise<void> {
   // The X.509 package needs 25 MiB, and most gateway processes never order a certificate.
-  const { signingRequest } = await import("./signing-request.ts");
+  const { createSigningRequest: signingRequest } = await import("./signing-request.ts");
   await session.post(url, { csr: await signingRequest(host, key) });
 }
 
@@ -154,14 +157,16 @@ function tolerate(...statuses: readonly number[]): (error: unknown) => AcmeError
   };
 }
 
-function answerOf<Value>(work: Promise<Value>): AuthorityResult<Value> {
+function answerOf<Value>(work: Promise<Value>): AcmeResult<Value> {
   return work.then((value) => ({ value }), failureOf);
 }
 
 function failureOf(error: unknown): AuthorityFailure {
   if (error instanceof AcmeError) return error.failure;
   if (error instanceof Error && error.cause !== undefined) return failureOf(error.cause);
-  const text = problemText({ detail: errorMessage(error) || errorParts(error).code });
+  const text = describeAcmeProblem({
+    detail: errorMessage(error) || errorCodeAndMessage(error).code,
+  });
   const hint = /certificate/.test(text) ? "; name its CA with --acme-ca FILE" : "";
   return { kind: "away", problem: `the authority cannot be used: ${text}${hint}` };
 }

@@ -16,11 +16,11 @@ import {
   type FileFormat,
 } from "../../../../../shared/files/formats.ts";
 import { makeFolder } from "../../../../../shared/files/make-folder.ts";
-import { storageFailed } from "../../../../../shared/files/storage-error.ts";
+import { storageFailedError } from "../../../../../shared/files/storage-error.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { AccountStore, HostStore, SavedAccount, SavedHost } from "../acme.ts";
 import { isDnsName } from "../core/hosts.ts";
-import { FAILURE_KINDS } from "../core/turns.ts";
+import { ORDER_FAILURE_KINDS } from "../core/turns.ts";
 
 const [directory, key] = [z.string(), z.string()];
 
@@ -46,7 +46,7 @@ const hostSchema = z.object({
   failure: z
     .object({
       directory,
-      kind: z.enum(FAILURE_KINDS),
+      kind: z.enum(ORDER_FAILURE_KINDS),
       problem: z.string(),
       count: z.number(),
       atWallMs: z.number(),
@@ -71,7 +71,7 @@ export class AcmeFolder implements HostStore, AccountStore {
       makeFolder(this.#folder);
       readdirSync(this.#folder);
     } catch (error) {
-      throw storageFailed("create", this.#folder, error);
+      throw storageFailedError("create", this.#folder, error);
     }
   }
 

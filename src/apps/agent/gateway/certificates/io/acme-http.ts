@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
 import { printableAscii } from "../../../../../shared/core/text.ts";
-import { sendRequest, trustContext } from "../../../../../shared/http/http-request.ts";
+import { clientSecureContext, sendHttpRequest } from "../../../../../shared/http/http-request.ts";
 import type { AuthorityFailure } from "../acme.ts";
 
 /** The timeout of one ACME request. It is long because a CA may issue the certificate before responding. */
@@ -53,7 +53,7 @@ export class AcmeError extends Error {
   readonly failure: AuthorityFailure;
 
   constructor({ status, json, retryAfterMs }: AcmeResponse) {
-    super(`the authority answered ${status}: ${problemText(json)}`);
+    super(`the authority answered ${status}: ${describeAcmeProblem(json)}`);
     this.status = status;
     this.type = problemSchema.parse(json).type?.replace(ERROR_PREFIX, "") ?? "";
     const isPremature =
@@ -75,20 +75,20 @@ function kindOf(status: number, type: string): AuthorityFailure["kind"] {
 }
 
 /** Describes a problem document in one line that is safe to log. */
-export function problemText(problem: unknown): string {
+export function describeAcmeProblem(problem: unknown): string {
   const { type, detail = type, instance, subproblems = [] } = problemSchema.parse(problem);
   const parts = [detail, ...subproblems.map((one) => one.detail), instance].filter(Boolean);
   return printableAscii(parts.join("; ").slice(0, MAX_PROBLEM_LENGTH) || "no reason was given");
 }
 
 /** @param ca the trusted CAs in PEM. Default: those of Node and of the operating system. */
-export function acmeHttp(
+export function createAcmeHttp(
   directory: string,
   ca: string | undefined,
   softwareVersion: string,
 ): AcmeHttp {
   const { protocol } = new URL(directory);
-  const tls = protocol === "https:" ? { secureContext: trustContext({ ca }) } : {};
+  const tls = protocol === "https:" ? { secureContext: clientSecureContext({ ca }) } : {};
   const limits = { timeoutMs: TIMEOUT_MS, maxBodyBytes: MAX_RESPONSE_BYTES };
   return async (method, url, body) => {
     // A URL from the CA's response must not downgrade HTTPS to HTTP.
@@ -100,7 +100,7 @@ export function acmeHttp(
       "accept-language": "en",
       ...(body !== undefined && { "content-type": "application/jose+json" }),
     };
-    const response = await sendRequest(url, { method, headers, body, tls, ...limits });
+    const response = await sendHttpRequest(url, { method, headers, body, tls, ...limits });
     const text = response.body.toString();
     return { ...response, text, json: jsonOf(text), retryAfterMs: retryAfterOf(response.headers) };
   };

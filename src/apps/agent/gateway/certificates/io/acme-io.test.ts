@@ -5,9 +5,9 @@ import { freePort } from "../../../../../../test/support/harness/free-port.ts";
 import { scratchFolder } from "../../../../../../test/support/harness/scratch-folder.ts";
 import { TestCa } from "../../../../../../test/support/identity/certificates.ts";
 import { aServer } from "../../../../../../test/support/mesh/mesh.ts";
-import { acmeAuthority } from "./acme-authority.ts";
+import { createAcmeAuthority } from "./acme-authority.ts";
 import { AcmeFolder } from "./acme-folder.ts";
-import { siteKeys } from "./site-keys.ts";
+import { createKeyOperations } from "./site-keys.ts";
 
 const HOST = "shop.example.com";
 const SAVED = { host: HOST, certificate: { directory: "d", cert: "c", key: "k" } };
@@ -46,7 +46,7 @@ test("the ACME store renames a corrupt file, but does not touch a file from a ne
 test("a certificate that is encrypted for one gateway cannot be decrypted by another", () => {
   const files = new TestCa(scratchFolder()).issue({ names: `DNS:${HOST}` });
   const pair = { cert: readFileSync(files.cert, "utf8"), key: readFileSync(files.key, "utf8") };
-  const [a, b] = [siteKeys(), siteKeys()];
+  const [a, b] = [createKeyOperations(), createKeyOperations()];
   const sealed = a.seal(pair, b.publicKey) ?? "";
   expect([b.open(sealed), a.open(sealed), a.seal(pair, "x")]).toEqual([pair, undefined, undefined]);
   expect(a.lifeOf(pair, HOST)).toHaveProperty("expiresAtMs");
@@ -59,7 +59,7 @@ const DATE = "Tue, 01 Jan 2030 00:00:00 GMT";
 function authorityAt(port: number, path = "/directory") {
   const directory = `http://127.0.0.1:${port}${path}`;
   const { store } = aFolder();
-  return acmeAuthority({
+  return createAcmeAuthority({
     directory,
     email: undefined,
     ca: undefined,

@@ -1,11 +1,11 @@
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { calculateJwkThumbprint, exportJWK, FlattenedSign } from "jose";
 import { z } from "zod";
-import { generateKey } from "../../../../../identity/tls/keys.ts";
+import { generatePrivateKey } from "../../../../../identity/tls/keys.ts";
 import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { AccountStore, SavedAccount } from "../acme.ts";
-import { AcmeError, type AcmeHttp, type AcmeResponse, acmeHttp } from "./acme-http.ts";
+import { AcmeError, type AcmeHttp, type AcmeResponse, createAcmeHttp } from "./acme-http.ts";
 
 /** A CA may reject any nonce, for example after one of its servers has restarted. */
 const MAX_NONCE_ATTEMPTS = 10;
@@ -41,7 +41,7 @@ export class AcmeSession {
 
   constructor(options: AcmeSessionOptions) {
     this.#options = options;
-    this.#http = acmeHttp(options.directory, options.ca, options.softwareVersion);
+    this.#http = createAcmeHttp(options.directory, options.ca, options.softwareVersion);
   }
 
   /** Downloads the ACME directory again. `wallMs` is the CA's time, from the response's Date header. */
@@ -83,7 +83,7 @@ export class AcmeSession {
 
   /** Loaded lazily, because the previous gateway process may have created the account after this process started. */
   get #saved(): SavedAccount {
-    this.#account ??= this.#options.store.readAccount() ?? { key: generateKey() };
+    this.#account ??= this.#options.store.readAccount() ?? { key: generatePrivateKey() };
     return this.#account;
   }
 
@@ -96,7 +96,7 @@ export class AcmeSession {
     const contact = email === undefined ? [] : [`mailto:${email}`];
     const payload = { termsOfServiceAgreed: true, ...(email !== undefined && { contact }) };
     const response = await this.#signed(await this.urlOf("newAccount"), payload, undefined);
-    const url = locationOf(response, directory);
+    const url = createdResourceUrl(response, directory);
     // The CA ignores this request's contact if the account already exists, so a second request sets the contact.
     const hasContact =
       response.status === 201 || known?.email === email || (await this.#setContact(url, contact));
@@ -159,7 +159,7 @@ export class AcmeSession {
 }
 
 /** Returns the URL of a newly created resource. An absolute URL is not normalized, because signatures cover its text. */
-export function locationOf({ headers: { location } }: AcmeResponse, base: string): string {
+export function createdResourceUrl({ headers: { location } }: AcmeResponse, base: string): string {
   if (!location) throw new Error("its response has no Location header");
   return URL.canParse(location) ? location : new URL(location, base).href;
 }

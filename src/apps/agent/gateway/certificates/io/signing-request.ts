@@ -7,7 +7,7 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const MAX_COMMON_NAME_LENGTH = 64;
 
 /** Creates the certificate signing request for a host, as base64url of DER. @param key a P-256 key in PEM */
-export async function signingRequest(host: string, key: string): Promise<string> {
+export async function createSigningRequest(host: string, key: string): Promise<string> {
   const pkcs8 = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
   const spki = createPublicKey(key).export({ type: "spki", format: "der" });
   const hasSubject = host.length <= MAX_COMMON_NAME_LENGTH;

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
-import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { sealText, unsealText } from "../../../../../identity/tls/sealed-text.ts";
 import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
 import {
@@ -12,11 +12,11 @@ import type { CertificateKeyOperations, PemCertificatePair } from "../acme.ts";
 const pair = z.object({ cert: z.string(), key: z.string() });
 
 /** The private key that decrypts certificates from peers exists only in this process. */
-export function siteKeys(): CertificateKeyOperations {
-  const own = generateKey();
+export function createKeyOperations(): CertificateKeyOperations {
+  const own = generatePrivateKey();
   return {
     publicKey: publicKeyOf(own),
-    newKey: generateKey,
+    newKey: generatePrivateKey,
     normalized: (given) => unlessItFails(() => checked(given)) ?? given,
     lifeOf(given, host) {
       try {

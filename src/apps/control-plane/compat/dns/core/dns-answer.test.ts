@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
 import type { Endpoint, EndpointState } from "../../../../../shared/core/endpoint.ts";
 import { answerDnsQuestion, type DnsRecord } from "./dns-answer.ts";
-import { dnsEndpoints } from "./dns-endpoint.ts";
+import { toDnsEndpoints } from "./dns-endpoint.ts";
 
 interface Given {
   readonly at?: string;
@@ -29,7 +29,7 @@ function endpoint({ at = "10.0.0.1", port = 80, state = "healthy", tags, ...give
 }
 
 function ask(type: string, given: readonly Given[], name = "orders.weir", isComplete = true) {
-  const list = () => dnsEndpoints(given.map(endpoint));
+  const list = () => toDnsEndpoints(given.map(endpoint));
   const random = seededRandom(1);
   return answerDnsQuestion(name, type, {
     list,
@@ -148,7 +148,7 @@ test("SRV records list backup instances last, regardless of their weight", () =>
 test("the chance that a DNS answer lists an instance first is proportional to the instance's weight", () => {
   const random = seededRandom(7);
   const list = () =>
-    dnsEndpoints([endpoint({ at: one, weight: 300 }), endpoint({ at: two, weight: 100 })]);
+    toDnsEndpoints([endpoint({ at: one, weight: 300 }), endpoint({ at: two, weight: 100 })]);
   const source = { list, isComplete: true, isIp: () => false, random };
   let first = 0;
   for (let i = 0; i < 4_000; i++) {
@@ -160,7 +160,7 @@ test("the chance that a DNS answer lists an instance first is proportional to th
 
 test("a DNS answer for a very large service lists a random subset of 1,000 instances", () => {
   const given = Array.from({ length: 2_000 }, (_, i) => ({ at: `10.0.${i >> 8}.${i & 255}` }));
-  const endpoints = dnsEndpoints([{ at: one, priority: 1, port: 1 }, ...given].map(endpoint));
+  const endpoints = toDnsEndpoints([{ at: one, priority: 1, port: 1 }, ...given].map(endpoint));
   const source = {
     list: () => endpoints,
     isComplete: true,

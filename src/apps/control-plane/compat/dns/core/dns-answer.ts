@@ -1,10 +1,16 @@
 import type { ServiceKey } from "../../../../../shared/core/names.ts";
 import type { Random } from "../../../../../shared/core/random.ts";
 import { type DnsEndpoint, selectDnsEndpoints } from "./dns-endpoint.ts";
-import { instanceName, readDnsName } from "./dns-name.ts";
+import { instanceDnsName, parseDnsName } from "./dns-name.ts";
 
 /** Source: RFC 1035, 4.1.1. */
-export type DnsCode = "NOERROR" | "FORMERR" | "SERVFAIL" | "NXDOMAIN" | "NOTIMP" | "REFUSED";
+export type DnsResponseCode =
+  | "NOERROR"
+  | "FORMERR"
+  | "SERVFAIL"
+  | "NXDOMAIN"
+  | "NOTIMP"
+  | "REFUSED";
 
 export type DnsRecord =
   | { readonly type: "A" | "AAAA"; readonly ip: string }
@@ -24,14 +30,14 @@ export interface SrvRecord {
 }
 
 export interface DnsAnswer {
-  readonly code: DnsCode;
+  readonly code: DnsResponseCode;
   /** The Weir zone that contains the name; `undefined` if the name is outside Weir's zones. */
   readonly zone: string | undefined;
   /** The records, without duplicates, in the order in which clients should try them. */
   readonly records: readonly DnsRecord[];
 }
 
-export interface DnsSource {
+export interface DnsAnswerInputs {
   /** Empty for an unknown service. */
   list(service: ServiceKey): readonly DnsEndpoint[];
   /** Whether the data is authoritative: a service that is not listed does not exist. */
@@ -49,8 +55,8 @@ const MAX_WEIGHT = 65_535;
  * @param text the queried name, case-insensitive and without a trailing dot
  * @param type the record type, such as `A` or `SRV`
  */
-export function answerDnsQuestion(text: string, type: string, source: DnsSource): DnsAnswer {
-  const name = readDnsName(text, source.isIp);
+export function answerDnsQuestion(text: string, type: string, source: DnsAnswerInputs): DnsAnswer {
+  const name = parseDnsName(text, source.isIp);
   if (name === undefined) return { code: "REFUSED", zone: undefined, records: [] };
   const { zone } = name;
   switch (name.kind) {
@@ -96,7 +102,7 @@ function srvRecords(chosen: readonly DnsEndpoint[], zone: string): SrvRecord[] {
   const unit = Math.min(WEIGHT_UNIT, MAX_WEIGHT / heaviest);
   const records = new Map<string, SrvRecord>();
   for (const { host, isIp, port, priority, weight } of chosen) {
-    const target = isIp ? instanceName(host, port, zone) : host;
+    const target = isIp ? instanceDnsName(host, port, zone) : host;
     const place = `${target}:${port}`;
     if (records.has(place)) continue;
     const scaled = Math.max(1, Math.floor(weight * unit));

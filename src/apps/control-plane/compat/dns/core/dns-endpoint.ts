@@ -1,5 +1,5 @@
-import { DRAINING_CLASS, endpointClass } from "../../../../../balancing/core/endpoint-class.ts";
-import { CONSUL_NO_PORT_KEY, tagsOf } from "../../../../../shared/core/consul-metadata.ts";
+import { DRAINING_RANK, endpointRank } from "../../../../../balancing/core/endpoint-class.ts";
+import { CONSUL_NO_PORT_KEY, consulTagsOf } from "../../../../../shared/core/consul-metadata.ts";
 import type { Endpoint } from "../../../../../shared/core/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../../shared/core/instance.ts";
 import type { Random } from "../../../../../shared/core/random.ts";
@@ -23,10 +23,10 @@ const MAX_CHOSEN = 1_000;
  * Returns the endpoints that agents would use, sorted by ascending priority. Draining endpoints are always excluded,
  * because a drain cannot wait for DNS clients.
  */
-export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
+export function toDnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
   return endpoints
     .filter(
-      (endpoint) => endpointClass(endpoint) < DRAINING_CLASS && endpoint.address.kind !== "unix",
+      (endpoint) => endpointRank(endpoint) < DRAINING_RANK && endpoint.address.kind !== "unix",
     )
     .map(({ address, ports, weight, priority, metadata, native }) => ({
       host: address.value,
@@ -34,7 +34,7 @@ export function dnsEndpoints(endpoints: readonly Endpoint[]): DnsEndpoint[] {
       port: metadata.has(CONSUL_NO_PORT_KEY) ? 0 : (ports[0]?.port ?? 0),
       weight: metadata.has(CONSUL_NO_PORT_KEY) ? DEFAULT_WEIGHT : weight,
       priority,
-      tags: tagsOf({ metadata, native }).map((tag) => tag.trim().toLowerCase()),
+      tags: consulTagsOf({ metadata, native }).map((tag) => tag.trim().toLowerCase()),
     }))
     .sort((a, b) => a.priority - b.priority);
 }

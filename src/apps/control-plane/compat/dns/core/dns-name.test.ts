@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
 import { describe, expect, test } from "vitest";
-import { instanceName, readDnsName } from "./dns-name.ts";
+import { instanceDnsName, parseDnsName } from "./dns-name.ts";
 
-const read = (text: string) => readDnsName(text, (ip) => isIP(ip) !== 0);
+const read = (text: string) => parseDnsName(text, (ip) => isIP(ip) !== 0);
 
 test.each([
   ["orders.weir", "default/orders", ""],
@@ -61,7 +61,7 @@ describe("instance DNS names", () => {
   ])(
     "the address %s is encoded in the DNS name %s, and can be parsed from that name",
     (ip, name, read_) => {
-      expect(instanceName(ip, 8080, "weir")).toBe(name);
+      expect(instanceDnsName(ip, 8080, "weir")).toBe(name);
       expect(read(name)).toEqual({ kind: "address", zone: "weir", ip: read_ });
     },
   );

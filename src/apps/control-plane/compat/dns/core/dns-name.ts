@@ -1,5 +1,5 @@
 import { MESH_DOMAIN } from "../../../../../routing/core/match.ts";
-import { serviceKeysOf } from "../../../../../shared/core/consul-names.ts";
+import { consulNameToServiceKeys } from "../../../../../shared/core/consul-names.ts";
 import {
   DEFAULT_NAMESPACE,
   isName,
@@ -33,11 +33,11 @@ interface Wanted {
 
 /**
  * Parses `SERVICE[.NAMESPACE].weir`, `[TAG.]SERVICE.service[.DATACENTER].consul`, their `_SERVICE._tcp` forms, and the
- * names that `instanceName` builds.
+ * names that `instanceDnsName` builds.
  * @param text case-insensitive, without a trailing dot
  * @returns `undefined` for a name in another zone
  */
-export function readDnsName(text: string, isIp: (text: string) => boolean): DnsName | undefined {
+export function parseDnsName(text: string, isIp: (text: string) => boolean): DnsName | undefined {
   const labels = text.toLowerCase().split(".");
   const zone = labels.pop() ?? "";
   if (zone !== MESH_DOMAIN && zone !== CONSUL_DOMAIN) return undefined;
@@ -47,7 +47,7 @@ export function readDnsName(text: string, isIp: (text: string) => boolean): DnsN
   const wanted = zone === MESH_DOMAIN ? meshService(labels) : consulService(labels);
   const { service = "", namespace = DEFAULT_NAMESPACE, tag = "" } = wanted ?? {};
   if (zone === CONSUL_DOMAIN && service !== "") {
-    const [plain, hashed] = serviceKeysOf(service);
+    const [plain, hashed] = consulNameToServiceKeys(service);
     return { kind: "service", zone, service: plain, hashed, tag };
   }
   // Both names come from the client, so validate them before building a service key.
@@ -59,7 +59,7 @@ export function readDnsName(text: string, isIp: (text: string) => boolean): DnsN
  * Builds an instance's DNS name, such as `10.0.0.7.8080.addr.weir`. The port is included because HAProxy treats one
  * name as one server. The address is included so that later queries need no registry lookup.
  */
-export function instanceName(ip: string, port: number, zone: string): string {
+export function instanceDnsName(ip: string, port: number, zone: string): string {
   // Host names must not begin or end with a hyphen.
   const label = ip.replace(/^::/, "0::").replace(/::$/, "::0").replaceAll(":", "-");
   return `${label}.${port}.${ADDRESS_LABEL}.${zone}`;

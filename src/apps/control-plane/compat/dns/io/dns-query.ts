@@ -1,11 +1,11 @@
 import { type DecodedPacket, decode, RECURSION_DESIRED } from "dns-packet";
-import type { DnsCode } from "../core/dns-answer.ts";
+import type { DnsResponseCode } from "../core/dns-answer.ts";
 
 export interface DnsQuery {
   readonly id: number;
   readonly wantsRecursion: boolean;
   /** The error code for a query that cannot be answered; `undefined` for a valid query. */
-  readonly refusal: DnsCode | undefined;
+  readonly refusal: DnsResponseCode | undefined;
   readonly name: string;
   /** The record type, such as `A` or `SRV`. A type that the codec does not know looks like `UNKNOWN_65`. */
   readonly type: string;
@@ -24,7 +24,7 @@ const MAX_LABEL = 63;
 const MAX_ADDITIONALS = 2;
 
 /** @returns `undefined` if the message is not a query, because replying to a response could cause a loop */
-export function readQuery(message: Buffer): DnsQuery | undefined {
+export function parseDnsQuery(message: Buffer): DnsQuery | undefined {
   if (message.length < HEADER_BYTES) return undefined;
   const flags = message.readUInt16BE(2);
   if (flags >> 15 === 1) return undefined;

@@ -8,13 +8,13 @@ import { hostOf } from "../../../../../shared/core/host-port.ts";
 import { DEFAULT_WEIGHT } from "../../../../../shared/core/instance.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../../../shared/core/names.ts";
-import type { Tally } from "../../../../../shared/core/tally.ts";
+import type { EventCounter } from "../../../../../shared/core/tally.ts";
 import type { ReplicaAddress } from "../../../../../shared/grpc/client/destination.ts";
 import { isMissingService } from "../../../missing-service.ts";
-import { answerDnsQuestion, type DnsAnswer, type DnsCode } from "../core/dns-answer.ts";
-import { type DnsEndpoint, dnsEndpoints } from "../core/dns-endpoint.ts";
-import { type DnsQuery, readQuery } from "./dns-query.ts";
-import { type DnsResponseLimit, writeResponse } from "./dns-response.ts";
+import { answerDnsQuestion, type DnsAnswer, type DnsResponseCode } from "../core/dns-answer.ts";
+import { type DnsEndpoint, toDnsEndpoints } from "../core/dns-endpoint.ts";
+import { type DnsQuery, parseDnsQuery } from "./dns-query.ts";
+import { type DnsResponseLimit, encodeDnsResponse } from "./dns-response.ts";
 
 /** The maximum UDP message size for a client without EDNS. Source: RFC 1035, 4.2.1. */
 const PLAIN_UDP_BYTES = 512;
@@ -46,11 +46,15 @@ interface Listed {
 
 export class DnsResponder {
   readonly #registry: DnsRegistry;
-  readonly #answers: Tally<DnsCode>;
+  readonly #answers: EventCounter<DnsResponseCode>;
   readonly #replicas: ListReplicas;
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
-  constructor(registry: DnsRegistry, answers: Tally<DnsCode>, replicas: ListReplicas = () => []) {
+  constructor(
+    registry: DnsRegistry,
+    answers: EventCounter<DnsResponseCode>,
+    replicas: ListReplicas = () => [],
+  ) {
     this.#replicas = replicas;
     this.#registry = registry;
     this.#answers = answers;
@@ -58,7 +62,7 @@ export class DnsResponder {
 
   /** @param peer the client's `host:port` @returns `undefined` if the message is not a query */
   respond(message: Buffer, peer: string, transport: "udp" | "tcp"): Buffer | undefined {
-    const query = readQuery(message);
+    const query = parseDnsQuery(message);
     if (query === undefined) return undefined;
     const room = transport === "tcp" ? TCP_ROOM : udpRoom(query);
     try {
@@ -75,12 +79,12 @@ export class DnsResponder {
 
   /** Builds a REFUSED response for a client over the connection limit, so that it tries another server immediately. */
   refuse(message: Buffer): Buffer | undefined {
-    const query = readQuery(message);
+    const query = parseDnsQuery(message);
     return query && this.#write(query, failure("REFUSED"), TCP_ROOM);
   }
 
   #write(query: DnsQuery, answer: DnsAnswer, room: DnsResponseLimit): Buffer {
-    const response = writeResponse(query, answer, room);
+    const response = encodeDnsResponse(query, answer, room);
     this.#answers.add(answer.code);
     return response;
   }
@@ -104,7 +108,7 @@ export class DnsResponder {
       const version = Math.max(view.version, view.serviceVersion);
       if (known?.version === version) return known.endpoints;
       const rules = readRollout(service, view.resources);
-      const endpoints = dnsEndpoints(
+      const endpoints = toDnsEndpoints(
         withRolloutWeights(view.endpoints(), typeof rules === "string" ? undefined : rules),
       );
       this.#listed.set(view, { version, endpoints });
@@ -134,6 +138,6 @@ function udpRoom({ udpBytes, type }: DnsQuery): DnsResponseLimit {
   };
 }
 
-function failure(code: DnsCode): DnsAnswer {
+function failure(code: DnsResponseCode): DnsAnswer {
   return { code, zone: undefined, records: [] };
 }

@@ -7,11 +7,11 @@ import {
   type SoaData,
   TRUNCATED_RESPONSE,
 } from "dns-packet";
-import type { DnsAnswer, DnsCode, DnsRecord } from "../core/dns-answer.ts";
+import type { DnsAnswer, DnsRecord, DnsResponseCode } from "../core/dns-answer.ts";
 import { type DnsQuery, HEADER_BYTES } from "./dns-query.ts";
 
 /** Source: RFC 1035, 4.1.1. */
-const CODES: Readonly<Record<DnsCode, number>> = {
+const CODES: Readonly<Record<DnsResponseCode, number>> = {
   NOERROR: 0,
   FORMERR: 1,
   SERVFAIL: 2,
@@ -39,7 +39,7 @@ export interface DnsResponseLimit {
   readonly asksAgain: boolean;
 }
 
-export function writeResponse(
+export function encodeDnsResponse(
   query: DnsQuery,
   { code, zone = "", records }: DnsAnswer,
   { maxBytes, asksAgain }: DnsResponseLimit,

@@ -9,9 +9,9 @@ import {
 } from "../../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
-import { Tally } from "../../../../../shared/core/tally.ts";
-import type { DnsCode } from "../core/dns-answer.ts";
-import { startDns } from "./dns-server.ts";
+import { EventCounter } from "../../../../../shared/core/tally.ts";
+import type { DnsResponseCode } from "../core/dns-answer.ts";
+import { startDnsServer } from "./dns-server.ts";
 
 /** More instances than fit into any UDP response. */
 const INSTANCES = 600;
@@ -20,7 +20,7 @@ const FIRST_ID = 7;
 
 let plane: ReturnType<typeof aControlPlane>;
 let port: number;
-let answers: Tally<DnsCode>;
+let answers: EventCounter<DnsResponseCode>;
 
 beforeEach(async () => {
   const clock = new FakeClock();
@@ -34,8 +34,8 @@ beforeEach(async () => {
   plane.replica.register(aRegisterInput({ service: "six", address: six }));
   // Advance the clock, so that the batched registry changes are published.
   clock.advance(100);
-  answers = new Tally<DnsCode>([]);
-  const server = await startDns("127.0.0.1:0", plane.access.registry, answers);
+  answers = new EventCounter<DnsResponseCode>([]);
+  const server = await startDnsServer("127.0.0.1:0", plane.access.registry, answers);
   onTestFinished(() => server.stop());
   port = Number(server.address.split(":").at(-1));
 });

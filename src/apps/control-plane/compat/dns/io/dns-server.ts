@@ -4,10 +4,10 @@ import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
 import { type HostPort, splitHostPort } from "../../../../../shared/core/host-port.ts";
-import type { Tally } from "../../../../../shared/core/tally.ts";
-import { peerOf } from "../../../../../shared/listener/credentials.ts";
+import type { EventCounter } from "../../../../../shared/core/tally.ts";
+import { identifyPeer } from "../../../../../shared/listener/credentials.ts";
 import { listen, listenError } from "../../../../../shared/listener/listen.ts";
-import type { DnsCode } from "../core/dns-answer.ts";
+import type { DnsResponseCode } from "../core/dns-answer.ts";
 import { HEADER_BYTES } from "./dns-query.ts";
 import { type DnsRegistry, DnsResponder, type ListReplicas } from "./dns-responder.ts";
 
@@ -18,7 +18,7 @@ const IDLE_MS = 10_000;
 /** Ample for a query, which has a name of at most 255 bytes and few options. */
 const MAX_QUERY_BYTES = 4_096;
 
-export interface RunningDns {
+export interface RunningDnsServer {
   /** `host:port` as bound, for UDP and TCP. */
   readonly address: string;
   stop(): Promise<void>;
@@ -28,12 +28,12 @@ export interface RunningDns {
  * Listens for UDP and TCP on one port. Callers are identified only by their addresses.
  * @throws MeshError LISTEN_FAILED with advice on how to fix the problem
  */
-export async function startDns(
+export async function startDnsServer(
   address: string,
   registry: DnsRegistry,
-  answers: Tally<DnsCode>,
+  answers: EventCounter<DnsResponseCode>,
   replicas?: ListReplicas,
-): Promise<RunningDns> {
+): Promise<RunningDnsServer> {
   const responder = new DnsResponder(registry, answers, replicas);
   const tcp = await listen(
     address,
@@ -69,7 +69,7 @@ async function openUdp({ host, port }: HostPort, responder: DnsResponder): Promi
 /** Answers the queries on a TCP connection sequentially, with backpressure. */
 async function converse(socket: Socket, responder: DnsResponder, isFull: boolean): Promise<void> {
   socket.setTimeout(IDLE_MS, () => socket.destroy());
-  const peer = peerOf(socket).address;
+  const peer = identifyPeer(socket).address;
   const answers = async function* (chunks: AsyncIterable<Buffer>) {
     for await (const message of messagesOf(chunks)) {
       const response = isFull ? responder.refuse(message) : responder.respond(message, peer, "tcp");

@@ -10,10 +10,10 @@ import { quoteUntrusted } from "../../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import {
   type CallContext,
-  duplex,
+  duplexHandler,
   type OutgoingStream,
   type StreamListener,
-  unary,
+  unaryHandler,
 } from "../../../../../shared/grpc/server/handler.ts";
 import type { PeerEnd } from "../../../../../shared/grpc/server/peer-end.ts";
 import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
@@ -25,12 +25,12 @@ const MAX_VALUES = 100_000;
 /** Nacos' two gRPC services: a unary method for client requests, and a stream for server-initiated requests. */
 export function nacosServices(api: NacosApi): GrpcService[] {
   const requests: RequestServer = {
-    request: unary(async (payload, { principal }) =>
+    request: unaryHandler(async (payload, { principal }) =>
       toPayload(await api.request(principal, fromPayload(payload))),
     ),
   };
   const streams: BiRequestStreamServer = {
-    requestBiStream: duplex((stream, context) => new NacosStream(stream, context, api)),
+    requestBiStream: duplexHandler((stream, context) => new NacosStream(stream, context, api)),
   };
   return [
     { definition: RequestService, handlers: requests },

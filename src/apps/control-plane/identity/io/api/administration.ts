@@ -8,11 +8,11 @@ import { isRevoked, SECURITY_MODES } from "../../../../../shared/core/trust.ts";
 import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
-import { type Authority, activeRoot, type Token, trustOf } from "../../core/authority.ts";
+import { type Authority, activeRoot, type TokenRecord, trustOf } from "../../core/authority.ts";
 import { creatorChainFor } from "../../core/holders.ts";
 import { checkNatsMembersLeft } from "../../core/nats-members.ts";
 import { withTokensDeleted } from "../../core/refusals.ts";
-import { planRevocation, type Revocation, withRevocation } from "../../core/revocation.ts";
+import { planRevocation, type RevocationPlan, withRevocation } from "../../core/revocation.ts";
 import { newToken, type TokenOptions, withToken } from "../../core/tokens.ts";
 import type { Signer } from "../../signer.ts";
 import {
@@ -44,9 +44,9 @@ export interface RevocationRequest {
 /** The token record stores only a hash of the secret. @throws MeshError INVALID_ARGUMENT */
 export function mintToken(
   params: TokenOptions,
-  maker: Pick<Token, "createdBy" | "makers">,
+  maker: Pick<TokenRecord, "createdBy" | "makers">,
   nowMs: number,
-): { readonly token: Token; readonly secret: string } {
+): { readonly token: TokenRecord; readonly secret: string } {
   const secret = randomBytes(24).toString("base64url");
   const made = { ...maker, id: newTokenId(), secretHash: sha256Base64Url(secret) };
   return { token: newToken(params, made, nowMs), secret };
@@ -64,7 +64,7 @@ export class CaAdministration {
     params: TokenOptions,
     given: readonly string[],
     { name: createdBy, holder }: Principal,
-  ): Promise<{ readonly text: string; readonly token: Token }> {
+  ): Promise<{ readonly text: string; readonly token: TokenRecord }> {
     if (given.length > 16 || !given.every((one) => parseHostPort(one)?.port))
       throw wrong("addresses", "must be at most 16 of HOST:PORT");
     const { authority } = this.#options.shared.current;
@@ -96,7 +96,7 @@ export class CaAdministration {
   async revoke(
     { name, all, validateOnly }: RevocationRequest,
     { holder = "" }: Principal,
-  ): Promise<Revocation & { readonly replicaIds: string[] }> {
+  ): Promise<RevocationPlan & { readonly replicaIds: string[] }> {
     const { shared, clock } = this.#options;
     const planned = (before: Authority, nowMs: number) => {
       const revocation = planRevocation(before, name, nowMs);

@@ -4,8 +4,8 @@ import {
 } from "../../../../../gen/weir/v1/identity.ts";
 import { textWithoutSecrets } from "../../../../../shared/config/without-secrets.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import { shortened } from "../../../../../shared/core/text.ts";
-import { type CallContext, unary } from "../../../../../shared/grpc/server/handler.ts";
+import { truncateText } from "../../../../../shared/core/text.ts";
+import { type CallContext, unaryHandler } from "../../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { IdentityGuard } from "../../identity-guard.ts";
@@ -49,11 +49,11 @@ function memberHandlers(
 ): Pick<IdentityServiceServer, MemberMethod> {
   const calls = (): MemberCallHandlers => new MemberCallHandlers(ca(), guard, log);
   return {
-    getRoots: unary(() => calls().getRoots()),
-    join: unary((request, { principal }) => calls().join(request, principal.peer)),
-    renewCertificates: unary((request) => calls().renewCertificates(request)),
-    getTrust: unary((request, context) => calls().getTrust(request, context)),
-    getPodReadiness: unary((request, context) => calls().getPodReadiness(request, context)),
+    getRoots: unaryHandler(() => calls().getRoots()),
+    join: unaryHandler((request, { principal }) => calls().join(request, principal.peer)),
+    renewCertificates: unaryHandler((request) => calls().renewCertificates(request)),
+    getTrust: unaryHandler((request, context) => calls().getTrust(request, context)),
+    getPodReadiness: unaryHandler((request, context) => calls().getPodReadiness(request, context)),
   };
 }
 
@@ -64,33 +64,35 @@ function operatorHandlers(
   /** @param action a description for the audit log */
   const allowed = ({ principal }: CallContext, action: string): CaAdministration => {
     const { administration } = ca();
-    guard.allowAll(principal, "identity", "", shortened(action, 300));
+    guard.allowAll(principal, "identity", "", truncateText(action, 300));
     return administration;
   };
   return {
-    createToken: unary(async ({ role, names, bearer, uses, ttlSeconds, addresses }, context) => {
-      const params = {
-        role,
-        names,
-        isBearer: bearer,
-        uses,
-        ttlMs: ttlSeconds * 1_000 || undefined,
-      };
-      const principal = context.principal.name;
-      const administration = allowed(context, `create a token for ${role} ${names.join(",")}`);
-      const { text, token } = await administration.createToken(
-        params,
-        addresses,
-        context.principal,
-      );
-      log.info({ audit: "token", principal, id: token.id, role, names }, "a token was made");
-      return { token: text, view: tokenToWire(token) };
-    }),
-    deleteToken: unary(async ({ id }, context) => {
+    createToken: unaryHandler(
+      async ({ role, names, bearer, uses, ttlSeconds, addresses }, context) => {
+        const params = {
+          role,
+          names,
+          isBearer: bearer,
+          uses,
+          ttlMs: ttlSeconds * 1_000 || undefined,
+        };
+        const principal = context.principal.name;
+        const administration = allowed(context, `create a token for ${role} ${names.join(",")}`);
+        const { text, token } = await administration.createToken(
+          params,
+          addresses,
+          context.principal,
+        );
+        log.info({ audit: "token", principal, id: token.id, role, names }, "a token was made");
+        return { token: text, view: tokenToWire(token) };
+      },
+    ),
+    deleteToken: unaryHandler(async ({ id }, context) => {
       await allowed(context, `delete token ${textWithoutSecrets(id)}`).deleteToken(id);
       return {};
     }),
-    revoke: unary(async (params, context) => {
+    revoke: unaryHandler(async (params, context) => {
       const action = `${params.validateOnly ? "preview: " : ""}revoke ${textWithoutSecrets(params.name)}`;
       const administration = allowed(
         context,
@@ -98,21 +100,23 @@ function operatorHandlers(
       );
       return revocationToWire(ca(), await administration.revoke(params, context.principal));
     }),
-    listHolders: unary((_request, { principal }) => {
+    listHolders: unaryHandler((_request, { principal }) => {
       guard.allowAll(principal, "inspect");
       return holdersToWire(ca());
     }),
-    rotate: unary(async ({ step, caCert: cert, caKey: key, certificateTtlSeconds }, context) => {
-      const own = cert === "" && key === "" ? undefined : { cert, key };
-      const leafLifeMs = certificateTtlSeconds * 1_000 || undefined;
-      const administration = allowed(context, `rotate the CA: ${step}`);
-      return { notes: await administration.rotate({ step, own, leafLifeMs }) };
-    }),
-    setMode: unary(async ({ mode }, context) => {
+    rotate: unaryHandler(
+      async ({ step, caCert: cert, caKey: key, certificateTtlSeconds }, context) => {
+        const own = cert === "" && key === "" ? undefined : { cert, key };
+        const leafLifeMs = certificateTtlSeconds * 1_000 || undefined;
+        const administration = allowed(context, `rotate the CA: ${step}`);
+        return { notes: await administration.rotate({ step, own, leafLifeMs }) };
+      },
+    ),
+    setMode: unaryHandler(async ({ mode }, context) => {
       await allowed(context, `set the mode ${mode}`).setMode(mode);
       return {};
     }),
-    getAuthority: unary((_request, { principal }) => {
+    getAuthority: unaryHandler((_request, { principal }) => {
       guard.allowAll(principal, "inspect");
       return authorityToWire(ca());
     }),

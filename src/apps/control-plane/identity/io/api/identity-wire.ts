@@ -7,9 +7,9 @@ import type {
   TokenView,
 } from "../../../../../gen/weir/v1/identity.ts";
 import type { MemberTrust } from "../../../../../shared/core/trust.ts";
-import type { Holder, Token } from "../../core/authority.ts";
+import type { Holder, TokenRecord } from "../../core/authority.ts";
 import { holdersOf } from "../../core/holders.ts";
-import type { Revocation } from "../../core/revocation.ts";
+import type { RevocationPlan } from "../../core/revocation.ts";
 import { spiffeIdsOfGrant } from "../../core/tokens.ts";
 import type { ClusterCa } from "../cluster-ca.ts";
 
@@ -26,7 +26,7 @@ export function tokenToWire({
   used,
   expiresAtMs,
   createdBy,
-}: Token): TokenView {
+}: TokenRecord): TokenView {
   const expireTime = new Date(expiresAtMs);
   return { id, role, names: [...names], bearer: isBearer, uses, used, expireTime, createdBy };
 }
@@ -67,7 +67,7 @@ export function holdersToWire({ shared }: ClusterCa): ListHoldersResponse {
 
 export function revocationToWire(
   { shared }: ClusterCa,
-  { ids, replicaIds, tokens, holders }: Revocation & { readonly replicaIds: string[] },
+  { ids, replicaIds, tokens, holders }: RevocationPlan & { readonly replicaIds: string[] },
 ): RevokeResponse {
   const { trustDomain, unlistedCount = 0 } = shared.current.authority;
   return {

@@ -9,9 +9,9 @@ import type {
   RenewCertificatesRequest,
   RenewCertificatesResponse,
 } from "../../../../../gen/weir/v1/identity.ts";
-import { isAccountHolder } from "../../../../../identity/core/token-text.ts";
+import { isServiceAccountHolder } from "../../../../../identity/core/token-text.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import { shortened } from "../../../../../shared/core/text.ts";
+import { truncateText } from "../../../../../shared/core/text.ts";
 import type { Principal } from "../../../../../shared/listener/authorizer.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { IdentityGuard } from "../../identity-guard.ts";
@@ -74,7 +74,7 @@ export class MemberCallHandlers {
       );
     const ca = this.#ca;
     const { shared, members } = ca;
-    ca.noteProblem(`${principal.name} (holder ${holder})`, shortened(problem, 400));
+    ca.noteProblem(`${principal.name} (holder ${holder})`, truncateText(problem, 400));
     if (receipt !== "") shared.recall(receipt);
     ca.noteHolder(principal);
     await ca.trustWaits.newerThan(Number(knownVersion), holder, signal);
@@ -91,7 +91,7 @@ export class MemberCallHandlers {
     if (holder === undefined)
       throw new MeshError("PERMISSION_DENIED", "only a member can ask about its pod");
     const { accounts } = this.#ca;
-    if (accounts !== undefined && isAccountHolder(holder))
+    if (accounts !== undefined && isServiceAccountHolder(holder))
       return { readiness: await accounts.readinessOf(holder, known, signal) };
     const detail = "the caller is no pod of this replica's cluster";
     return { readiness: { state: "unavailable", detail, current: false } };

@@ -1,7 +1,7 @@
 import { createECDH, createHash, createHmac, createPrivateKey, hkdfSync } from "node:crypto";
 import { publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { newTokenId } from "../enrolment/names.ts";
-import type { Secrets } from "../state/sealed-secrets.ts";
+import type { CaSecrets } from "../state/sealed-secrets.ts";
 
 /** Derives the key of a replica's NATS server, so that a restore needs only `replica-key.pem`. */
 export function natsKeyOf(replicaKey: string): string {
@@ -16,11 +16,11 @@ export function natsPinOf(replicaKey: string): string {
 }
 
 /** Derives the key of the CA that only NATS trusts. It never rotates, because rotations are distributed over NATS. */
-export function natsCaKeyOf({ storeKey }: Secrets): string {
+export function natsCaKeyOf({ storeKey }: CaSecrets): string {
   return derivedKey(storeKey, "weir nats ca");
 }
 
-export function natsPasswordOf({ storeKey }: Secrets): string {
+export function natsPasswordOf({ storeKey }: CaSecrets): string {
   return createHmac("sha256", storeKey).update("weir nats password").digest("hex");
 }
 

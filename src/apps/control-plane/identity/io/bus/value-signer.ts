@@ -4,14 +4,14 @@ import { splitResourceKey } from "../../../../../shared/core/resource.ts";
 import type { NewRevision } from "../../../resources/core/revision.ts";
 import type { ValueSigner } from "../../../resources/resource-store.ts";
 import { AUTHORITY_KIND } from "../../core/authority.ts";
-import type { OpenAuthority } from "../state/sealed-secrets.ts";
+import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
 
 /**
  * Signs stored resources, so that in strict mode a NATS client cannot forge a resource, or delete or roll back access
  * rules.
  */
-export function valueSigner(
-  current: () => OpenAuthority,
+export function createValueSigner(
+  current: () => UnlockedAuthority,
   hasEarlierReplica: () => boolean,
 ): ValueSigner {
   const sign = ({ key, spec, changedBy, changeId }: NewRevision): string =>

@@ -1,7 +1,7 @@
 import { duplexPair } from "node:stream";
 import { connect, createServer } from "node:tls";
 import { CONTROL_PLANE_NAME } from "../../../../../shared/core/trust.ts";
-import type { SigningPair } from "../../signer.ts";
+import type { CertAndKey } from "../../signer.ts";
 
 /**
  * Runs a mutual TLS handshake in memory, because only OpenSSL knows all the checks that it applies to a chain.
@@ -9,8 +9,8 @@ import type { SigningPair } from "../../signer.ts";
  * @returns OpenSSL's error, or `""` if both sides accept each other
  */
 export async function whyHandshakeFails(
-  server: SigningPair,
-  client: SigningPair,
+  server: CertAndKey,
+  client: CertAndKey,
   roots: string,
 ): Promise<string> {
   const [near, far] = duplexPair();

@@ -1,18 +1,18 @@
-import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import { BACKDATE_MS } from "../../../../../shared/core/trust.ts";
+import { CERT_BACKDATE_MS } from "../../../../../shared/core/trust.ts";
 import {
   type Authority,
   activeRoot,
-  chainOf,
+  type CaRoot,
+  chainAboveIssuer,
   issuerNameSuffix,
   issuingRoot,
-  type Root,
   trustedRoots,
 } from "../../core/authority.ts";
-import type { LeafOrder, Signer, SigningPair } from "../../signer.ts";
+import type { CertAndKey, LeafSignRequest, Signer } from "../../signer.ts";
 import { newTokenId } from "../enrolment/names.ts";
-import type { OpenAuthority } from "../state/sealed-secrets.ts";
+import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
 
 /** An intermediate CA's lifetime, in leaf lifetimes. The CA issues only during the first, so no leaf outlives it. */
 const ISSUER_LIVES = 3;
@@ -34,13 +34,16 @@ export function hasNameConstraints(authority: Authority): boolean {
     .some((base64) => Buffer.from(base64, "base64").includes(NAME_CONSTRAINTS));
 }
 
-export type Leaf = Pick<LeafOrder, "id" | "holder" | "services" | "hosts" | "publicKey">;
+export type LeafSubject = Pick<
+  LeafSignRequest,
+  "id" | "holder" | "services" | "hosts" | "publicKey"
+>;
 
 /** This replica's intermediate CA. Its in-memory key is replaced periodically, and for a new root or generation. */
-export class Issuer {
+export class IntermediateCa {
   readonly #sign: Signer;
   #current:
-    | { readonly key: string; readonly madeAtMs: number; readonly pair: Promise<SigningPair> }
+    | { readonly key: string; readonly madeAtMs: number; readonly pair: Promise<CertAndKey> }
     | undefined;
 
   constructor(sign: Signer) {
@@ -48,7 +51,7 @@ export class Issuer {
   }
 
   /** @returns the leaf with its chain. @throws MeshError when the root has expired */
-  async issue(open: OpenAuthority, leaf: Leaf, nowMs: number): Promise<string> {
+  async issue(open: UnlockedAuthority, leaf: LeafSubject, nowMs: number): Promise<string> {
     const { authority } = open;
     // Replicas always use the new root. Old members accept its cross-signature, and new members trust no other root.
     const isReplica = leaf.hosts.length > 0;
@@ -57,27 +60,31 @@ export class Issuer {
     if (expiresAtMs <= nowMs) throw new MeshError("STORAGE_FAILED", expiredRoot(expiresAtMs));
     const by = await this.#pair(open, root, nowMs);
     const notAfterMs = Math.min(expiresAtMs, nowMs + authority.leafLifeMs);
-    const times = { notBeforeMs: nowMs - BACKDATE_MS, notAfterMs };
+    const times = { notBeforeMs: nowMs - CERT_BACKDATE_MS, notAfterMs };
     const hosts = isReplica ? leaf.hosts : [MEMBER_NAME];
     const pem = await this.#sign({ ...leaf, ...times, hosts, type: "leaf", by });
-    return pem + by.cert + chainOf(authority, root);
+    return pem + by.cert + chainAboveIssuer(authority, root);
   }
 
-  #pair({ authority, secrets }: OpenAuthority, root: Root, nowMs: number): Promise<SigningPair> {
+  #pair(
+    { authority, secrets }: UnlockedAuthority,
+    root: CaRoot,
+    nowMs: number,
+  ): Promise<CertAndKey> {
     const { trustDomain, generation, leafLifeMs } = authority;
     const rootKey = root.state === "active" ? secrets.rootKey : (secrets.formerKey ?? "");
     const wanted = `${root.pin} ${generation}`;
     const ageMs = nowMs - (this.#current?.madeAtMs ?? 0);
     if (this.#current?.key === wanted && ageMs >= 0 && ageMs < leafLifeMs)
       return this.#current.pair;
-    const key = generateKey();
+    const key = generatePrivateKey();
     const pair = this.#sign({
       type: "issuer",
       trustDomain,
       publicKey: publicKeyOf(key),
       by: { cert: root.cert, key: rootKey },
       commonName: `issuer ${newTokenId()}${issuerNameSuffix(root)}`,
-      notBeforeMs: nowMs - BACKDATE_MS,
+      notBeforeMs: nowMs - CERT_BACKDATE_MS,
       notAfterMs: Math.min(root.expiresAtMs, nowMs + ISSUER_LIVES * leafLifeMs),
     }).then((cert) => ({ cert, key }));
     this.#current = { key: wanted, madeAtMs: nowMs, pair };

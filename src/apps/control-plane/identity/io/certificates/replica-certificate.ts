@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { hostOf } from "../../../../../shared/core/host-port.ts";
 import { spiffeId } from "../../../../../shared/core/spiffe-id.ts";
 import { CONTROL_PLANE_NAME } from "../../../../../shared/core/trust.ts";
@@ -8,13 +8,13 @@ import type {
   ServerCertificate,
   ServerCertificates,
 } from "../../../../../shared/tls/certificates.ts";
-import { activeRoot, chainOf, trustOf } from "../../core/authority.ts";
+import { activeRoot, chainAboveIssuer, trustOf } from "../../core/authority.ts";
 import { natsReplicas } from "../../core/nats-members.ts";
-import type { OpenAuthority } from "../state/sealed-secrets.ts";
+import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
 import { whyHandshakeFails } from "./handshake-trial.ts";
-import { hasNameConstraints, type Issuer, type Leaf } from "./issuer.ts";
+import { hasNameConstraints, type IntermediateCa, type LeafSubject } from "./issuer.ts";
 
-export interface ReplicaNames {
+export interface ReplicaCertNames {
   readonly replicaId: string;
   /** Additional host names and IP addresses, for clients that verify the address they dialled. */
   readonly hosts: readonly string[];
@@ -22,14 +22,14 @@ export interface ReplicaNames {
 
 /** The certificate of this replica's ports, which it issues to itself. */
 export class ReplicaCertificate implements ServerCertificates {
-  readonly #name: ReplicaNames;
-  readonly #issuer: Issuer;
+  readonly #name: ReplicaCertNames;
+  readonly #issuer: IntermediateCa;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #current: ServerCertificate = { cert: "", key: "", clientCa: undefined, expiresAtMs: 0 };
   #made = { of: "", atMs: 0 };
 
-  constructor(name: ReplicaNames, issuer: Issuer, clock: Clock) {
+  constructor(name: ReplicaCertNames, issuer: IntermediateCa, clock: Clock) {
     this.#name = name;
     this.#issuer = issuer;
     this.#clock = clock;
@@ -48,7 +48,7 @@ export class ReplicaCertificate implements ServerCertificates {
    * Renews the certificate at half its lifetime, or when its issuer or the roots change.
    * @throws MeshError if the root has expired
    */
-  async refresh(open: OpenAuthority): Promise<void> {
+  async refresh(open: UnlockedAuthority): Promise<void> {
     const { authority } = open;
     const nowMs = this.#clock.wallMs();
     const { roots } = trustOf(authority);
@@ -57,10 +57,10 @@ export class ReplicaCertificate implements ServerCertificates {
       .filter(({ replicaId }) => replicaId === this.#name.replicaId)
       .map(({ nats }) => hostOf(nats.address));
     const names = [...new Set([CONTROL_PLANE_NAME, ...this.#name.hosts, ...advertised])];
-    const of = `${authority.generation} ${roots} ${chainOf(authority)} ${names}`;
+    const of = `${authority.generation} ${roots} ${chainAboveIssuer(authority)} ${names}`;
     const ageMs = nowMs - this.#made.atMs;
     if (of === this.#made.of && ageMs >= 0 && ageMs < authority.leafLifeMs / 2) return;
-    const key = generateKey();
+    const key = generatePrivateKey();
     const name = this.#name.replicaId.replaceAll(/[^\w.-]/g, "-");
     const leaf = {
       id: spiffeId({ trustDomain: authority.trustDomain, role: "replica", name }),
@@ -80,7 +80,7 @@ export class ReplicaCertificate implements ServerCertificates {
   }
 
   /** Returns the hosts that the CA's name constraints permit. One forbidden name would invalidate the whole certificate. */
-  async #permitted(open: OpenAuthority, leaf: Leaf, key: string): Promise<string[]> {
+  async #permitted(open: UnlockedAuthority, leaf: LeafSubject, key: string): Promise<string[]> {
     const hosts = [CONTROL_PLANE_NAME];
     for (const host of leaf.hosts.slice(1)) {
       const tried = { ...leaf, hosts: [CONTROL_PLANE_NAME, host] };

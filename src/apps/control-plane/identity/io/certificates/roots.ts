@@ -1,24 +1,28 @@
 import { createPrivateKey, randomBytes, type X509Certificate } from "node:crypto";
 import {
   certificatesIn,
-  generateKey,
+  generatePrivateKey,
   publicKeyOf,
   signText,
 } from "../../../../../identity/tls/keys.ts";
 import {
-  pinOf,
+  rootFingerprint,
   SUCCESSION_SIGNATURE_PURPOSE,
 } from "../../../../../identity/tls/root-succession.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { spiffeId } from "../../../../../shared/core/spiffe-id.ts";
 import { CONTROL_PLANE_NAME, type SecurityMode } from "../../../../../shared/core/trust.ts";
-import { activeRoot, DAY_MS, type Root } from "../../core/authority.ts";
-import { withNewGeneration, withRoot, withRootAnnounced } from "../../core/rotation.ts";
-import type { Signer, SigningPair } from "../../signer.ts";
-import { holderOf, newTokenId } from "../enrolment/names.ts";
-import { type OpenAuthority, seal } from "../state/sealed-secrets.ts";
+import { activeRoot, type CaRoot, DAY_MS } from "../../core/authority.ts";
+import {
+  withNewActiveRoot,
+  withNewGeneration,
+  withRootSwitchDelayed,
+} from "../../core/rotation.ts";
+import type { CertAndKey, Signer } from "../../signer.ts";
+import { holderIdOf, newTokenId } from "../enrolment/names.ts";
+import { encryptSecrets, type UnlockedAuthority } from "../state/sealed-secrets.ts";
 import { whyHandshakeFails } from "./handshake-trial.ts";
-import { Issuer } from "./issuer.ts";
+import { IntermediateCa } from "./issuer.ts";
 
 const ROOT_LIFE_MS = 3_650 * DAY_MS;
 
@@ -31,14 +35,14 @@ const ROOT_BACKDATE_MS = 366 * 86_400_000;
  */
 const MAX_OWN_CA = { characters: 12_000, certificates: 5 };
 
-export interface RootOptions {
+export interface NewRootOptions {
   /** A user-supplied CA with its chain. By default, Weir generates a root. */
-  readonly own?: SigningPair | undefined;
+  readonly own?: CertAndKey | undefined;
   readonly sign: Signer;
   readonly nowMs: number;
 }
 
-export interface NewAuthorityOptions extends RootOptions {
+export interface NewAuthorityOptions extends NewRootOptions {
   readonly trustDomain: string;
   readonly mode: SecurityMode;
   readonly leafLifeMs: number;
@@ -46,12 +50,12 @@ export interface NewAuthorityOptions extends RootOptions {
 }
 
 /** @throws MeshError INVALID_ARGUMENT for an unusable CA */
-export async function createAuthority(params: NewAuthorityOptions): Promise<OpenAuthority> {
+export async function createAuthority(params: NewAuthorityOptions): Promise<UnlockedAuthority> {
   const { trustDomain, mode, leafLifeMs } = params;
   const { root, key } = await newRoot(trustDomain, params);
   const secrets = { rootKey: key, storeKey: newMacKey(), busKeys: { [root.pin]: newMacKey() } };
   const publicKey = publicKeyOf(params.replicaKey);
-  const holder = holderOf(newTokenId(), publicKey);
+  const holder = holderIdOf(newTokenId(), publicKey);
   const authority = {
     id: crypto.randomUUID(),
     trustDomain,
@@ -65,7 +69,7 @@ export async function createAuthority(params: NewAuthorityOptions): Promise<Open
     roots: [root],
     tokens: [],
     revoked: [],
-    replicas: [{ replicaId: "", holder, publicKey, sealed: seal(secrets, publicKey) }],
+    replicas: [{ replicaId: "", holder, publicKey, sealed: encryptSecrets(secrets, publicKey) }],
   };
   if (params.own !== undefined) await checkWorks({ authority, secrets }, params);
   return { authority, secrets };
@@ -73,13 +77,13 @@ export async function createAuthority(params: NewAuthorityOptions): Promise<Open
 
 /** Rotates to a new root, whose key only the current replicas can decrypt. @throws MeshError INVALID_ARGUMENT */
 export async function rotateAuthorityRoot(
-  { authority, secrets: former }: OpenAuthority,
-  params: RootOptions & {
+  { authority, secrets: former }: UnlockedAuthority,
+  params: NewRootOptions & {
     readonly isCompromised: boolean;
     /** The new public key for the replica of a single-replica cluster. */
     readonly replicaKey?: string | undefined;
   },
-): Promise<OpenAuthority> {
+): Promise<UnlockedAuthority> {
   const { sign, nowMs, isCompromised } = params;
   const old = activeRoot(authority);
   const { root, key } = await newRoot(authority.trustDomain, params, authority.passedMs);
@@ -89,7 +93,7 @@ export async function rotateAuthorityRoot(
   const needsCross = !isCompromised && root.anchor !== old.anchor;
   const cross = needsCross ? (await sign({ type: "cross", by, of: root.cert })) + old.chain : "";
   const succession = signText(former.rootKey, SUCCESSION_SIGNATURE_PURPOSE, root.pin);
-  const next = withRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
+  const next = withNewActiveRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
   const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newMacKey() };
   const open = {
     authority: next,
@@ -99,19 +103,19 @@ export async function rotateAuthorityRoot(
   // A generated root has no name constraints, so it can always cross-sign its successor.
   const isVouchedFor =
     isCompromised || !old.isOwn || (await whyNotTrusted(open, old.anchor, params)) === "";
-  const announced = isVouchedFor ? next : withRootAnnounced(next, nowMs);
+  const announced = isVouchedFor ? next : withRootSwitchDelayed(next, nowMs);
   const secrets =
     announced === next ? open.secrets : { ...open.secrets, formerKey: former.rootKey };
   const replicas = next.replicas.map((one) => {
     const { replicaKey: publicKey = one.publicKey } = params;
-    const holder = publicKey === one.publicKey ? one.holder : holderOf(newTokenId(), publicKey);
-    return { ...one, holder, publicKey, sealed: seal(secrets, publicKey) };
+    const holder = publicKey === one.publicKey ? one.holder : holderIdOf(newTokenId(), publicKey);
+    return { ...one, holder, publicKey, sealed: encryptSecrets(secrets, publicKey) };
   });
   return { authority: withNewGeneration({ ...announced, replicas }, nowMs), secrets };
 }
 
 /** @throws MeshError INVALID_ARGUMENT unless a replica and a member can connect under the active root */
-async function checkWorks(open: OpenAuthority, params: RootOptions): Promise<void> {
+async function checkWorks(open: UnlockedAuthority, params: NewRootOptions): Promise<void> {
   const why = await whyNotTrusted(open, activeRoot(open.authority).anchor, params);
   if (why === "") return;
   const needs = `name constraints must permit DNS:weir and URI:${open.authority.trustDomain}, and extended key usages serverAuth and clientAuth`;
@@ -120,15 +124,21 @@ async function checkWorks(open: OpenAuthority, params: RootOptions): Promise<voi
 
 /** Returns why a peer that trusts only `roots` would reject newly issued certificates, or `""` if it would not. */
 async function whyNotTrusted(
-  open: OpenAuthority,
+  open: UnlockedAuthority,
   roots: string,
-  { sign, nowMs }: RootOptions,
+  { sign, nowMs }: NewRootOptions,
 ): Promise<string> {
-  const [issuer, key] = [new Issuer(sign), generateKey()];
+  const [issuer, key] = [new IntermediateCa(sign), generatePrivateKey()];
   const publicKey = publicKeyOf(key);
   const issue = async (role: "replica" | "operator", hosts: string[]) => {
     const id = spiffeId({ trustDomain: open.authority.trustDomain, role, name: "trial" });
-    const leaf = { id, holder: holderOf(newTokenId(), publicKey), services: [], hosts, publicKey };
+    const leaf = {
+      id,
+      holder: holderIdOf(newTokenId(), publicKey),
+      services: [],
+      hosts,
+      publicKey,
+    };
     return { key, cert: await issuer.issue(open, leaf, nowMs) };
   };
   const replica = await issue("replica", [CONTROL_PLANE_NAME]);
@@ -145,10 +155,10 @@ function newMacKey(): string {
 /** @param passedMs a lower bound on the current time, so that a clock that is ahead cannot postdate the root */
 async function newRoot(
   trustDomain: string,
-  { own, sign, nowMs }: RootOptions,
+  { own, sign, nowMs }: NewRootOptions,
   passedMs = nowMs,
-): Promise<{ root: Root; key: string }> {
-  const key = own === undefined ? generateKey() : keyOfOwn(own);
+): Promise<{ root: CaRoot; key: string }> {
+  const key = own === undefined ? generatePrivateKey() : keyOfOwn(own);
   const pem =
     own?.cert ??
     (await sign({
@@ -170,10 +180,10 @@ async function newRoot(
   const expiresAtMs = Math.min(...path.map(({ validTo }) => Date.parse(validTo)));
   const links = { cert, anchor, chain: path.slice(0, -1).join(""), cross: "", succession: "" };
   const state = { state: "active", untilMs: 0, isOwn: own !== undefined, expiresAtMs } as const;
-  return { key, root: { ...links, ...state, pin: pinOf(links) } };
+  return { key, root: { ...links, ...state, pin: rootFingerprint(links) } };
 }
 
-function keyOfOwn({ key }: SigningPair): string {
+function keyOfOwn({ key }: CertAndKey): string {
   try {
     return String(createPrivateKey(key).export({ type: "pkcs8", format: "pem" }));
   } catch {

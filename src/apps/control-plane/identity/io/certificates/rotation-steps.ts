@@ -4,20 +4,20 @@ import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import {
   type Authority,
   activeRoot,
-  changeTimeMs,
+  deadlineBaseTimeMs,
   issuingRoot,
   LEAF_LIFE,
   trustedRoots,
 } from "../../core/authority.ts";
 import { withNewGeneration, withRotationFinished } from "../../core/rotation.ts";
-import type { Signer, SigningPair } from "../../signer.ts";
-import type { OpenAuthority } from "../state/sealed-secrets.ts";
+import type { CertAndKey, Signer } from "../../signer.ts";
+import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
 import { rotateAuthorityRoot } from "./roots.ts";
 
 export interface RotationRequest {
   /** The rotation step: `root`, `compromised`, `finish` or `issuers`. */
   readonly step: string;
-  readonly own: SigningPair | undefined;
+  readonly own: CertAndKey | undefined;
   readonly leafLifeMs: number | undefined;
 }
 
@@ -30,11 +30,11 @@ export interface RotationContext {
 
 /** @throws MeshError INVALID_ARGUMENT */
 export async function applyRotationStep(
-  open: OpenAuthority,
+  open: UnlockedAuthority,
   { step, own, leafLifeMs }: RotationRequest,
   { sign, nowMs: wallMs, nextKey }: RotationContext,
-): Promise<OpenAuthority> {
-  const nowMs = changeTimeMs(open.authority, wallMs);
+): Promise<UnlockedAuthority> {
+  const nowMs = deadlineBaseTimeMs(open.authority, wallMs);
   checkLeafLife(leafLifeMs);
   const isRoot = step === "root" || step === "compromised";
   if (!isRoot && step !== "issuers" && step !== "finish")

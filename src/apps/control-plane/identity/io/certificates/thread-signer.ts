@@ -1,7 +1,7 @@
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import type { CertificateOrder } from "../../signer.ts";
+import type { SignerRequest } from "../../signer.ts";
 
 /** The worker script, which is next to this file in both the source and the bundle. */
 const WORKER = new URL(`./signer-worker${extname(import.meta.url)}`, import.meta.url);
@@ -22,7 +22,7 @@ export class ThreadSigner {
   #lastId = 0;
 
   /** @throws MeshError NOT_SYNCED (retryable) while the queue is full */
-  readonly sign = async (order: CertificateOrder): Promise<string> => {
+  readonly sign = async (order: SignerRequest): Promise<string> => {
     if (order.type === "leaf" && this.#waiting.size >= MAX_WAITING) {
       const message = `${MAX_WAITING} certificates wait at this replica; retry later`;
       throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });

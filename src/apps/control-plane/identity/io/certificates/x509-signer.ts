@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import { x509 } from "../../../../../identity/tls/x509.ts";
-import type { CaOrder, CertificateOrder, LeafOrder, SigningPair } from "../../signer.ts";
+import type { CaSignRequest, CertAndKey, LeafSignRequest, SignerRequest } from "../../signer.ts";
 
 const CURVES: Readonly<Record<string, readonly [curve: string, hash: string]>> = {
   prime256v1: ["P-256", "SHA-256"],
@@ -12,10 +12,10 @@ const CURVES: Readonly<Record<string, readonly [curve: string, hash: string]>> =
 type LoadedCa = Awaited<ReturnType<typeof load>>;
 
 /** Caches the last loaded CA, because thousands of consecutive leaves share the same CA. */
-let last: { readonly pair: SigningPair; readonly loaded: Promise<LoadedCa> } | undefined;
+let last: { readonly pair: CertAndKey; readonly loaded: Promise<LoadedCa> } | undefined;
 
 /** A `Signer` that runs on the calling thread. This module uses 25 MiB, and each certificate takes milliseconds. */
-export async function signCertificate(order: CertificateOrder): Promise<string> {
+export async function signCertificate(order: SignerRequest): Promise<string> {
   const { by } = order;
   if (order.type === "check") return checked(by);
   if (last?.pair.cert !== by.cert || last.pair.key !== by.key)
@@ -33,7 +33,7 @@ export async function signCertificate(order: CertificateOrder): Promise<string> 
   return `${certificate.toString("pem")}\n`;
 }
 
-function checked({ cert, key }: SigningPair): string {
+function checked({ cert, key }: CertAndKey): string {
   algorithmOf(createPrivateKey(key));
   for (const [below, der] of x509.PemConverter.decode(cert).entries()) {
     const ca = new x509.X509Certificate(der);
@@ -47,7 +47,7 @@ function checked({ cert, key }: SigningPair): string {
   return "";
 }
 
-async function load({ cert, key }: SigningPair) {
+async function load({ cert, key }: CertAndKey) {
   const privateKey = createPrivateKey(key);
   const signingAlgorithm = algorithmOf(privateKey);
   const der = privateKey.export({ type: "pkcs8", format: "der" });
@@ -71,7 +71,7 @@ function copyOf(pem: string) {
   return { subject: subjectName, publicKey, notBefore, notAfter, extensions: own };
 }
 
-async function contentOf(order: LeafOrder | CaOrder) {
+async function contentOf(order: LeafSignRequest | CaSignRequest) {
   const publicKey = new x509.PublicKey(Buffer.from(order.publicKey, "base64"));
   const validity = { notBefore: new Date(order.notBeforeMs), notAfter: new Date(order.notAfterMs) };
   if (order.type === "leaf") return { publicKey, ...validity, ...leafContent(order) };
@@ -89,7 +89,7 @@ async function contentOf(order: LeafOrder | CaOrder) {
 }
 
 /** Source: The X.509 SPIFFE Verifiable Identity Document, 2 and 4. */
-function leafContent({ id, holder, services, hosts }: LeafOrder) {
+function leafContent({ id, holder, services, hosts }: LeafSignRequest) {
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const names = hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const);
   const units = services.map((service) => ({ OU: [{ utf8String: service }] }));

@@ -1,28 +1,25 @@
 import {
   identityMismatchError,
-  isAccountHolder,
+  isServiceAccountHolder,
   readJoinToken,
 } from "../../../../../identity/core/token-text.ts";
 import { certificatesIn, isSignedBy, sha256Base64Url } from "../../../../../identity/tls/keys.ts";
-import {
-  conditionDetail,
-  type ErrorCondition,
-} from "../../../../../shared/core/error-condition.ts";
+import { type ErrorCondition, errorDetailFor } from "../../../../../shared/core/error-condition.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { isInstanceId } from "../../../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../../../shared/core/spiffe-id.ts";
-import { shortened } from "../../../../../shared/core/text.ts";
+import { truncateText } from "../../../../../shared/core/text.ts";
 import { isRevoked, type MemberTrust } from "../../../../../shared/core/trust.ts";
 import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
 import { pause } from "../../../../../shared/timing/pause.ts";
-import type { Accounts } from "../../accounts.ts";
-import { grantOf } from "../../core/accounts.ts";
+import type { KubernetesAccounts } from "../../accounts.ts";
+import { roleAndNamesOfAccount } from "../../core/accounts.ts";
 import {
   type Authority,
-  GRACE_MS,
+  RENEWAL_GRACE_MS,
   type Replica,
-  type Token,
+  type TokenRecord,
   trustOf,
   withReplica,
 } from "../../core/authority.ts";
@@ -39,11 +36,11 @@ import {
   withTokenUsed,
 } from "../../core/tokens.ts";
 import { newNatsMemberName } from "../bus/nats-keys.ts";
-import type { Issuer } from "../certificates/issuer.ts";
-import { isPublicKey, type OpenAuthority, seal } from "../state/sealed-secrets.ts";
+import type { IntermediateCa } from "../certificates/issuer.ts";
+import { encryptSecrets, isPublicKey, type UnlockedAuthority } from "../state/sealed-secrets.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 import type { IssuedLeaf, MemberVerifier } from "./members.ts";
-import { holderOf, holderOfPod } from "./names.ts";
+import { holderIdOf, holderOfPod } from "./names.ts";
 
 /** The renewal rate limit per holder, so that no holder can monopolise the signer. */
 const MAX_RENEWALS_A_MINUTE = 60;
@@ -64,11 +61,11 @@ export interface IssuedCertificates {
   readonly trust: MemberTrust;
 }
 
-type Grant = Pick<Token, "role" | "names"> & { readonly holder: string };
+type Grant = Pick<TokenRecord, "role" | "names"> & { readonly holder: string };
 
 export async function issueCertificates(
-  issuer: Issuer,
-  open: OpenAuthority,
+  issuer: IntermediateCa,
+  open: UnlockedAuthority,
   { publicKey, ...grant }: Grant & { readonly publicKey: string },
   nowMs: number,
 ): Promise<IssuedCertificates> {
@@ -97,14 +94,14 @@ export interface TokenJoinParams {
 export interface EnrolmentOptions {
   readonly shared: SharedAuthority;
   readonly members: MemberVerifier;
-  readonly issuer: Issuer;
+  readonly issuer: IntermediateCa;
   readonly clock: Clock;
   /** `undefined` if joining with Kubernetes service accounts is disabled. */
-  readonly accounts: Accounts | undefined;
+  readonly accounts: KubernetesAccounts | undefined;
 }
 
 /** Issues certificates. The caller's token or old certificate determines the identity; the caller picks the key. */
-export class Enrolment {
+export class EnrolmentService {
   readonly #options: EnrolmentOptions;
   #renewals = { minute: 0, counts: new Map<string, number>() };
 
@@ -130,7 +127,7 @@ export class Enrolment {
       await pause(clock, TOKEN_DELAY_MS);
     checkSameIdentity(shared.current.authority, shown, presentId);
     const token = this.#token(shared.current.authority, shown, replicaId);
-    const holder = holderOf(id, publicKey);
+    const holder = holderIdOf(id, publicKey);
     const open = await shared.update(({ authority, secrets }) => {
       const now = this.#token(authority, shown, replicaId);
       if (isRevoked(trustOf(authority), holder))
@@ -147,7 +144,7 @@ export class Enrolment {
         joinedAtMs: clock.wallMs(),
       });
       if (replicaId === "") return { authority: used, secrets };
-      const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
+      const replica = { replicaId, holder, publicKey, sealed: encryptSecrets(secrets, publicKey) };
       const requested = natsAddress === "" ? undefined : { address: natsAddress, pin: natsPin };
       return { authority: withJoined(used, replica, requested), secrets };
     });
@@ -172,13 +169,13 @@ export class Enrolment {
     if (shared.problem !== "") throw new MeshError("STORAGE_FAILED", shared.problem);
     checkKey(publicKey);
     const account = await accounts.review(token);
-    const grant = grantOf(account, accounts.roles, replicaId);
+    const grant = roleAndNamesOfAccount(account, accounts.roles, replicaId);
     const holder = holderOfPod(`${account.namespace}/${account.name}`, account.pod?.uid ?? "");
     if (isRevoked(members.trust, holder))
       throw new MeshError(
         "UNAUTHENTICATED",
         `holder ${holder} was revoked`,
-        conditionDetail("HOLDER_REVOKED"),
+        errorDetailFor("HOLDER_REVOKED"),
       );
     this.#count(holder);
     if (grant.role === "replica") {
@@ -188,7 +185,12 @@ export class Enrolment {
         const replicas = authority.replicas.filter(
           (one) => one.replicaId !== replicaId || shared.isOwn(one),
         );
-        const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
+        const replica = {
+          replicaId,
+          holder,
+          publicKey,
+          sealed: encryptSecrets(secrets, publicKey),
+        };
         return { authority: withReplica({ ...authority, replicas }, replica), secrets };
       });
     }
@@ -217,7 +219,7 @@ export class Enrolment {
     return issueCertificates(issuer, shared.current, grant, clock.wallMs());
   }
 
-  #token(authority: Authority, shown: PresentedToken, replicaId: string): Token {
+  #token(authority: Authority, shown: PresentedToken, replicaId: string): TokenRecord {
     const token = validateToken(authority, shown, this.#options.members.nowMs);
     if (typeof token === "string") throw new MeshError("UNAUTHENTICATED", token);
     if (token.role === "replica" && !isInstanceId(replicaId))
@@ -251,8 +253,9 @@ export class Enrolment {
     if (role === "replica") throw notRenewed("a replica issues its own");
     if (isRevoked(members.trust, former.holder))
       throw notRenewed(`holder ${former.holder} was revoked`, "HOLDER_REVOKED");
-    if (isAccountHolder(former.holder)) throw notRenewed("a pod renews with its --join-token-file");
-    if (former.expiresAtMs + GRACE_MS < members.nowMs)
+    if (isServiceAccountHolder(former.holder))
+      throw notRenewed("a pod renews with its --join-token-file");
+    if (former.expiresAtMs + RENEWAL_GRACE_MS < members.nowMs)
       throw notRenewed("it expired more than 30 days ago", "EXPIRED_BEYOND_RENEWAL");
     if ((members.rootOf(former)?.state ?? "dead") === "dead")
       throw notRenewed("its root was withdrawn", "ROOT_WITHDRAWN");
@@ -294,7 +297,7 @@ function checkSameIdentity(
 ): void {
   const token = tokens.find((one) => one.id === shown.id && one.secretHash === shown.secretHash);
   const [id = present] = token === undefined ? [] : spiffeIdsOfGrant(trustDomain, token);
-  if (present !== "" && id !== present) throw identityMismatchError(id, shortened(present, 400));
+  if (present !== "" && id !== present) throw identityMismatchError(id, truncateText(present, 400));
 }
 
 function checkKey(publicKey: string): void {
@@ -308,6 +311,6 @@ function refused(why: string, condition?: ErrorCondition): MeshError {
   return new MeshError(
     "UNAUTHENTICATED",
     `${why}; join again with a token of \`weir token create\``,
-    conditionDetail(condition),
+    errorDetailFor(condition),
   );
 }

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { parseBearerToken } from "../../../../../identity/core/token-text.ts";
 import { sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 import {
-  identityIn,
+  identityInCertificate,
   type PeerIdentity,
   whyDistrusted,
 } from "../../../../../identity/tls/peer-identity.ts";
@@ -13,9 +13,9 @@ import type { MeshMember } from "../../../../../shared/listener/mesh-callers.ts"
 import type { Clock } from "../../../../../shared/timing/clock.ts";
 import {
   type Authority,
+  type CaRoot,
   expiryCheckTimeMs,
   issuerNameSuffix,
-  type Root,
   trustOf,
 } from "../../core/authority.ts";
 import { spiffeIdsOfGrant, validateToken } from "../../core/tokens.ts";
@@ -59,7 +59,7 @@ export class MemberVerifier {
     return expiryCheckTimeMs(this.#authority(), this.#clock.wallMs());
   }
 
-  rootOf({ pin }: IssuedLeaf): Root | undefined {
+  rootOf({ pin }: IssuedLeaf): CaRoot | undefined {
     return this.#authority().roots.find((root) => root.pin === pin);
   }
 
@@ -67,13 +67,14 @@ export class MemberVerifier {
   issued([leaf, issuer]: readonly X509Certificate[]): IssuedLeaf | undefined {
     if (leaf === undefined || issuer?.ca !== true) return undefined;
     const pin = this.#pinAbove(issuer);
-    const identity = pin !== undefined && leaf.verify(issuer.publicKey) && identityIn(leaf);
+    const identity =
+      pin !== undefined && leaf.verify(issuer.publicKey) && identityInCertificate(leaf);
     return identity ? { ...identity, pin } : undefined;
   }
 
   readonly ofCertificate = (der: Uint8Array, isVerified: boolean): MeshMember | string => {
     const leaf = new X509Certificate(der);
-    const identity = identityIn(leaf);
+    const identity = identityInCertificate(leaf);
     // Node does not expose the client's chain to a server, so the issuer's name identifies the root.
     const pin = this.#authority().roots.find((root) =>
       leaf.issuer?.endsWith(issuerNameSuffix(root)),
@@ -110,7 +111,7 @@ export class MemberVerifier {
   #pinAbove(issuer: X509Certificate): string | undefined {
     const known = this.#issuers.get(issuer.fingerprint256);
     if (known !== undefined) return known;
-    const isAbove = ({ cert }: Root) => issuer.verify(new X509Certificate(cert).publicKey);
+    const isAbove = ({ cert }: CaRoot) => issuer.verify(new X509Certificate(cert).publicKey);
     const pin = this.#authority().roots.findLast(isAbove)?.pin;
     if (this.#issuers.size >= MAX_KNOWN_ISSUERS) this.#issuers.clear();
     if (pin !== undefined) this.#issuers.set(issuer.fingerprint256, pin);

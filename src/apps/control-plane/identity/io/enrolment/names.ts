@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { ACCOUNT_HOLDER_PREFIX } from "../../../../../identity/core/token-text.ts";
 import { sha256Base64Url } from "../../../../../identity/tls/keys.ts";
 
-export function holderOf(tokenId: string, publicKey: string): string {
+export function holderIdOf(tokenId: string, publicKey: string): string {
   return `${tokenId}.${hexDigestOf(publicKey, 8)}`;
 }
 
@@ -16,5 +16,5 @@ export function newTokenId(): string {
 
 /** @param account `NAMESPACE/NAME` @param podUid `""` for a token that is bound to no pod */
 export function holderOfPod(account: string, podUid: string): string {
-  return holderOf(ACCOUNT_HOLDER_PREFIX + hexDigestOf(account, 5), podUid);
+  return holderIdOf(ACCOUNT_HOLDER_PREFIX + hexDigestOf(account, 5), podUid);
 }

@@ -1,4 +1,4 @@
-import { ACCOUNT_AUDIENCE } from "../../../../../identity/core/token-text.ts";
+import { K8S_TOKEN_AUDIENCE } from "../../../../../identity/core/token-text.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { isName } from "../../../../../shared/core/names.ts";
 import type { KubernetesObject } from "../../../../../shared/kubernetes/core/object.ts";
@@ -7,8 +7,8 @@ import {
   SERVICE_ANNOTATION,
 } from "../../../../../shared/kubernetes/core/pod-readiness.ts";
 import type { KubernetesApi } from "../../../../../shared/kubernetes/kubernetes-api-types.ts";
-import type { Accounts } from "../../accounts.ts";
-import { type Account, accountOf, type ReviewStatus } from "../../core/accounts.ts";
+import type { KubernetesAccounts } from "../../accounts.ts";
+import { accountOf, type ServiceAccount, type TokenReviewStatus } from "../../core/accounts.ts";
 import type { PodStates } from "./pod-states.ts";
 
 const TOKEN_REVIEW = {
@@ -24,11 +24,11 @@ const TOKEN = /^[\w-]{1,2048}\.[\w-]{1,8192}\.[\w-]{1,2048}$/;
 const MAX_OPEN_REVIEWS = 32;
 
 /** Verifies every service account token with the API server, which alone knows whether the pod still exists. */
-export function clusterAccounts(
+export function createAccountVerifier(
   api: KubernetesApi,
   roles: readonly string[],
   pods: PodStates,
-): Accounts {
+): KubernetesAccounts {
   let open = 0;
   return {
     roles,
@@ -40,9 +40,9 @@ export function clusterAccounts(
       if (open >= MAX_OPEN_REVIEWS)
         throw new MeshError("NOT_SYNCED", "too many pods are joining at this replica; retry");
       open++;
-      const spec = { token, audiences: [ACCOUNT_AUDIENCE] };
+      const spec = { token, audiences: [K8S_TOKEN_AUDIENCE] };
       const { status = {} } = await api
-        .create<{ status?: ReviewStatus }>(TOKEN_REVIEW, { spec })
+        .create<{ status?: TokenReviewStatus }>(TOKEN_REVIEW, { spec })
         .catch(({ message }: Error) => {
           // An authorisation error is retryable too: it concerns this replica's credential, not the pod's.
           throw new MeshError(
@@ -51,7 +51,7 @@ export function clusterAccounts(
           );
         })
         .finally(() => open--);
-      return accountOf(status, ACCOUNT_AUDIENCE);
+      return accountOf(status, K8S_TOKEN_AUDIENCE);
     },
   };
 }
@@ -59,7 +59,7 @@ export function clusterAccounts(
 /** Returns the service named by the pod's annotation, or `undefined` if there is none or pods may not be read. */
 async function serviceOf(
   api: KubernetesApi,
-  { namespace, pod }: Account,
+  { namespace, pod }: ServiceAccount,
 ): Promise<string | undefined> {
   if (pod === undefined) return undefined;
   const found = await api

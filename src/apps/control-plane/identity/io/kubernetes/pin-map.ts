@@ -2,7 +2,7 @@ import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { KubernetesApi } from "../../../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
-import { repeat } from "../../../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../../../shared/timing/repeat.ts";
 import { type Authority, activeRoot } from "../../core/authority.ts";
 
 const CONFIG_MAP = { apiVersion: "v1", kind: "ConfigMap", plural: "configmaps" };
@@ -18,7 +18,7 @@ interface ConfigMap {
 }
 
 /** The ConfigMap that holds the pin of the cluster's CA. Methods throw MeshError. */
-export class PinMap {
+export class CaPinConfigMap {
   readonly #api: KubernetesApi;
   readonly #name: { readonly namespace: string; readonly name: string };
   /** `NAMESPACE/NAME` */
@@ -56,7 +56,7 @@ export class PinMap {
       isBusy = false;
     };
     void tick();
-    return repeat(clock, TICK_MS, () => void tick());
+    return repeatEvery(clock, TICK_MS, () => void tick());
   }
 
   async #publish(authority: Authority): Promise<void> {

@@ -24,7 +24,7 @@ import type {
   KubernetesApi,
 } from "../../../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
-import { repeat } from "../../../../../shared/timing/repeat.ts";
+import { repeatEvery } from "../../../../../shared/timing/repeat.ts";
 import { holderOfPod } from "../enrolment/names.ts";
 
 /** The long-poll timeout, which is below the idle timeouts of common load balancers. */
@@ -125,7 +125,7 @@ export class PodStates {
 
   #follow(): FollowedObjects<KnownPod> {
     let problems = "";
-    this.#stopChecks = repeat(this.#clock, CHECK_MS, () => {
+    this.#stopChecks = repeatEvery(this.#clock, CHECK_MS, () => {
       const former = problems;
       problems = `${this.#followed?.problem} ${this.#services?.problem}`;
       if (problems !== former) this.#wakeAll();

@@ -5,7 +5,7 @@ import type { Log } from "../../../../../shared/log/log.ts";
 import { RetriedSave } from "../../../../../shared/timing/retried-save.ts";
 import { systemClock } from "../../../../../shared/timing/system-clock.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
-import { receiptOf } from "./receipts.ts";
+import { signRevocationList } from "./receipts.ts";
 
 const FILE = "receipt";
 
@@ -26,7 +26,7 @@ export function persistRecoveredRevocations(
   const saved = new RetriedSave(systemClock, write, (error) => log.warn({}, error.message));
   const stop = shared.onChange(() => {
     if (shared.current.authority === shared.signed.authority || shared.whyRevoked !== "") return;
-    receipt = receiptOf(shared.current);
+    receipt = signRevocationList(shared.current);
     void saved.save();
   });
   return () => {

@@ -1,7 +1,7 @@
 import { isSignedBy, signText } from "../../../../../identity/tls/keys.ts";
 import type { Authority } from "../../core/authority.ts";
 import { type RevocationState, revocationStateOf } from "../../core/refusals.ts";
-import type { OpenAuthority } from "../state/sealed-secrets.ts";
+import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
 
 const PURPOSE = "refusals";
 
@@ -9,13 +9,13 @@ const PURPOSE = "refusals";
 const MAX_CHARACTERS = 160 * 1024;
 
 /** Returns the signed revocation list that members keep: the root's signature, a space, and JSON. */
-export function receiptOf({ authority, secrets }: OpenAuthority): string {
+export function signRevocationList({ authority, secrets }: UnlockedAuthority): string {
   const body = JSON.stringify(revocationStateOf(authority));
   return `${signText(secrets.rootKey, PURPOSE, body)} ${body}`;
 }
 
 /** @returns `undefined` unless the revocation list is signed by a root that is not `dead` */
-export function parseVerifiedReceipt(
+export function verifyRevocationList(
   receipt: string,
   { roots }: Authority,
 ): RevocationState | undefined {

@@ -1,6 +1,9 @@
 import { joinTokenText } from "../../../../../identity/core/token-text.ts";
-import { prepareFolder, saveIdentity } from "../../../../../identity/member/identity-folder.ts";
-import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import {
+  prepareIdentityFolder,
+  saveIdentity,
+} from "../../../../../identity/member/identity-folder.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { SecurityMode } from "../../../../../shared/core/trust.ts";
 import { lockFolder } from "../../../../../shared/files/folder-lock.ts";
@@ -9,15 +12,15 @@ import {
   activeRoot,
   LEAF_LIFE,
   type Replica,
+  withNameRevoked,
   withNextVersion,
-  withRevoked,
 } from "../../core/authority.ts";
 import { natsReplicas, withNatsMember } from "../../core/nats-members.ts";
 import { withToken } from "../../core/tokens.ts";
-import type { SigningPair } from "../../signer.ts";
+import type { CertAndKey } from "../../signer.ts";
 import { mintToken } from "../api/administration.ts";
 import { natsPinOf, newNatsMemberName } from "../bus/nats-keys.ts";
-import { Issuer } from "../certificates/issuer.ts";
+import { IntermediateCa } from "../certificates/issuer.ts";
 import { createAuthority } from "../certificates/roots.ts";
 import {
   applyRotationStep,
@@ -27,8 +30,8 @@ import {
 } from "../certificates/rotation-steps.ts";
 import { signCertificate as sign } from "../certificates/x509-signer.ts";
 import { type IssuedCertificates, issueCertificates } from "../enrolment/enrolment.ts";
-import { holderOf, newTokenId } from "../enrolment/names.ts";
-import type { OpenAuthority } from "./sealed-secrets.ts";
+import { holderIdOf, newTokenId } from "../enrolment/names.ts";
+import type { UnlockedAuthority } from "./sealed-secrets.ts";
 import {
   newReplicaKey,
   nextReplicaKey,
@@ -46,7 +49,7 @@ export interface InitialiseCaOptions {
   readonly trustDomain: string;
   readonly mode: SecurityMode;
   readonly leafLifeMs: number | undefined;
-  readonly own: SigningPair | undefined;
+  readonly own: CertAndKey | undefined;
 }
 
 export interface NewClusterOptions {
@@ -72,7 +75,7 @@ export class LocalAuthority {
   }
 
   /** Returns `undefined` before `initialise`. */
-  read(): OpenAuthority | undefined {
+  read(): UnlockedAuthority | undefined {
     const files = readReplicaFiles(this.#stateDir);
     const secrets = files && secretsFor(files.state.authority, files.key);
     return secrets && { authority: files.state.authority, secrets };
@@ -98,13 +101,18 @@ export class LocalAuthority {
 
   /** Issues an operator identity. It needs only access to the state directory, so locked-out operators can use it. */
   async certifyOperator(name: string, folder: string): Promise<IssuedCertificates> {
-    prepareFolder(folder);
-    const key = generateKey();
+    prepareIdentityFolder(folder);
+    const key = generatePrivateKey();
     const publicKey = publicKeyOf(key);
-    const holder = holderOf(newTokenId(), publicKey);
+    const holder = holderIdOf(newTokenId(), publicKey);
     const grant = { role: "operator", names: [name], holder, publicKey } as const;
     const issuedAtMs = Date.now();
-    const certified = await issueCertificates(new Issuer(sign), this.#open(), grant, issuedAtMs);
+    const certified = await issueCertificates(
+      new IntermediateCa(sign),
+      this.#open(),
+      grant,
+      issuedAtMs,
+    );
     const { certificates, trust } = certified;
     const { generation } = trust;
     const replicas = natsReplicas(this.#open().authority).map(({ nats }) => nats.address);
@@ -126,7 +134,7 @@ export class LocalAuthority {
       const [publicKey, nowMs] = [publicKeyOf(key), Date.now()];
       const others = former.replicas.filter((one) => one.publicKey !== publicKey);
       if (!isAlone && others.length > 0) throw notAlone(this.#stateDir, others);
-      const rest = others.reduce((one, { holder }) => withRevoked(one, holder, nowMs), former);
+      const rest = others.reduce((one, { holder }) => withNameRevoked(one, holder, nowMs), former);
       const own = former.replicas.find((one) => one.publicKey === publicKey)?.nats;
       // Reusing the name lets the NATS server find its data again.
       const isSame = !isAlone && own !== undefined && former.nats?.hasMoved === false;
@@ -185,7 +193,7 @@ export class LocalAuthority {
     }
   }
 
-  #open(): OpenAuthority {
+  #open(): UnlockedAuthority {
     const open = this.read();
     if (open !== undefined) return open;
     const message = `${this.#stateDir} holds no CA; name the --state-dir of a replica of an initialised cluster`;

@@ -6,7 +6,7 @@ import {
 import type { Authority } from "../../core/authority.ts";
 
 /** The CA secrets, which only replicas know. */
-export interface Secrets {
+export interface CaSecrets {
   /** The private key of the active root, as PEM. */
   readonly rootKey: string;
   /** The private key of the previous root, if that root still issues members' certificates. */
@@ -18,19 +18,19 @@ export interface Secrets {
 }
 
 /** The CA state with its decrypted secrets. */
-export interface OpenAuthority {
+export interface UnlockedAuthority {
   readonly authority: Authority;
-  readonly secrets: Secrets;
+  readonly secrets: CaSecrets;
 }
 
 /** @param publicKey the key of the replica that may decrypt the secrets */
-export function seal(secrets: Secrets, publicKey: string): string {
+export function encryptSecrets(secrets: CaSecrets, publicKey: string): string {
   return sealText(JSON.stringify(secrets), publicKey);
 }
 
 /** @throws Error if the secrets were encrypted for another key */
-export function unseal(sealed: string, key: string): Secrets {
-  return JSON.parse(unsealText(sealed, key)) as Secrets;
+export function decryptSecrets(sealed: string, key: string): CaSecrets {
+  return JSON.parse(unsealText(sealed, key)) as CaSecrets;
 }
 
 /** Whether the text is exactly one canonically encoded P-256 public key. */

@@ -3,22 +3,22 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { quietLog } from "../../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
-import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { SAVE_RETRY_MS } from "../../../../../shared/timing/retried-save.ts";
 import { systemClock } from "../../../../../shared/timing/system-clock.ts";
 import type { AuthorityStore } from "../../authority-store.ts";
-import { activeRoot, DAY_MS, trustedRoots, withRevoked } from "../../core/authority.ts";
+import { activeRoot, DAY_MS, trustedRoots, withNameRevoked } from "../../core/authority.ts";
 import { createAuthority } from "../certificates/roots.ts";
 import { applyRotationStep } from "../certificates/rotation-steps.ts";
 import { signCertificate as sign } from "../certificates/x509-signer.ts";
-import { parseVerifiedReceipt, receiptOf } from "../revocation/receipts.ts";
-import type { OpenAuthority } from "./sealed-secrets.ts";
+import { signRevocationList, verifyRevocationList } from "../revocation/receipts.ts";
+import type { UnlockedAuthority } from "./sealed-secrets.ts";
 import { SharedAuthority } from "./shared-authority.ts";
 import { signAuthorityState } from "./signed-authority.ts";
 
 const MONTHS_MS = 60 * DAY_MS;
-const [key, nowMs] = [generateKey(), Date.now()];
+const [key, nowMs] = [generatePrivateKey(), Date.now()];
 const FIRST = await createAuthority({
   trustDomain: "weir",
   mode: "strict",
@@ -28,9 +28,9 @@ const FIRST = await createAuthority({
   nowMs,
 });
 const { secrets } = FIRST;
-const LOST = withRevoked(FIRST.authority, "thief", nowMs);
+const LOST = withNameRevoked(FIRST.authority, "thief", nowMs);
 
-function replicaWith(open: OpenAuthority, offsetMs = 0): SharedAuthority {
+function replicaWith(open: UnlockedAuthority, offsetMs = 0): SharedAuthority {
   return new SharedAuthority({
     files: { key, state: signAuthorityState(open.authority, open.secrets) },
     clock: { ...systemClock, wallMs: () => nowMs + offsetMs },
@@ -47,15 +47,15 @@ function storeWith(json: string): AuthorityStore {
 
 test("a restored replica recovers revocations from a member's signed list, even if the replica's clock is far ahead", () => {
   const restored = replicaWith(FIRST, MONTHS_MS);
-  restored.recall(receiptOf({ authority: LOST, secrets }));
+  restored.recall(signRevocationList({ authority: LOST, secrets }));
   expect(restored.current.authority.revoked).toEqual(LOST.revoked);
 });
 
 test("a replica passes on revocations that it learned from a member, even before storing them", () => {
   const restored = replicaWith(FIRST);
-  expect(parseVerifiedReceipt(restored.receipt, LOST)?.revoked).toEqual([]);
-  restored.recall(receiptOf({ authority: LOST, secrets }));
-  expect(parseVerifiedReceipt(restored.receipt, LOST)?.revoked).toEqual(LOST.revoked);
+  expect(verifyRevocationList(restored.receipt, LOST)?.revoked).toEqual([]);
+  restored.recall(signRevocationList({ authority: LOST, secrets }));
+  expect(verifyRevocationList(restored.receipt, LOST)?.revoked).toEqual(LOST.revoked);
 });
 
 test.each([
@@ -141,7 +141,7 @@ test("a revocation list from before a cluster rebuild cannot revoke the rebuilt 
     untilMs: nowMs + DAY_MS,
   }));
   rebuilt.recall(
-    receiptOf({ authority: { ...LOST, revoked: [...LOST.revoked, ...own] }, secrets }),
+    signRevocationList({ authority: { ...LOST, revoked: [...LOST.revoked, ...own] }, secrets }),
   );
   expect(rebuilt.current.authority.revoked).toEqual(LOST.revoked);
 });

@@ -14,8 +14,8 @@ import {
   revocationStateOf,
 } from "../../core/refusals.ts";
 import { RunningTime } from "../../core/running-time.ts";
-import { parseVerifiedReceipt, receiptOf } from "../revocation/receipts.ts";
-import type { OpenAuthority, Secrets } from "./sealed-secrets.ts";
+import { signRevocationList, verifyRevocationList } from "../revocation/receipts.ts";
+import type { CaSecrets, UnlockedAuthority } from "./sealed-secrets.ts";
 import {
   parseVerifiedAuthority,
   type ReplicaFiles,
@@ -31,9 +31,11 @@ const MAX_ATTEMPTS = 30;
 const SAVE_PATIENCE_MS = 2_000;
 
 /** Computes a new CA state. May be retried with a newer state; an exception fails only this change. */
-export type AuthorityUpdate = (open: OpenAuthority) => OpenAuthority | Promise<OpenAuthority>;
+export type AuthorityUpdate = (
+  open: UnlockedAuthority,
+) => UnlockedAuthority | Promise<UnlockedAuthority>;
 
-type Waiting = PromiseWithResolvers<OpenAuthority> & { readonly change: AuthorityUpdate };
+type Waiting = PromiseWithResolvers<UnlockedAuthority> & { readonly change: AuthorityUpdate };
 
 export interface SharedAuthorityOptions {
   readonly files: ReplicaFiles;
@@ -59,12 +61,12 @@ export class SharedAuthority {
   #nextKey: Promise<string> | undefined;
   #state: SignedAuthority;
   /** `#state` plus all other known revocations. */
-  #open: OpenAuthority;
+  #open: UnlockedAuthority;
   #store: AuthorityStore | undefined;
   #queue: Waiting[] = [];
   /** The highest trust version that any member is known to have. */
   #knownTrust = 0;
-  #receipt: { readonly of: OpenAuthority; readonly text: string } | undefined;
+  #receipt: { readonly of: UnlockedAuthority; readonly text: string } | undefined;
   #saved: Promise<void> = Promise.resolve();
   #isWriting = false;
   #isRemoved = false;
@@ -87,7 +89,7 @@ export class SharedAuthority {
     this.#open = { authority: state.authority, secrets };
   }
 
-  get current(): OpenAuthority {
+  get current(): UnlockedAuthority {
     return this.#open;
   }
 
@@ -115,7 +117,7 @@ export class SharedAuthority {
     if (this.#isRemoved) return "";
     // Include revocations that are not stored yet, because a member replaces its own list with this list.
     if (this.#receipt?.of !== this.#open)
-      this.#receipt = { of: this.#open, text: receiptOf(this.#open) };
+      this.#receipt = { of: this.#open, text: signRevocationList(this.#open) };
     return this.#receipt.text;
   }
 
@@ -123,7 +125,7 @@ export class SharedAuthority {
   recall(receipt: string): void {
     const { authority } = this.#open;
     const refusals =
-      receipt === this.receipt ? undefined : parseVerifiedReceipt(receipt, authority);
+      receipt === this.receipt ? undefined : verifyRevocationList(receipt, authority);
     if (refusals?.id === authority.id) this.#add(refusals);
   }
 
@@ -190,8 +192,8 @@ export class SharedAuthority {
   }
 
   /** Applies and stores a change. Changes that arrive during a write are batched into the next write. @throws MeshError */
-  update(change: AuthorityUpdate): Promise<OpenAuthority> {
-    const waiting = { ...Promise.withResolvers<OpenAuthority>(), change };
+  update(change: AuthorityUpdate): Promise<UnlockedAuthority> {
+    const waiting = { ...Promise.withResolvers<UnlockedAuthority>(), change };
     this.#queue.push(waiting);
     if (!this.#isWriting) void this.#writeAll();
     return waiting.promise;
@@ -272,7 +274,7 @@ export class SharedAuthority {
     return failures;
   }
 
-  #signed({ authority, secrets }: OpenAuthority, former: SignedAuthority): SignedAuthority {
+  #signed({ authority, secrets }: UnlockedAuthority, former: SignedAuthority): SignedAuthority {
     const passedMs = Math.max(authority.passedMs ?? 0, this.passedMs);
     const next = trimHolders({ ...authority, passedMs });
     const wallMs = this.#options.clock.wallMs();
@@ -355,7 +357,7 @@ export class SharedAuthority {
     for (const listener of this.#listeners) listener();
   }
 
-  #secretsIn({ authority }: SignedAuthority): Secrets | undefined {
+  #secretsIn({ authority }: SignedAuthority): CaSecrets | undefined {
     const { own, next } = this.#keys;
     const secrets = next === undefined ? undefined : secretsFor(authority, next);
     if (next === undefined || secrets === undefined) return secretsFor(authority, own);

@@ -2,20 +2,20 @@ import { existsSync, readFileSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import {
-  generateKey,
+  generatePrivateKey,
   isSignedBy,
   publicKeyOf,
   signText,
 } from "../../../../../identity/tls/keys.ts";
-import { rootsSince } from "../../../../../identity/tls/root-succession.ts";
+import { rootChainFromPin } from "../../../../../identity/tls/root-succession.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { inheritAccess, replaceFile, syncFolder } from "../../../../../shared/files/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../../../../../shared/files/checksummed.ts";
 import { AUTHORITY_FILE } from "../../../../../shared/files/formats.ts";
 import { makeFolder } from "../../../../../shared/files/make-folder.ts";
-import { errorCode, storageFailed } from "../../../../../shared/files/storage-error.ts";
+import { errorCode, storageFailedError } from "../../../../../shared/files/storage-error.ts";
 import { type Authority, activeRoot } from "../../core/authority.ts";
-import { type Secrets, unseal } from "./sealed-secrets.ts";
+import { type CaSecrets, decryptSecrets } from "./sealed-secrets.ts";
 
 /** The CA state as stored and sent. The active root signs it, so other writers to the store cannot alter it. */
 export interface SignedAuthority {
@@ -30,7 +30,7 @@ const KEY_FILE = "replica-key.pem";
 const NEXT_KEY_FILE = "replica-key.next.pem";
 const FILE = "authority";
 
-export function signAuthorityState(authority: Authority, { rootKey }: Secrets): SignedAuthority {
+export function signAuthorityState(authority: Authority, { rootKey }: CaSecrets): SignedAuthority {
   const body = JSON.stringify(authority);
   return { authority, stored: { body, signature: signText(rootKey, PURPOSE, body) } };
 }
@@ -45,7 +45,7 @@ export function parseVerifiedAuthority(json: string, pin?: string): SignedAuthor
     const { body, signature } = JSON.parse(json) as SignedAuthority["stored"];
     const authority = JSON.parse(body) as Authority;
     const signer =
-      rootsSince(authority.roots, pin ?? activeRoot(authority).pin)?.at(-1)?.cert ?? "";
+      rootChainFromPin(authority.roots, pin ?? activeRoot(authority).pin)?.at(-1)?.cert ?? "";
     const isSigned = isSignedBy(signer, PURPOSE, body, signature);
     return isSigned ? { authority, stored: { body, signature } } : undefined;
   } catch {
@@ -54,10 +54,10 @@ export function parseVerifiedAuthority(json: string, pin?: string): SignedAuthor
 }
 
 /** Decrypts the CA secrets with a replica's key. @returns `undefined` if the replica was revoked or never joined */
-export function secretsFor(authority: Authority, key: string): Secrets | undefined {
+export function secretsFor(authority: Authority, key: string): CaSecrets | undefined {
   const publicKey = publicKeyOf(key);
   const own = authority.replicas.find((one) => one.publicKey === publicKey);
-  return own && unseal(own.sealed, key);
+  return own && decryptSecrets(own.sealed, key);
 }
 
 /** The CA files in a replica's state directory. Backups never include the key. */
@@ -91,7 +91,7 @@ export interface StoredNatsMember {
 }
 
 /** Returns `undefined` if the cluster does not run its own NATS, or the CA file is missing or damaged. */
-export function ownNatsMemberIn(stateDir: string): StoredNatsMember | undefined {
+export function readOwnNatsMember(stateDir: string): StoredNatsMember | undefined {
   let authority: Authority;
   try {
     authority = readAuthority(stateDir);
@@ -145,7 +145,7 @@ function readKey(path: string): string | undefined {
     const key = readFileSync(path, "utf8");
     return key.includes("PRIVATE KEY") && publicKeyOf(key) ? key : undefined;
   } catch (error) {
-    if (errorCode(error) === "EACCES") throw storageFailed("read", path, error);
+    if (errorCode(error) === "EACCES") throw storageFailedError("read", path, error);
     return undefined;
   }
 }
@@ -154,7 +154,7 @@ function readKey(path: string): string | undefined {
 export async function nextReplicaKey(stateDir: string): Promise<string> {
   const files = readReplicaFiles(stateDir);
   if (files !== undefined) await adoptNextKey(stateDir, files.state);
-  const key = generateKey();
+  const key = generatePrivateKey();
   await write(join(stateDir, NEXT_KEY_FILE), key, join(stateDir, KEY_FILE));
   return key;
 }
@@ -165,7 +165,7 @@ async function adoptNextKey(stateDir: string, { authority }: SignedAuthority): P
   if (key === undefined || secretsFor(authority, key) === undefined) return;
   await rename(from, to)
     .then(() => syncFolder(stateDir))
-    .catch((error: unknown) => Promise.reject(storageFailed("write", to, error)));
+    .catch((error: unknown) => Promise.reject(storageFailedError("write", to, error)));
 }
 
 /** Generates a key and saves it before use, so that a failed write wastes no token. @throws MeshError STORAGE_FAILED */
@@ -173,9 +173,9 @@ export async function newReplicaKey(stateDir: string): Promise<string> {
   try {
     makeFolder(stateDir);
   } catch (error) {
-    throw storageFailed("create", stateDir, error);
+    throw storageFailedError("create", stateDir, error);
   }
-  const key = generateKey();
+  const key = generatePrivateKey();
   await write(join(stateDir, KEY_FILE), key);
   return key;
 }

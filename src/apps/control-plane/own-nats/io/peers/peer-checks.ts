@@ -1,5 +1,5 @@
 import { errorMessage } from "../../../../../shared/core/mesh-error.ts";
-import { shortened } from "../../../../../shared/core/text.ts";
+import { truncateText } from "../../../../../shared/core/text.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
 import type { NatsReplica } from "../../../identity/core/nats-members.ts";
@@ -139,5 +139,5 @@ export class PeerChecks {
 }
 
 function reasonOf(error: unknown): string {
-  return shortened(errorMessage(error), MAX_REASON_CHARACTERS);
+  return truncateText(errorMessage(error), MAX_REASON_CHARACTERS);
 }

@@ -1,11 +1,11 @@
 import { PeerServiceService } from "../../../../../gen/weir/v1/peer.ts";
 import {
-  connectService,
-  unverifiedAccess,
+  connectGrpcService,
+  unverifiedTlsAccess,
 } from "../../../../../identity/member/identity-client.ts";
 import { splitHostPort } from "../../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import { causeInWords } from "../../../../../shared/grpc/client/api-error.ts";
+import { describeNetworkError } from "../../../../../shared/grpc/client/api-error.ts";
 import type { ChannelAccess } from "../../../../../shared/grpc/client/channel-access.ts";
 import { tcpProber } from "../../../../../shared/probe/tcp-prober.ts";
 import { TcpConnectError } from "../../core/peer-report.ts";
@@ -26,13 +26,13 @@ export async function probePort(address: string, signal: AbortSignal): Promise<v
 /** Uses a new connection for each call, because a firewall may pass established connections after it has closed a port. */
 export function grpcPeerTransport(signal: AbortSignal): PeerTransport {
   const access: ChannelAccess = {
-    ...unverifiedAccess(),
-    explain: async (_, details) => ({ message: causeInWords(details) }),
+    ...unverifiedTlsAccess(),
+    explain: async (_, details) => ({ message: describeNetworkError(details) }),
   };
   return async (address, request, timeoutMs) => {
     // Probe the port first: grpc-js cannot cancel a connection attempt, so attempts to a dead machine would pile up.
     await probePort(address, signal);
-    const { api, close } = connectService(PeerServiceService, address, access);
+    const { api, close } = connectGrpcService(PeerServiceService, address, access);
     signal.addEventListener("abort", close);
     try {
       return await api.checkPeer(request, timeoutMs);

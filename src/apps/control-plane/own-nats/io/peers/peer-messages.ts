@@ -71,7 +71,7 @@ const response = z.object({
 });
 
 /** The replica that signed a message. Only the public key is proved by the signature. */
-export type Sender = z.infer<typeof sender>;
+export type PeerMessageSender = z.infer<typeof sender>;
 
 /** Fields that are added later must be optional. */
 export type PeerRequest = z.infer<typeof request>;
@@ -90,7 +90,7 @@ interface Codec<Message> {
   open(signed: SignedMessage): Message | undefined;
 }
 
-function codecOf<Message extends { sender: Sender }>(
+function codecOf<Message extends { sender: PeerMessageSender }>(
   purpose: string,
   schema: z.ZodType<Message>,
 ): Codec<Message> {

@@ -1,25 +1,29 @@
 import { expect, test } from "vitest";
 import { quietLog as log } from "../../../../../../test/support/control-plane/control-plane.ts";
-import { generateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
+import { generatePrivateKey, publicKeyOf } from "../../../../../identity/tls/keys.ts";
 import { systemClock as clock } from "../../../../../shared/timing/system-clock.ts";
 import { type Authority, DAY_MS } from "../../../identity/core/authority.ts";
 import { natsReplicas } from "../../../identity/core/nats-members.ts";
 import { createAuthority } from "../../../identity/io/certificates/roots.ts";
 import { signCertificate as sign } from "../../../identity/io/certificates/x509-signer.ts";
-import { seal } from "../../../identity/io/state/sealed-secrets.ts";
+import { encryptSecrets } from "../../../identity/io/state/sealed-secrets.ts";
 import { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
 import { signAuthorityState } from "../../../identity/io/state/signed-authority.ts";
 import { TcpConnectError } from "../../core/peer-report.ts";
 import { PeerChecks } from "./peer-checks.ts";
 import { PeerProtocol, type PeerTransport } from "./peer-protocol.ts";
 
-const KEYS: Record<string, string> = { a: generateKey(), b: generateKey(), c: generateKey() };
+const KEYS: Record<string, string> = {
+  a: generatePrivateKey(),
+  b: generatePrivateKey(),
+  c: generatePrivateKey(),
+};
 const newCa = () =>
   createAuthority({
     trustDomain: "weir",
     mode: "strict",
     leafLifeMs: DAY_MS,
-    replicaKey: generateKey(),
+    replicaKey: generatePrivateKey(),
     sign,
     nowMs: Date.now(),
   });
@@ -39,7 +43,7 @@ function aNetwork() {
         replicaId: one,
         holder: one,
         publicKey,
-        sealed: seal(ca.secrets, publicKey),
+        sealed: encryptSecrets(ca.secrets, publicKey),
         nats: { name: one, pin: "", address: `${one}:7400` },
       };
     });
@@ -95,14 +99,17 @@ test.each<[string, Partial<Authority>, Partial<Authority>, number]>([
   ["was rebuilt, even with a lower version", { version: 99 }, { recoveredAtMs: 1 }, 1],
   ["has missed its join, even with a higher version", {}, { version: 99 }, 0],
   ["revoked it in an abandoned history", { recoveredAtMs: 1 }, REVOKED, 0],
-])("a replica leaves the cluster only if a peer proves that it must; case: the peer %s", async (_, own, theirs, count) => {
-  const { start } = aNetwork();
-  start("c", "c", theirs);
-  const b = start("b", "ab", own);
-  const response = await b.protocol.check("c:7400");
-  expect(b.exclusions).toHaveLength(count);
-  expect([response?.report, response?.state]).toEqual([undefined, undefined]);
-});
+])(
+  "a replica leaves the cluster only if a peer proves that it must; case: the peer %s",
+  async (_, own, theirs, count) => {
+    const { start } = aNetwork();
+    start("c", "c", theirs);
+    const b = start("b", "ab", own);
+    const response = await b.protocol.check("c:7400");
+    expect(b.exclusions).toHaveLength(count);
+    expect([response?.report, response?.state]).toEqual([undefined, undefined]);
+  },
+);
 
 test("a server of another CA cannot force a replica out of the cluster", async () => {
   const { start } = aNetwork();

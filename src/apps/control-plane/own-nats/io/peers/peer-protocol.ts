@@ -5,7 +5,7 @@ import {
   sha256Base64Url,
   signText,
 } from "../../../../../identity/tls/keys.ts";
-import { rootsSince } from "../../../../../identity/tls/root-succession.ts";
+import { rootChainFromPin } from "../../../../../identity/tls/root-succession.ts";
 import { sealText, unsealText } from "../../../../../identity/tls/sealed-text.ts";
 import { errorMessage, MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { lineageOf, supersedes } from "../../../identity/core/lineage.ts";
@@ -20,9 +20,9 @@ import type { PeerReport } from "../../core/peer-report.ts";
 import {
   PEER_REQUEST_CODEC,
   PEER_RESPONSE_CODEC,
+  type PeerMessageSender,
   type PeerRequest,
   type PeerResponse,
-  type Sender,
   type SignedMessage,
 } from "./peer-messages.ts";
 
@@ -63,7 +63,7 @@ export class PeerProtocol {
     return state === undefined ? response : this.#call(address, { verifyAddress, state });
   }
 
-  isReplica({ holder, publicKey }: Sender): boolean {
+  isReplica({ holder, publicKey }: PeerMessageSender): boolean {
     return this.#keyOf(holder) === publicKey;
   }
 
@@ -118,7 +118,7 @@ export class PeerProtocol {
     return response;
   }
 
-  async #whyNotAt(address: string, { runId, publicKey }: Sender): Promise<string> {
+  async #whyNotAt(address: string, { runId, publicKey }: PeerMessageSender): Promise<string> {
     const invalid = advertiseProblem(address);
     if (invalid !== "") return invalid;
     try {
@@ -131,7 +131,7 @@ export class PeerProtocol {
     }
   }
 
-  #sender(): Sender {
+  #sender(): PeerMessageSender {
     const { shared, replicaId } = this.#options;
     const { authority } = shared.signed;
     const publicKey = publicKeyOf(shared.key);
@@ -153,7 +153,7 @@ export class PeerProtocol {
   }
 
   /** Returns the CA state for a peer that is behind, encrypted for its key because the TLS connection is unverified. */
-  #stateFor(peer: Sender): string | undefined {
+  #stateFor(peer: PeerMessageSender): string | undefined {
     const { authority, stored } = this.#options.shared.signed;
     const isNeeded = this.isReplica(peer) && supersedes(lineageOf(authority), peer.lineage);
     return isNeeded ? sealText(JSON.stringify(stored), peer.publicKey) : undefined;
@@ -172,7 +172,7 @@ export class PeerProtocol {
     shared.adopt(json);
   }
 
-  #unlisted(caller: Sender, requestDigest: string): PeerResponse["unlisted"] {
+  #unlisted(caller: PeerMessageSender, requestDigest: string): PeerResponse["unlisted"] {
     if (this.#keyOf(caller.holder) !== undefined) return undefined;
     const { authority, secrets } = this.#options.shared.current;
     const unlisted = describeUnlistedCaller(authority, caller);
@@ -191,7 +191,7 @@ export class PeerProtocol {
     if (unlisted === undefined) return undefined;
     const { authority } = this.#options.shared.current;
     const isTrusted = authority.roots.some(
-      ({ state, pin }) => state !== "dead" && rootsSince(unlisted.roots, pin) !== undefined,
+      ({ state, pin }) => state !== "dead" && rootChainFromPin(unlisted.roots, pin) !== undefined,
     );
     const signer = unlisted.roots.at(-1)?.cert ?? "";
     const isSigned =

@@ -1,6 +1,6 @@
 import { type PeerServiceServer, PeerServiceService } from "../../../../../gen/weir/v1/peer.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
-import { unary } from "../../../../../shared/grpc/server/handler.ts";
+import { unaryHandler } from "../../../../../shared/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../../shared/grpc/server/server.ts";
 import type { SignedMessage } from "./peer-messages.ts";
 
@@ -9,7 +9,7 @@ export function peerService(
   respond: ((request: SignedMessage) => Promise<SignedMessage>) | undefined,
 ): GrpcService {
   const handlers: PeerServiceServer = {
-    checkPeer: unary((request) => {
+    checkPeer: unaryHandler((request) => {
       if (respond !== undefined) return respond(request);
       throw new MeshError(
         "INVALID_ARGUMENT",
