@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
@@ -80,3 +80,22 @@ function writeHolder(folder: string, content: Holder): void {
 function deadPid(): number {
   return spawnSync(process.execPath, ["--version"]).pid;
 }
+
+test("releasing a lock succeeds although the folder has become unwritable", () => {
+  const folder = scratchFolder();
+  const program = `
+    import { chmodSync, mkdirSync } from "node:fs";
+    import { lockFolder } from "${new URL("folder-lock.ts", import.meta.url)}";
+    if (process.getuid() === 0) process.setuid(65534);
+    mkdirSync("state");
+    const release = lockFolder("state");
+    chmodSync("state", 0o555);
+    release();`;
+  chmodSync(folder, 0o777);
+  const { status, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program], {
+    cwd: folder,
+  });
+  chmodSync(join(folder, "state"), 0o755);
+  expect([status, String(stderr)]).toEqual([0, ""]);
+  expect(readdirSync(join(folder, "state"))).toEqual(["lock"]);
+});

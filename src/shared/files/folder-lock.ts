@@ -139,7 +139,11 @@ function removeStale(path: string, stale: Holder | undefined): void {
 }
 
 function release(path: string): void {
-  if (readHolder(path)?.token === TOKEN) rmSync(path, { force: true });
+  try {
+    if (readHolder(path)?.token === TOKEN) rmSync(path, { force: true });
+  } catch {
+    // A folder that has become unwritable must not fail the stop. The next process replaces the stale lock.
+  }
 }
 
 function inUse(folder: string, path: string, pid: number): MeshError {
