@@ -15,7 +15,9 @@ const MAX_CANDIDATES = 8;
 export function parseVerifyingKeys(text: string): VerifyingKeys | undefined {
   let keys: ReturnType<typeof createLocalJWKSet>;
   try {
-    keys = createLocalJWKSet(JSON.parse(text));
+    // Entries that are not objects are skipped like other unusable keys. Source: RFC 7517, 5.
+    const entries = JSON.parse(text).keys.filter((key: unknown) => key?.constructor === Object);
+    keys = createLocalJWKSet({ keys: entries });
   } catch {
     return undefined;
   }
