@@ -54,7 +54,10 @@ function failureCode(
   [verb = ""]: readonly string[],
   error: unknown,
 ): number {
-  const isService = systemd.notify !== undefined && ["server", "agent", "gateway"].includes(verb);
+  const isProgram = ["server", "agent", "gateway"].includes(verb);
+  // Some settings files, such as the alarms file, are read only during the start.
+  if (isProgram && hasErrorCondition(error, "INVALID_SETTINGS")) return EXIT.config;
+  const isService = isProgram && systemd.notify !== undefined;
   return isService && isPermanentStartupError(error) ? EXIT.permanent : exitCodeOf(error);
 }
 

@@ -80,6 +80,12 @@ describe("programs", () => {
     expect(cli.said).toBe("weir: settings cannot be used:\n  lisen: what?\n");
   });
 
+  test("a program exits with 64 if a settings file that it reads during the start is invalid", async () => {
+    const error = new MeshError("INVALID_ARGUMENT", "no", errorDetailFor("INVALID_SETTINGS"));
+    cli.configured = { settings, start: () => Promise.reject(error) };
+    expect(await cli.run("server")).toBe(64);
+  });
+
   test("a program that cannot start exits with 1", async () => {
     const start = (): never => {
       throw new MeshError("STORAGE_FAILED", "port 7400 is in use; name another with --listen");
