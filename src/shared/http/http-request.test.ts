@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
-import { type AddressInfo, connect } from "node:net";
+import type { AddressInfo } from "node:net";
 import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { sendHttpRequest } from "./http-request.ts";
@@ -77,17 +77,14 @@ test("a 101 Switching Protocols response fails the request at once", async () =>
 
 test("a request follows Node's proxy variables, and its errors hide the proxy's password", async () => {
   const url = await serve((_, response) => response.end("ok"));
-  const tunnels: (string | undefined)[] = [];
-  const proxy = createServer().listen(0, "127.0.0.1");
+  const received: unknown[] = [];
+  const proxy = createServer(({ url: target, headers }, response) => {
+    received.push([target, headers.host, headers["proxy-authorization"]]);
+    response.end("ok");
+  }).listen(0, "127.0.0.1");
   proxy.on("connect", (request, socket) => {
-    tunnels.push(request.url);
-    if (request.url !== new URL(url).host) return void socket.end("HTTP/1.1 403 No\r\n\r\n");
-    socket.write("HTTP/1.1 200 OK\r\n\r\n");
-    const target = connect(Number(new URL(url).port), "127.0.0.1");
-    socket
-      .on("error", () => undefined)
-      .pipe(target.on("error", () => undefined))
-      .pipe(socket);
+    received.push(request.url);
+    socket.end("HTTP/1.1 403 No\r\n\r\n");
   });
   await once(proxy, "listening");
   onTestFinished(() => void proxy.close());
@@ -109,5 +106,8 @@ test("a request follows Node's proxy variables, and its errors hide the proxy's 
   await sendHttpRequest(url, LIMITS);
   vi.stubEnv("no_proxy", "example.test 127.0.0.1");
   await sendHttpRequest(url, options);
-  expect(tunnels).toEqual([new URL(url).host, "localhost:1"]);
+  expect(received).toEqual([
+    [url, new URL(url).host, `Basic ${btoa("bob:secret")}`],
+    "localhost:1",
+  ]);
 });

@@ -98,12 +98,17 @@ async function startRequest(
   const proxy = options.usesProxy && nodeProxyFor(url, process.env, process.execArgv);
   const defaultPort = tls ? 443 : 80;
   const target = { host: hostname, port: Number(url.port || defaultPort) };
-  const tunnel = proxy && (await connectThroughProxy(proxy, target, signal));
+  // Many proxies allow tunnels only to port 443, so they get a plaintext request with its whole URL.
+  const forwarded =
+    proxy && !tls && proxy.protocol === "http:" ? forwardingOptions(proxy, url) : undefined;
+  const tunnel = proxy && !forwarded && (await connectThroughProxy(proxy, target, signal));
   const request = (tls ? requestWithTls : requestInPlaintext)(url, {
     method,
     hostname,
     defaultPort,
+    ...forwarded,
     headers: {
+      ...forwarded?.headers,
       "user-agent": "weir",
       accept: "*/*",
       "accept-encoding": "identity",
@@ -129,6 +134,19 @@ async function startRequest(
   });
   const [response] = await once(request, "response", { signal });
   return response;
+}
+
+function forwardingOptions(proxy: URL, url: URL) {
+  const login = Buffer.from(decodeURIComponent(`${proxy.username}:${proxy.password}`));
+  const credentials = proxy.username && {
+    "proxy-authorization": `Basic ${login.toString("base64")}`,
+  };
+  return {
+    hostname: withoutBrackets(proxy.hostname),
+    port: proxy.port || 80,
+    path: `${url.origin}${url.pathname}${url.search}`,
+    headers: { host: url.host, ...credentials },
+  };
 }
 
 /** Decompresses a response. Object stores send files compressed as stored, whatever the client accepts. */
