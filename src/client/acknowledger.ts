@@ -2,7 +2,10 @@ import { MAX_UNACKED_UPDATES } from "../discovery/core/subscription.ts";
 import type { ResourceAck } from "../discovery/core/update.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 
-/** The delay for batching acknowledgements. Without batching, they took a third of the server's fan-out cost. */
+/**
+ * The delay for batching acknowledgements. Unbatched acknowledgements were measured at a third of the server's fan-out
+ * cost.
+ */
 export const ACK_DELAY_MS = 100;
 
 /** Half of the server's limit of unacknowledged updates, so that the server never has to wait. */

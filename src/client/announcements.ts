@@ -17,7 +17,10 @@ export interface PropagationOptions {
 /** Uses heartbeat responses to detect when a session's healthy instances have reached the other replicas. */
 export class PropagationTracker {
   readonly #options: PropagationOptions;
-  /** Instances that have not reached all replicas, each with the number of heartbeats sent before its last change. */
+  /**
+   * Instances that have not reached all replicas, each with the number of heartbeats sent before its last change. Only
+   * later heartbeats can confirm that change.
+   */
   readonly #waiting = new Map<LocalRegistration, number>();
   #sent = 0;
   #answered = 0;
@@ -35,7 +38,10 @@ export class PropagationTracker {
     this.#askIn(0);
   }
 
-  /** Handles an accepted registration, unless the instance is already tracked because its health has changed since. */
+  /**
+   * Handles an accepted registration. Skips an instance that is already waiting, because that instance became healthy
+   * after the registration was sent.
+   */
   registered(entry: LocalRegistration, isUnannounced: boolean): void {
     if (entry.isAnnounced || entry.health !== "healthy" || this.#waiting.has(entry)) return;
     if (isUnannounced) this.expect(entry);

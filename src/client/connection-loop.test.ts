@@ -80,7 +80,7 @@ test.each([1, 2, 8, 13, 14])("a stream that ends with status %i is reopened prom
 });
 
 test.each([3, 5, 7, 16])(
-  "a stream rejected with status %i is logged as an error and retried after a long delay",
+  "a stream rejected with status %i is logged as an error and retried indefinitely, with a long delay",
   (code) => {
     const { clock, opened, last, log } = startConnectionLoop();
     for (let attempt = 1; attempt <= 3; attempt++) {
@@ -96,7 +96,7 @@ test.each([3, 5, 7, 16])(
   },
 );
 
-test("a stream whose token was revoked is reopened promptly once, in case a new token is available", () => {
+test("an open stream that ends as UNAUTHENTICATED is reopened promptly once, in case a new token is available", () => {
   const { clock, opened, last, log } = startConnectionLoop();
   last().events.welcomed("r1", 10_000, []);
   last().events.ended(streamEnd(16));

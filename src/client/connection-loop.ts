@@ -35,7 +35,10 @@ const PASSED_OVER =
   "add those that are missing to the setting controlPlane, or use TLS with a CA of your own";
 
 export interface ConnectionEvents {
-  /** Called when the server accepts the stream. The server then sends a message at least every `lifeEveryMs`. */
+  /**
+   * Called when the server accepts the stream and lists all replicas. The server then sends a message at least every
+   * `lifeEveryMs`.
+   */
   welcomed(replicaId: string, lifeEveryMs: number, replicas: readonly ReplicaAddress[]): void;
   /** Called for every message from the server. */
   alive(): void;

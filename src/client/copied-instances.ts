@@ -17,7 +17,7 @@ export function leaseOfEndpoint(
   return { ...splitServiceKey(key), instanceId: id, registrationId };
 }
 
-/** Processes that register the same instance share its lease. */
+/** Registers an instance imported from an external registry. Processes that register the same instance share its lease. */
 export function registerImportedInstance({ registry }: ControlPlaneApi, instance: Instance) {
   return registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
 }

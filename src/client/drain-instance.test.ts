@@ -118,7 +118,7 @@ test.each(["starting", "superseded", "evicted"] as const)(
   },
 );
 
-test("a drain is also sent to the other replicas if the first replica cannot reach them", async () => {
+test("a drain is also sent once to the other replicas if the first replica may not reach them", async () => {
   const cutOff = waitsFor("replica-unreachable");
   const { asked } = await drained([cutOff, SAFE, cutOff, SAFE], "registered", ["other"]);
   expect(asked).toEqual(["p1 at replica-1", "p1 at other", "p1 at replica-3", "p1 at replica-4"]);

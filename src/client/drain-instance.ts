@@ -109,7 +109,8 @@ function leaseOf(
   { key, instance }: LocalInstance,
 ): LeaseIdentifier | undefined {
   const view = plane.instances().find((one) => one.key === key);
-  // An instance with the status `away` can still be drained, because it is only moving to another replica.
+  // An instance with the status `away` that has a generation can still be drained, because it is only moving to another
+  // replica.
   if (view === undefined) return undefined;
   if (view.generation === 0) return plane.replacedLease?.(key);
   if (view.status === "superseded" || view.status === "evicted") return undefined;
@@ -125,7 +126,10 @@ async function isConnected(plane: DrainContext, clock: Clock, leftMs: number): P
   return plane.connection.isConnected;
 }
 
-/** The reasons for an unfinished drain that involve no request in flight. A last endpoint does not wait for them. */
+/**
+ * The reasons for an unfinished drain that involve no request in flight. For a service's last endpoint, waiting cannot
+ * clear these reasons.
+ */
 const IDLE_REASONS: ReadonlySet<string> = new Set(["last-endpoint", "not-settled"]);
 
 /** Whether to stop waiting: the drain is safe, or the instance is the last endpoint and has no requests. */

@@ -9,7 +9,7 @@ const ELECTION_RETRY_TIMEOUT_MS = 10_000;
 
 const RETRY_INTERVAL_MS = 500;
 
-/** Retries writes that fail while JetStream elects a leader, which happens whenever the leader becomes unreachable. */
+/** Retries writes that fail while JetStream elects a leader. An election follows any loss of the link to the leader. */
 export function withElectionRetries(api: ControlPlaneApi, clock: Clock): ControlPlaneApi {
   const services = interceptCalls(async (call, isRepeatable, request) => {
     const { requestId = "" } = (request ?? {}) as { readonly requestId?: string };

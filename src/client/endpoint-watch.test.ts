@@ -107,7 +107,7 @@ function removalOf({ id, registrationId }: typeof ENDPOINT_A) {
   return { id, registrationId, reason: "deregistered" as const };
 }
 
-test("an acknowledgement tells the server about endpoints that the client rejected or kept", () => {
+test("an acknowledgement names rejected endpoints, and reports that the client keeps endpoints that an unsettled server omits", () => {
   const { source, clock } = startOrdersWatch();
   source.last.welcome();
   source.last.listener.update(aSnapshot([ENDPOINT_A, ENDPOINT_B]));

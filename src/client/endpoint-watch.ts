@@ -162,7 +162,7 @@ export class EndpointWatch {
     this.#loop.reconnect();
   }
 
-  /** Aborts the stream while the agent still sends requests, so that drains treat the agent as lost, not as stopped. */
+  /** Closes the stream without a goodbye, because the agent still sends requests. Drains then treat the agent as lost. */
   abandon(): void {
     this.#loop.stop();
   }
@@ -250,7 +250,7 @@ export class EndpointWatch {
     for (let i = 0; i < subscriptions.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
       this.#stream?.subscribe(false, subscriptions.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
     }
-    // Subscribes to `*` after sending the resume tokens. Otherwise the server would resend those services in full.
+    // Subscribes to `*` after sending the resume tokens, because `*` covers every service that has no token.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
     const beat = () => this.#stream?.heartbeat(++this.#beats);
     this.#cancelBeat = repeatEvery(this.#options.clock, heartbeatIntervalMs, beat);

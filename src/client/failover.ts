@@ -16,7 +16,7 @@ const IS_REPEATABLE: {
     listMembers: true,
     listTraffic: true,
   },
-  // Backup calls do not fail over, because a backup exists only on the replica that created it.
+  // Backup calls are not repeated, because a backup exists only on the replica that created it.
   backups: { createBackup: false, readBackup: false, repairStore: false },
   discovery: { explain: true, resolve: true },
   gateways: { reportGateway: true },

@@ -109,7 +109,8 @@ export class HealthMonitor {
     const startedAtMs = clock.nowMs();
     prober.probe(target, timeoutMs, watched.abort.signal).then(
       (result) => this.#record(instanceKey, watched, result, startedAtMs),
-      // A prober that throws counts as a failed probe, so that the instance does not stay healthy unchecked.
+      // A prober should not throw. If it does, the probe counts as failed, so that the instance does not stay healthy
+      // unchecked.
       (error: unknown) => {
         this.#record(instanceKey, watched, { ok: false, detail: String(error) }, startedAtMs);
       },

@@ -87,7 +87,7 @@ test("an instance's address changes to ::1 if its program listens there", async 
   expect(await probe()).toMatchObject({ ok: true });
 });
 
-test("an instance keeps its address after a successful probe, even if ::1 also accepts connections", async () => {
+test("an instance keeps its address after a successful probe, even if later only ::1 accepts connections", async () => {
   const listening = ["127.0.0.1", "::1"];
   const { probe, places } = await located(["127.0.0.1:7400"], undefined, { listening });
   await probe();

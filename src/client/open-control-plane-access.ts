@@ -56,7 +56,8 @@ function memberAccess(member: MeshIdentity, clock: Clock): ControlPlaneAccess {
     ...access,
     usesListedReplicas: true,
     metadata(address) {
-      // Fails locally with a retryable error if the certificate has expired. A server's rejection would seem permanent.
+      // Fails locally with a retryable error if the certificate has expired. A server's rejection would make streams
+      // wait for an operator, although the certificate is being renewed.
       if (member.svids()[0].expiresAtMs > clock.wallMs()) return access.metadata(address);
       throw new MeshError(
         "UNREACHABLE",

@@ -40,7 +40,10 @@ export async function chooseOwnAddress(
   );
 }
 
-/** Returns an address that identifies this machine, even if the control plane is local or unreachable. */
+/**
+ * Returns an address that distinguishes this machine from others, even if the control plane is local or there is no
+ * route to it.
+ */
 export async function machineAddress(
   controlPlanes: readonly string[],
   network: LocalNetwork,

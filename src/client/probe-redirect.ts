@@ -5,7 +5,7 @@ import type { HttpProbeTarget } from "../shared/probe/prober.ts";
 export const MAX_REDIRECTS = 10;
 const REDIRECTS = [301, 302, 303, 307, 308];
 
-/** `undefined` if the response is not a redirect. */
+/** Returns the probe target that a redirect points to, or `undefined` if the response is not a redirect. */
 export function probeRedirectTarget(
   from: HttpProbeTarget,
   status: number,

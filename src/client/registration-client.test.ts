@@ -161,7 +161,7 @@ test("a superseded instance uses the new registration id that the server assigns
   expect(source.last.deregistered).toMatchObject([{ registrationId: "next" }]);
 });
 
-test("an instance that is removed while its registration is in flight is deregistered once accepted", () => {
+test("a superseded instance that is removed during a retry is deregistered if the server accepts the retry", () => {
   const { clock, source, client } = aRegistrationClient();
   source.last.welcome();
   const refused = { kind: "refused", code: 10, reason: "SUPERSEDED", message: "held" } as const;
@@ -263,7 +263,7 @@ test("a resent registration includes the time since its first unanswered attempt
   expect(source.last.batches[0]?.registrations).toMatchObject([{ unansweredMs: 1_000 }]);
 });
 
-test("removing a restarting instance deregisters its previous process", () => {
+test("removing an instance whose new process has not registered yet deregisters the previous process", () => {
   const { source, client } = aRegistrationClient();
   source.last.welcome();
   source.last.accept();

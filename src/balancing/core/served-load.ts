@@ -38,7 +38,10 @@ interface Totals {
 export class ServerLoadMeter {
   #inFlight = 0;
   #recentInFlight = 0;
-  /** The number of requests in flight, integrated over time. Its growth during a request gives the mean concurrency. */
+  /**
+   * The number of requests in flight, integrated over time in milliseconds. Its growth during a request gives the mean
+   * concurrency.
+   */
   #load = 0;
   #changedAtMs: number;
   readonly #logIdleMs = new LogTimeMean();
@@ -78,9 +81,9 @@ export class ServerLoadMeter {
   }
 
   /**
-   * @param answering the outcome of the request whose response will carry this report. The rates already include that
-   * request. Otherwise gRPC libraries would give no weight to an instance with a rate of 0, and far too much weight to
-   * an instance that fails fast.
+   * @param answering the outcome of the unfinished request whose response will carry this report. The rates already
+   * include that request. Otherwise gRPC libraries would give no weight to an instance with a rate of 0, and far too
+   * much weight to an instance with an unreported fast failure.
    */
   report(nowMs: number, answering?: AttemptOutcome): ServerLoadReport {
     this.#advance(nowMs);

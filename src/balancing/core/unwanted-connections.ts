@@ -4,7 +4,7 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 
 /**
  * The events that close open connections to an instance. `unhealthy`: the instance fails its checks or is unregistered.
- * `failback`: the instance is a backup, and the preferred instances serve all new connections again.
+ * `failback`: the instance is a backup, and instances with a lower priority number serve all new connections again.
  */
 export const CLOSE_CAUSES = ["unhealthy", "failback"] as const;
 

@@ -9,7 +9,7 @@ function pickIds(policy: WeightedRoundRobin, count: number, seed: number): strin
   return Array.from({ length: count }, () => policy.pick(0, random)?.endpoint.id ?? "none");
 }
 
-test("weighted round robin picks each endpoint exactly in proportion to its weight in every cycle", () => {
+test("weighted round robin picks each endpoint as often as its weight in any run of picks as long as the total weight", () => {
   fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 }),

@@ -23,7 +23,7 @@ test.each<{ what: string; first: string; next?: string; present: string; steps: 
   expect(textOf(mirror.steps(listing(present), 0, LIMIT))).toBe(steps);
 });
 
-test("a mirror immediately removes an entry that the source explicitly excludes", () => {
+test("a mirror immediately removes an entry that the source excludes, whichever mirror wrote the entry", () => {
   const mirror = new OneWayMirror();
   mirror.list(new Map([["a", undefined]]), true);
   expect(textOf(mirror.steps(listing("a=1"), 0, LIMIT))).toBe("-a");

@@ -1,7 +1,10 @@
 import { DRAINING_RANK, endpointRank } from "../../balancing/core/endpoint-class.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 
-/** Selects the endpoints to export to registries without health or priorities: the best-ranked usable endpoints. */
+/**
+ * Selects the endpoints to export to registries without health or priorities: the masters, or the backups if no master
+ * is usable.
+ */
 export function endpointsToMirror(endpoints: readonly Endpoint[]): Endpoint[] {
   const usable = endpoints.filter(
     (endpoint) => endpointRank(endpoint) < DRAINING_RANK && endpoint.address.kind !== "unix",
