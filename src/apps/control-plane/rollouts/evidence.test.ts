@@ -150,7 +150,7 @@ describe("the status names a retired version", () => {
     },
   );
 
-  test("the status reports a retired version that still gets traffic because no other version runs", async () => {
+  test("the status reports a retired version that still gets traffic during the next rollout because no other version runs", async () => {
     const service = await aRollout();
     await service.change("abort");
     await service.start("v3");

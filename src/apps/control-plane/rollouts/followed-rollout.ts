@@ -123,7 +123,10 @@ export class FollowedRollout {
       }
   }
 
-  /** Restarts the counts when a version becomes healthy, so that both versions are compared over the same period. */
+  /**
+   * Restarts the counts when a version becomes healthy. Both versions are then compared over the same period, so a
+   * shared fault does not bias the comparison.
+   */
   #alignPeriods(isFresh: boolean, nowMs: number): void {
     const { spec, traffic } = this;
     if (isFresh && !this.#wasHealthy) this.#countInto(traffic.next(nowMs));

@@ -136,7 +136,10 @@ function beforeEnd(
     .find((spec) => spec.startedAtMs === startedAtMs && !isRolloutFinished(spec));
 }
 
-/** Rejects commands at a replica that has just started, because the replica may not know all instances yet. */
+/**
+ * Rejects commands at a replica that has just started. The replica may not know all instances yet, and could assume
+ * that a version has none.
+ */
 function checkSettled({ discovery }: Parts): void {
   if (discovery.isComplete) return;
   const message = "this replica has not heard from all instances yet; try again in a moment";

@@ -93,7 +93,10 @@ export function truncateStatusLines(lines: readonly string[]): string[] {
   return more > 0 ? [...lines.slice(0, MAX_NAMED), `${more} more`] : [...lines];
 }
 
-/** Returns the percentage of traffic that the new version really gets. It is measured if `percent` is 0. */
+/**
+ * Returns the percentage of traffic that the new version really gets, allowing for unhealthy versions. After a
+ * withdrawal (`percent` is 0), the percentage is measured.
+ */
 function servedPercentOf(
   { rollout: { spec, use }, members, nowMs }: ProgressFacts,
   percent: number,

@@ -115,7 +115,7 @@ test("a retired version stays retired in later rollouts, unless it is rolled out
   expect(service.retired()).toEqual([{ version: "v2" }]);
 });
 
-test("a retired version stays retired while it has no instances", async () => {
+test("versions stay retired while they are down, including a version that was down at the promotion", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");
@@ -216,7 +216,7 @@ test("a Route that would override a running rollout's traffic split is rejected"
   expect((await service.change("abort")).exceptions).toEqual([expect.stringContaining("retired")]);
 });
 
-test("a version that was replaced and then redeployed by hand serves as the next rollout's old version", async () => {
+test("a replaced version that was redeployed by hand serves as the next rollout's old version, but an aborted version does not", async () => {
   const service = aRolloutService("v1", "v2");
   await service.run(1);
   await service.start("v2");

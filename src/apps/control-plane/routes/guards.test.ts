@@ -147,7 +147,7 @@ test.each<[MatchSpec, string | undefined]>([
   },
 );
 
-test("a Route review gives no bypass warning for rules that cannot serve a restricted path", () => {
+test("a Route review gives no bypass warning for a catch-all response, or if the restricted rule repeats its match for the other rule's host", () => {
   const host = "shop.test";
   const rules = [
     { matches: [ADMIN, { ...ADMIN, host }], networks },

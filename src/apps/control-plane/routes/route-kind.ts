@@ -28,7 +28,8 @@ export const ROUTE: ResourceKind<RouteSpec> = {
     if (hasFilterFields(spec) || usesGroups(spec)) return "route-filters";
     return hasLaterFields(spec) ? "route-backends" : undefined;
   },
-  // Agents save a variant of the Route for each release, so a downgraded agent also rejects restricted requests.
+  // Agents save the Route's variants for all releases. So a downgraded agent that starts from the saved file also
+  // rejects requests to restricted rules.
   deliveredAs(json) {
     const { data } = routeSchema.safeParse(JSON.parse(json));
     if (data === undefined || !(hasFilterFields(data) || hasGuardFields(data))) return undefined;

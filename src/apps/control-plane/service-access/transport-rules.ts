@@ -14,7 +14,10 @@ interface TransportRules {
   isPlaintext(endpoint: Endpoint): boolean;
 }
 
-/** @param meshMode `undefined` in a cluster without identities */
+/**
+ * Returns how agents connect to the endpoints of a service.
+ * @param meshMode `undefined` in a cluster without identities
+ */
 export function transportRulesOf(
   resources: readonly DeliveredResource[] | undefined,
   meshMode: string | undefined,

@@ -22,7 +22,10 @@ const MAX_ASKED = 100;
 
 const MAX_NAMED_GAPS = 10;
 
-/** The smallest fraction of a poll's request limit that one agent gets, so that idle agents do not starve it. */
+/**
+ * The smallest fraction of a poll's request limit that one agent gets, so that many idle agents do not starve a busy
+ * agent.
+ */
 const LEAST_SHARE = 1 / 20;
 
 /** The timeout for an agent's response. A tap's expiry time must exceed this plus bus delay and poll interval. */

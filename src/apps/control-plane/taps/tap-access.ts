@@ -42,7 +42,7 @@ export function tapAccess(
         return pollEverywhere({ ...query, tapId });
       });
       const isUsed = batch.agentIds.length > 0 || batch.gaps.some(({ agentId }) => agentId !== "");
-      // Call `listInstances` only because it throws if the service does not exist.
+      // `listInstances` is called only because it throws if the service does not exist.
       if (service !== "" && !isUsed && !replica.mayLack)
         replica.listInstances(key, NO_METADATA, { size: 1, token: "" });
       return batch;

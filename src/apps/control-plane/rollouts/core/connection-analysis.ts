@@ -11,8 +11,9 @@ import {
 import { evidenceOfBad, type Proportion } from "./share-test.ts";
 
 /**
- * Fails a new version that drops or never answers clearly more TCP connections or WebSockets than the old version. Such
- * connections count as successful requests, because only a comparison shows whether the protocol expects a reply.
+ * Fails a new version that drops or never answers a clearly larger share of TCP connections or WebSockets than the old
+ * version. Such connections count as successful requests, because only a comparison shows whether the protocol expects
+ * a reply.
  */
 export function compareConnections(
   fresh: ConnectionCounts,
@@ -21,7 +22,8 @@ export function compareConnections(
   falseAlarm: number = FALSE_ALARM_RATE,
 ): RolloutVerdict | undefined {
   const isOneWay = old.sentBytes > 0 && old.receivedBytes === 0;
-  // Skip one-way protocols that close after one message: whether a connection counts as `dropped` is then random.
+  // Skip one-way protocols in which both sides close after one message. Timing then decides whether a connection counts
+  // as `dropped` or `unanswered`.
   if (isOneWay && 2 * silentCount(old) > closedCount(old)) return undefined;
   const shareOf = (counts: ConnectionCounts): Proportion => ({
     // Some of the closed connections may have been opened before the step.

@@ -85,7 +85,10 @@ export class OutageFilter {
   }
 }
 
-/** Whether both versions are degraded, and the old version's failures divert many requests to the new version. */
+/**
+ * Whether both versions are degraded, and the old version's failures push the new version well beyond its traffic
+ * share.
+ */
 function isSpillover({ fresh, old }: Tallies, percent: number): boolean {
   const ratio = percent / (100 - percent);
   const excess = fresh.requests - ratio * old.requests;

@@ -41,7 +41,8 @@ export function compareStepTraffic(
       errorIncrease: spec.errorIncrease,
       latencyRatio: spec.latencyRatio,
       baseline: spec.step === last ? (spec.baseline ?? NO_BASELINE) : undefined,
-      // Test operations individually only in the second-last step; earlier steps get too few requests.
+      // Require each operation to pass only in the second-last step. At smaller traffic shares, that would take too
+      // long.
       needsEach: spec.step === last - 1,
     },
     nowMs,

@@ -4,7 +4,7 @@ export interface RequestSample {
   readonly requests: number;
   /** The number of requests that ended in neither success nor a client error. */
   readonly failed: number;
-  /** The latency histogram of successful requests, at twice the usual resolution. May omit trailing empty buckets. */
+  /** The latency histogram of successful requests, by half bucket. Trailing empty buckets may be omitted. */
   readonly latency: readonly number[];
 }
 
@@ -33,7 +33,7 @@ export function mergeSamples(a: Samples, b: Samples): Samples {
   return all;
 }
 
-/** Counts the successful requests in the latency histogram, from bucket `first` on. */
+/** Counts the successful requests in the latency histogram, from half bucket `first` on. */
 export function countSuccesses({ latency }: RequestSample, first = 0): number {
   let count = 0;
   for (let i = first; i < latency.length; i++) count += latency[i] ?? 0;

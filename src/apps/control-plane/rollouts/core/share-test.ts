@@ -44,12 +44,15 @@ export function poolShares(parts: readonly BadSharesByVersion[]): BadSharesByVer
   return { fresh: shareOf("fresh"), old: shareOf("old") };
 }
 
-/** Returns the log-likelihood ratio that the new version is bad. Uses an upper bound for the old version's errors. */
+/**
+ * Returns the log-likelihood ratio that the new version is bad. Uses an upper bound for the old version's share of bad
+ * requests.
+ */
 export function evidenceOfBad(
   { fresh, old }: BadSharesByVersion,
   { good, gap }: BadShareHypotheses,
 ): number {
-  // Assume a minimum error rate for the old version, because one or two errors are weak evidence of a fault.
+  // Assume a minimum share for the old version. Real errors come in bursts, so one or two are weak evidence of a fault.
   const base = Math.max(good, gap / 10, upperBound(old));
   return base + gap >= 1 ? 0 : logRatio(fresh, base, base + gap);
 }

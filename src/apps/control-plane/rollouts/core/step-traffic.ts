@@ -48,7 +48,10 @@ export interface ComparisonOptions extends RolloutTolerance {
 /** The sliding window for "the last minute", which covers 30 to 60 seconds. */
 const LAST_MINUTE: WindowOptions<Counts> = { sliceMs: 30_000, pastSlices: 1, newSlice: noCounts };
 
-/** Use the instances' counts only if they exceed the callers' counts by this factor. Only callers see lost requests. */
+/**
+ * Prefer the callers' counts, because they include lost requests. Use the instances' counts only if they exceed the
+ * callers' counts by this factor.
+ */
 const SERVED_LEAD = 2;
 
 /** Each agent reports at most 100 operations, but different agents may report different ones. */

@@ -31,7 +31,8 @@ export function toStartedRollout(
     ...former.from,
     ...(isPromotedOrAdopted(former) ? [former.to] : []),
   ];
-  // If no old version runs, the version retired last may have been redeployed by hand, and must serve again.
+  // If no old version runs, the version retired last may have been redeployed by hand. That version must serve again,
+  // or the new version would get all requests.
   const isBack =
     former?.state === "promoted" &&
     instancesInRole({ to, retired: kept, from: known }, "old", members).length === 0;

@@ -78,7 +78,7 @@ test("a rule whose only backend service does not exist causes a warning", () => 
   ]);
 });
 
-test("a Route review warns about regular expression syntax that would be treated as literal text", () => {
+test("a Route review warns about a rewrite that uses a missing capture group, and about a POSIX character class", () => {
   const matches = [{ path: { regex: "/([[:digit:]]+)" } }];
   const rules = rulesOf("edge", { rules: [{ matches, rewrite: { path: "/$1/$2" } }] });
   expect(regexSyntaxWarnings(rules)).toEqual([
