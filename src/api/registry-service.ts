@@ -72,7 +72,10 @@ export interface ServiceCatalog {
   /** Builds a new list on each call. */
   services(): ServiceView[];
   find(key: ServiceKey): ServiceView | undefined;
-  /** The services changed or removed after `version`; `undefined` if `version` is too old. */
+  /**
+   * Returns the services whose endpoints changed after `version`, including removed services; `undefined` if `version`
+   * is too old.
+   */
   changedSince(version: number): ServiceView[] | undefined;
 }
 
@@ -176,7 +179,7 @@ export interface RegistryService {
   isAnnounced(record: InstanceRecord): boolean;
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
   leaseRemainingMs(record: InstanceRecord): number;
-  /** Returns the weight that clients receive for an endpoint. Checks no permission. */
+  /** Returns the weight that clients receive for an endpoint. The caller must already be authorised to see the endpoint. */
   weightOf(service: ServiceKey, endpoint: Endpoint): ExplainedWeight;
   /** Describes for operators how the service's weights adapt to load; `""` if automatic weights are off. */
   describeWeights(service: ServiceKey): string;

@@ -45,7 +45,7 @@ export interface EndpointExplanation {
   readonly priority: number;
   /** The probability (0 to 1) of receiving the next request. For round-robin policies, the endpoint's share. */
   readonly probability: number;
-  /** Why the balancer prefers other endpoints to this one; `null` if the endpoint is not avoided. */
+  /** Why the balancer avoids this endpoint, or would avoid it if a better endpoint existed; otherwise `null`. */
   readonly reason: { readonly by: string; readonly why: string } | null;
   readonly ejection: {
     readonly why: string;
@@ -69,7 +69,10 @@ export interface EndpointExplanation {
     readonly idleMs: number;
     readonly errorRate: number;
     readonly ageMs: number;
-    /** Whether the `adaptive` policy has used this report. Each report is used for only one request. */
+    /**
+     * Whether the `adaptive` policy has used this report. Each report guides one request, whose response brings the
+     * next report.
+     */
     readonly isUsed: boolean;
   } | null;
 }

@@ -10,7 +10,10 @@ export interface TrafficService {
   list(caller: Principal, namespace: string, page: PageRequest): Page<ServiceTrafficSummary>;
   /** @throws MeshError SERVICE_NOT_FOUND */
   detail(caller: Principal, key: ServiceKey): TrafficDetail;
-  /** Lists the callers of `service`, or of all services that `list` returns. @throws MeshError SERVICE_NOT_FOUND */
+  /**
+   * Lists the callers of `service` if it is set. Otherwise lists the callers of all services that `list` returns.
+   * @throws MeshError SERVICE_NOT_FOUND
+   */
   callers(
     caller: Principal,
     of: { readonly namespace: string; readonly service: string },

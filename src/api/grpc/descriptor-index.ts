@@ -17,7 +17,10 @@ export class DescriptorIndex {
     for (const file of fromBinary(FileDescriptorSetSchema, set).file) this.#add(file, served);
   }
 
-  /** Returns the descriptors of a file and of all its imports, so that a caching client needs only one request. */
+  /**
+   * Returns the descriptors of a file and of all its imports, so that a caching client needs only one request. The
+   * file's own descriptor comes first.
+   */
   file(name: string): Buffer[] | undefined {
     return this.#files.has(name) ? [...this.#closure(name, new Map()).values()] : undefined;
   }

@@ -126,7 +126,10 @@ const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
 class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
-  /** Whether a half-close must be confirmed. True for data plane agents, because drains then stop waiting for them. */
+  /**
+   * Whether a half-close must be confirmed. True for data plane agents, because drains stop waiting for an agent that
+   * half-closes its stream.
+   */
   confirmsHalfClose = false;
   readonly #caller: Principal;
   #session: WatchSession | undefined;

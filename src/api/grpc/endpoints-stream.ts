@@ -29,7 +29,8 @@ export class EndpointsStream extends WatchWriter implements StreamListener<Watch
     const name = serviceNameFromWire(request);
     const metadata = request.metadata.size > 0 ? request.metadata : undefined;
     this.#filter = metadata && new UpdateFilter(metadata);
-    // A stable id lets a partitioned replica recognise a client that found no other replica, and keep serving it.
+    // A stable id lets a partitioned replica recognise a client that found no other replica, and serve that client
+    // longer.
     const client = `${withoutPort(this.#caller.peer)} ${name.namespace}/${name.service}`;
     const hello = {
       agentId: `watch-endpoints-${hash64(client).toString(36)}`,

@@ -21,8 +21,9 @@ import { DescriptorIndex } from "./descriptor-index.ts";
 const DESCRIPTORS = new URL("../../gen/weir.binpb", import.meta.url);
 
 /**
- * Creates the gRPC reflection services: v1, and v1alpha for older clients.
- * @param served the port's other services. Only these are listed, although the descriptors contain more.
+ * Creates the gRPC reflection services: v1, and v1alpha for older clients. Both versions have the same messages.
+ * @param served the port's other services. The descriptors also contain services that Weir only calls, which are not
+ * listed.
  */
 export function reflectionServices(
   served: readonly GrpcService[],

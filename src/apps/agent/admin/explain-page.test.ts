@@ -92,7 +92,7 @@ test("the explain page fails with a specific error for an invalid query or unkno
   expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");
 });
 
-test("the explain page shows that an ejected endpoint gets no requests if a Route has a fallback service", () => {
+test("the explain page shows that a service's only endpoint gets no requests while ejected, if a Route has a fallback", () => {
   const { table, clock, watch } = startOrdersWatch();
   table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   const upstream = upstreamOf(table);

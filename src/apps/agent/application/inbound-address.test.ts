@@ -52,7 +52,7 @@ test("an error about an inbound address names the cause and the fix", async () =
   await expect(instanceOf({ inbound: "automatic" })).rejects.toThrow(/auto, none, or HOST:PORT/);
 });
 
-test("an agent on the same machine as the control plane registers its network address, not loopback", async () => {
+test("a joined agent on the same machine as the control plane registers its network address, not loopback", async () => {
   const config = agentConfigFrom({ flags: { service: "orders", port: "8081" }, env: {} });
   const network = { ...fakeNetwork, routeTo: async () => ({ source: "10.0.0.7", isLocal: true }) };
   const [local] = (await withInboundAddresses(config, network, true)).instances;

@@ -21,7 +21,7 @@ export interface RunningAgent {
   readonly upstreams: Upstreams | undefined;
   /** The reasons why the agent is not ready; empty when it is ready. */
   whyNotReady(): string[];
-  /** Returns why the local instances are not serving yet. Without a control plane, checks only their health. */
+  /** Returns why the local instances are not serving yet. During a control plane outage, checks only their health. */
   whyNotStarted(): string[];
   /**
    * Rereads certificates and tokens, and applies new settings. Resolves when removed instances have drained.

@@ -11,7 +11,10 @@ const LIVE: readonly string[] = reloadableKeysOf(gatewaySchema.shape);
 const PORTS = ["http", "https", "listeners", "redirect", "redirectPort"];
 const CERTIFICATES = ["httpsCert", "httpsKey", "certificates"];
 
-/** If these settings change, ports change only at restart. A new port could expose the old Route or ignore PROXY. */
+/**
+ * While a change of these settings awaits a restart, port changes wait too. Otherwise a new port could expose the
+ * previous Route, or accept connections without the expected PROXY header.
+ */
 const DEPENDENTS: DependentSettings = { namespace: PORTS, route: PORTS, proxyProtocol: PORTS };
 
 /**

@@ -142,7 +142,10 @@ export class ProgramManager {
     return { applied, needRestart };
   }
 
-  /** Drains all instances before any port closes, because a draining application may still call another local one. */
+  /**
+   * Drains all instances before any port closes, because a draining application may still call another local
+   * application.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelRetry?.();
@@ -176,7 +179,10 @@ export class ProgramManager {
     return reload({ ...config, id }, withEntryErrors(change));
   }
 
-  /** Never rejects. Joins the cluster outside the `ChangeQueue`, so that a slow control plane blocks no reload. */
+  /**
+   * Starts an entry, and never rejects. Joins the cluster outside the `ChangeQueue`, so that a slow control plane
+   * blocks no other change.
+   */
   async #tryStart(program: ProgramState, signal: AbortSignal | undefined): Promise<void> {
     const { config, takeOver } = program;
     // A reload may change or remove the `programs` entry during this start attempt.
@@ -209,7 +215,8 @@ export class ProgramManager {
   }
 
   async #open(config: ProgramConfig, cleanup: CleanupStack): Promise<RunningProgram> {
-    // The default id is derived from the port. Use another id if a running entry had this port at its start.
+    // Avoids a duplicate id. A running entry that started on this port keeps the id and the upstream addresses that
+    // were derived from the port.
     const isTaken = this.#programs.some(({ running }) => running?.firstListen === config.listen);
     const id = config.id === "" && isTaken ? defaultProgramId(config.program) : config.id;
     return {
@@ -224,7 +231,10 @@ export class ProgramManager {
     void work.then(() => this.#background.delete(work));
   }
 
-  /** Removes a program. The reload waits for its instances to drain; connections may last until `closeTimeout`. */
+  /**
+   * Removes a program. The reload waits for the program's instances to drain. Open connections may last longer, up to
+   * `closeTimeout`.
+   */
   #prepareRemoval({ application, cleanup }: RunningProgram, change: ConfigChange): void {
     const { proxy } = application;
     proxy.listeners.offer(change);

@@ -101,7 +101,10 @@ async function settled(work: Promise<unknown>): Promise<void> {
   await work.catch(() => undefined);
 }
 
-/** Checks that a listener may take over a released port. The kernel would not report conflicts. @throws MeshError */
+/**
+ * Checks that a listener may take over a released port, because the kernel would not report an address conflict.
+ * @throws MeshError
+ */
 function checkInheritance(
   { address, inboundOf }: ListenerSpec,
   offers: readonly ReleasedPort[],

@@ -96,7 +96,8 @@ export class InstanceSetupChecker {
     const host = this.located?.probe?.target.host;
     // Only TCP-probed ports are tested: an HTTP probe already proves HTTP, and `probe: none` forbids any connection.
     if (host === undefined || placed.probe?.target.kind !== "tcp") return undefined;
-    // Sends a test request only if an inbound listener needs HTTP. A server of another protocol might act on the bytes.
+    // Sends a test request only behind an inbound listener. Without such a listener, any client-first protocol works,
+    // and its server might act on the test bytes.
     const maySend = placed.inbound !== undefined;
     for (const [index, { port, protocol }] of placed.instance.ports.entries()) {
       if (protocol !== "http1" || hasServed(index)) continue;

@@ -30,7 +30,10 @@ import {
 import { ListenerSet } from "./listener-set.ts";
 import type { ProxyConfig } from "./settings.ts";
 
-/** The maximum time that a reload waits for new instances to start before draining the removed instances. */
+/**
+ * The maximum time that a removed instance keeps its traffic while the instances that the same reload added are
+ * starting.
+ */
 const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 
 /** Time for callers to learn that an instance has moved, after its new registration was accepted. */
@@ -245,7 +248,10 @@ export class LocalInstances {
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 
-  /** Removes an instance once its replacement serves, because a drain without a replacement ends immediately. */
+  /**
+   * Drains and removes an instance. First waits a limited time for a replacement to serve, because a drain without a
+   * replacement ends immediately.
+   */
   async #remove(local: InboundInstance, started: readonly InboundInstance[]): Promise<void> {
     const { clock } = this.#deps;
     const { drainDeadline } = this.#config();

@@ -196,7 +196,7 @@ export async function openProxy(
       );
       await proxy.prepare(plan, requests, change);
       const settings = () => ({ plan, id: proxy.id, addresses: proxy.listeners.addresses });
-      // Reconfigure the workers last, because they bind the ports that the primary has just opened.
+      // Workers are updated only after the commit, because they bind the same ports as the primary.
       change.onRetire(async () => {
         if (!change.isStart) return workers?.reload(settings());
         if (workers) await cleanup.waitFor(workers.start(settings()));

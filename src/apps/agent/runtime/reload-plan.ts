@@ -13,7 +13,7 @@ const SETTING_OF: Readonly<Record<string, string>> = {
   sparesUndeclared: "timeouts",
 };
 
-/** Maps a setting that needs a restart to the reloadable settings that must then wait for the same restart. */
+/** Maps a configuration field to the reloadable settings that must wait while a change of that field awaits a restart. */
 export type DependentSettings = Readonly<Record<string, readonly string[]>>;
 
 const DEPENDENTS: DependentSettings = {

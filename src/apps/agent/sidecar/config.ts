@@ -44,7 +44,10 @@ function inPod(
   return { ...found, probe: { ...probe, ...FOLLOWING, target } };
 }
 
-/** Detects a pod made by `kubectl debug --copy-to`, which lacks the agent label. Reliable only if the UID is known. */
+/**
+ * Detects a pod made by `kubectl debug --copy-to`, which lacks the agent label. Without a UID, a missing label is
+ * inconclusive.
+ */
 export function isDebugCopy({ uid, label }: PodSettings): boolean {
   return Boolean(uid) && label === "";
 }

@@ -55,7 +55,7 @@ it("the sidecar takes the pod's health from the kubelet and runs no probes itsel
   expect([seen, asked]).toEqual([[false, true, false, true], []]);
 });
 
-it("a pod that its Kubernetes Service stops selecting is unhealthy until it is selected again", async () => {
+it("a pod that its Kubernetes Service stops selecting stays unhealthy, even without a current kubelet result", async () => {
   const { hear, health, isHealthyAfter } = aPod([READY]);
   const config = agentConfigFrom({ flags: { service: "site", port: "80" }, env: {} });
   const marks: unknown[] = [];

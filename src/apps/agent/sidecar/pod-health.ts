@@ -8,7 +8,10 @@ import { PodProbes, type ProbeDependencies, type SidecarSettings } from "./pod-p
 /** How long a port must stay closed before `isHeldBack` is true. Finding the application's address takes less time. */
 const CLOSED_MS = 10_000;
 
-/** How long a pod keeps serving after its Service stops selecting it, so that callers can close their tunnels. */
+/**
+ * How long a pod keeps serving after its Service stops selecting it, so that callers can learn of the change and close
+ * their tunnels.
+ */
 const UNSELECTED_GRACE_MS = 3_000;
 
 /** How long the unselected label stays after a Service selects the pod again, so callers return to a healthy pod. */

@@ -63,7 +63,7 @@ export interface SavedAccount {
     | undefined;
 }
 
-/** Failures are logged, because the gateway can continue from memory. */
+/** Stores the ACME account. Failures are only logged, because the gateway can continue from memory. */
 export interface AccountStore {
   readAccount(): SavedAccount | undefined;
   writeAccount(account: SavedAccount): Promise<void>;

@@ -7,7 +7,10 @@ import { orderBackoffMs } from "./core/turns.ts";
 /** How often the CA's time is fetched again, because the monotonic clock stops while a machine is suspended. */
 const ASK_EVERY_MS = 3_600_000;
 
-/** A gateway may start an order only if the CA responded within this time. Otherwise it lets other gateways order. */
+/**
+ * A gateway may claim an order only if the CA responded within this time. A gateway that cannot reach the CA therefore
+ * leaves orders to other gateways.
+ */
 const FRESH_MS = 30_000;
 
 const NOTABLE_SKEW_MS = 300_000;

@@ -212,7 +212,7 @@ test("a gateway orders no certificate for a host that has a certificate file or 
   ]);
 });
 
-test("the backoff after rejected certificate orders triples from one minute up to six hours", () => {
+test("the backoff after rejected certificate orders allows at most five orders per hour, and every delay is capped", () => {
   const minutes = [1, 2, 3, 4, 5, 5_000].map((count) => orderBackoffMs("refused", count) / 60_000);
   expect(minutes).toEqual([1, 3, 9, 27, 81, 360]);
   expect(orderBackoffMs("limited", 1, YEAR_MS)).toBe(48 * 3_600_000);

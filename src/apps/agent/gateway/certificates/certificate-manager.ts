@@ -130,7 +130,10 @@ export class CertificateManager {
     return JSON.stringify(note);
   }
 
-  /** Ends a coordination round. @param answer the other gateways' reports; `undefined` without a control plane */
+  /**
+   * Ends a coordination round.
+   * @param answer the other gateways' reports; `undefined` if no control plane was reached
+   */
   endRound(answer: GatewayReportResponse | undefined): void {
     this.#roundCount++;
     this.#peers.receiveNotes(answer, this.#sites);
@@ -144,7 +147,10 @@ export class CertificateManager {
     return [...this.#sites.values()].flatMap(({ order }) => order?.challenge ?? []);
   }
 
-  /** Whether the host's order will be resumed. A rejected order is not, because this gateway may be at fault. */
+  /**
+   * Whether this gateway announces that it will resume the host's order. A rejected order does not count, because this
+   * gateway may be at fault.
+   */
   #resumes({ order }: AcmeHost): boolean {
     return order !== undefined && this.#time.problem === "" && order.isRejected !== true;
   }

@@ -40,7 +40,7 @@ export interface GatewayCertificateService {
   stop(): Promise<void>;
 }
 
-/** Loads the saved certificates before the first connection. @throws MeshError */
+/** Sets up certificate management, and loads the saved certificates before the first connection. @throws MeshError */
 export async function openGatewayCertificates(
   options: CertificatesOptions,
 ): Promise<GatewayCertificateService> {

@@ -15,7 +15,7 @@ import type { AcmeHost } from "./site.ts";
 /** The initial polling interval, and the amount added after each poll. It is short because an order takes seconds. */
 const POLL_STEP_MS = 250;
 
-/** After this time, an unfinished order is paused so that orders for other hosts can run. */
+/** After this time, an unfinished order is paused so that orders for other hosts can run. The order is resumed later. */
 const ATTEMPT_MS = 210_000;
 
 /**
@@ -27,7 +27,10 @@ const REPEAT_AFTER_MS = 45_000;
 /** The assumed lifetime of an order without an expiry time. Source: Let's Encrypt's order lifetime. */
 const DEFAULT_LIFE_MS = 7 * 86_400_000;
 
-/** The minimum time between validations. The normal backoff could exceed Let's Encrypt's five failures an hour. */
+/**
+ * The minimum time between interrupted validations. Let's Encrypt allows five failed validations an hour, which the
+ * short backoff after an outage would exceed.
+ */
 const VALIDATION_SPACING_MS = 20 * 60_000;
 
 const UNFINISHED: AuthorityFailure = {
@@ -69,7 +72,8 @@ export async function completeOrder(
     deps,
   ).run();
   if ("value" in outcome || !wasInterrupted || !isValidating(site)) return outcome;
-  // Backs off longer, because the validation may have failed unnoticed and a retry would start another validation.
+  // Backs off longer, because this validation may also fail unnoticed, and the next attempt would then start another
+  // validation.
   return { ...outcome, retryAfterMs: Math.max(outcome.retryAfterMs ?? 0, VALIDATION_SPACING_MS) };
 }
 
@@ -182,7 +186,8 @@ class OrderAttempt {
       this.#accepted.has("validation") &&
       isValidating(this.#site);
     if (!isStuck) return { ...this.#obstacle, retryAfterMs };
-    // Let's Encrypt never restarts a validation whose result it lost. Give up, so another gateway's account can try.
+    // Let's Encrypt never restarts a validation whose result it lost. This gateway gives up, because another gateway's
+    // account gets a new validation.
     await this.#save({ isRejected: true });
     return { ...this.#obstacle, kind: "refused", retryAfterMs };
   }

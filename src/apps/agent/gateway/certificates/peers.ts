@@ -4,7 +4,10 @@ import type { OrderDecisionInput } from "./core/turns.ts";
 import { type GatewayPeerNote, type PeerGateway, parsePeerNote } from "./note.ts";
 import type { AcmeHost, AcmeHostDependencies } from "./site.ts";
 
-/** The maximum characters of certificates in a note to peers: a third of the note, or about twenty certificates. */
+/**
+ * The size limit for the certificates in a note to peers, in characters. It is a third of the note's size limit, or
+ * about twenty certificates.
+ */
 const MAX_PARCELS_SIZE = 80_000;
 
 /** The state of the other gateways of a Route, as reported in the last coordination round. */

@@ -60,7 +60,8 @@ export function startCertificateReports({
   return async () => {
     isStopped = true;
     cancel();
-    // Withdraws this gateway's report, unless its peers should wait for its open order or newer certificate.
+    // Withdraws this gateway's report, unless the gateway has an order in progress or a newer certificate. In that
+    // case, peers should wait for its restart instead of ordering.
     if (hasReported && !manager?.isAhead) await report([], "").catch(() => undefined);
   };
 }

@@ -56,7 +56,10 @@ export class AcmeHost {
     return this.#saved.certificate;
   }
 
-  /** The certificate's validity period; `undefined` if the certificate is from a previously configured CA. */
+  /**
+   * The certificate's validity period; `undefined` if a previously configured CA issued the certificate. Such a
+   * certificate is still served.
+   */
   get ownLife(): CertificateValidity | undefined {
     return this.#own(this.#saved.certificate) && this.life;
   }

@@ -70,7 +70,7 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
 
 /**
  * Performs TLS handshakes with one TLS server per set of certificates. Node's `SNICallback` is not used: it accepts
- * only one certificate, and Node 22 also offers the default certificate if its key type differs.
+ * only one certificate of a pair, and Node 22 also offers the default certificate if its key type differs.
  */
 function handshakes(
   admission: AdmissionQueues,
@@ -95,7 +95,10 @@ function handshakes(
     );
 }
 
-/** A cache of TLS servers by certificates. Weak maps free a server as soon as one of its certificates is freed. */
+/**
+ * A cache of TLS servers by certificates. It is a tree of weak maps, so that a server can be garbage-collected with any
+ * of its certificates.
+ */
 interface Choice {
   server?: Server;
   readonly with: WeakMap<ParsedCertificate, Choice>;

@@ -52,7 +52,8 @@ export function metricsListeners(
     throw new MeshError("INVALID_ARGUMENT", "--metrics needs an identity: add --join TOKEN");
   const open: ListenerSpec["open"] = async (address, bind) => {
     const { startMetricsPort } = await import("../../admin/metrics-listener.ts");
-    // Listens on all interfaces if there is no network route to the control plane from which to choose one.
+    // Without a route to the control plane, the agent cannot tell which interface to use, so it listens on all
+    // interfaces.
     const listen = isAuto ? joinHostPort(await ownHost().catch(() => "0.0.0.0"), 0) : address;
     return startMetricsPort(listen, page, { ...bind, identity });
   };

@@ -3,7 +3,7 @@ import type { Log } from "../../../../shared/log/log.ts";
 import { reserveOpenFiles } from "../../../../shared/process/open-files.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../../shared/process/release-memory.ts";
 
-/** Must be called after startup has completed. */
+/** Sets the memory and file limits of the process. Must be called after startup has completed. */
 export function applyProcessLimits({
   log,
   admission,

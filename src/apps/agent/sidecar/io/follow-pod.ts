@@ -11,7 +11,10 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 /** The timeout of the long poll for pod readiness. A replica responds within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;
 
-/** Long-polls the replicas in turn for the pod's readiness. @returns a function that stops polling */
+/**
+ * Long-polls the replicas in turn for the kubelet's readiness result for this pod.
+ * @returns a function that stops polling
+ */
 export function watchPodReadiness(
   identity: MeshIdentity,
   addresses: readonly string[],
@@ -30,7 +33,10 @@ export function watchPodReadiness(
     hear(readiness);
     cancel = clock.after(backoff.nextMs(), start);
   };
-  /** Connects to the next replica and polls it until it reports the readiness as unavailable. Returns that report. */
+  /**
+   * Connects to the next replica and polls it.
+   * @returns the replica's response once it cannot provide the readiness, so that another replica is tried
+   */
   const follow = async (): Promise<PodReadiness> => {
     connection = dial(addresses[turn++ % addresses.length] ?? "");
     for (let known: PodReadiness | undefined; ; backoff.reset()) {

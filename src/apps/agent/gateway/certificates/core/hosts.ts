@@ -1,7 +1,10 @@
 import type { RouteSpec } from "../../../../../routing/core/route-spec.ts";
 import { NEEDS_CERT_FILE_PHRASE } from "../../../../../shared/core/problem-phrases.ts";
 
-/** The maximum number of ACME hosts. Each gateway sends its whole host list to the other gateways every second. */
+/**
+ * The number of ACME hosts is limited, because each gateway sends its whole host list to the other gateways every
+ * second.
+ */
 export const MAX_HOSTS = 250;
 
 const DNS_NAME = /^(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;

@@ -50,7 +50,10 @@ const HEAD_START_MS = 3_000;
 /** The rounds from announcing an order to placing it: one for peers to see it, the rest for replication delay. */
 const CLAIM_ROUNDS = 3;
 
-/** The wait before a gateway without peer contact orders alone. A control plane restarts and settles sooner. */
+/**
+ * How long a gateway without peer contact waits before acting alone. The wait is longer than a control plane needs to
+ * restart and settle.
+ */
 export const ORDER_ALONE_AFTER_MS = 60_000;
 
 /** The certificate state of one host name, which a gateway reports to the other gateways. */

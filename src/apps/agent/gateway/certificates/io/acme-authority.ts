@@ -42,7 +42,7 @@ const authorizationSchema = z.object({
 
 type Order = z.infer<typeof orderSchema>;
 
-/** Source: RFC 8555, 7.4 and 7.5. */
+/** Creates a client that places orders with an ACME server. Source: RFC 8555, 7.4 and 7.5. */
 export function createAcmeAuthority(options: AcmeSessionOptions): AcmeAuthority {
   const session = new AcmeSession(options);
   return {

@@ -44,7 +44,7 @@ export class AcmeSession {
     this.#http = createAcmeHttp(options.directory, options.ca, options.softwareVersion);
   }
 
-  /** Downloads the ACME directory again. `wallMs` is the CA's time, from the response's Date header. */
+  /** Downloads the ACME directory again. `wallMs` is the CA's time, if the response has a Date header. */
   async readDirectory(): Promise<Directory & { readonly wallMs: number | undefined }> {
     const { directory } = this.#options;
     const { json, headers } = successful(await this.#http("GET", directory));
@@ -74,7 +74,8 @@ export class AcmeSession {
     try {
       return await this.#signed(url, payload, accountUrl);
     } catch (error) {
-      // CAs report an unknown account with various statuses. After any of them, look the account up again by its key.
+      // CAs report an unknown account with various statuses. After any of them, the next request looks the account up
+      // by its key, which is harmless.
       if (error instanceof AcmeError && [400, 401, 403].includes(error.status))
         [this.#accountUrl, this.#trustsSavedUrl] = [undefined, false];
       throw error;
