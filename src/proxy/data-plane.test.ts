@@ -65,7 +65,7 @@ test("after a restart, an agent tells the server which replication positions it 
   expect(started(disk).watchSource.hellos).toMatchObject([{ seen: positions }]);
 });
 
-test("a unix socket endpoint is used only after this process has registered an instance on that socket", () => {
+test("a unix socket endpoint is skipped with one warning until this process registers an instance on that socket", () => {
   const { watchSource, plane, log } = started({ saved: undefined });
   watchSource.last.welcome();
   const address = { kind: "unix", value: "/run/orders.sock" } as const;

@@ -171,7 +171,10 @@ export interface Exchange {
   readonly webStatus?: number | undefined;
   /** Whether the response declares its length, and is therefore not a stream. */
   readonly hasLength: boolean;
-  /** How long ago an HTTP/1.1 client half-closed. The client may have disconnected, or only finished sending. */
+  /**
+   * How long ago an HTTP/1.1 client half-closed before the response. It may have disconnected, or only finished
+   * sending.
+   */
   readonly halfClosedForMs?: number | undefined;
   readonly grpcStatus?: number | undefined;
   /** Whether a filter in this process sent the request. Default: `false`. */
@@ -193,7 +196,8 @@ export interface Exchange {
   header(name: string): string;
 
   /**
-   * Adds a header, once per value, to the next attempt's response, replacing any header added earlier.
+   * Adds a header, once per value, to the next attempt's response, replacing any header added earlier. Does nothing for
+   * TCP connections, which have no headers.
    * @param name in lower case.
    */
   addHeader(name: string, values: readonly string[]): void;
@@ -227,7 +231,7 @@ export interface Exchange {
 
   /** Aborts a request whose access was revoked, ending its attempt as `client-gone`. Only inbound traffic needs this. */
   revoke?(message: string): void;
-  /** Ends the exchange with a response that appears to come from the service. */
+  /** Ends the exchange with a response that appears to come from the service. A TCP connection is rejected instead. */
   respond(response: DirectResponse): void;
 
   /**

@@ -27,7 +27,7 @@ const NO_PERMISSION = {
 /** Source: Gateway API, HTTPCORSFilter. */
 const DEFAULT_MAX_AGE_SECONDS = 5;
 
-/** Source: Fetch standard, CORS protocol. */
+/** Answers preflight requests and adds CORS response headers. Source: Fetch standard, CORS protocol. */
 export const open: FilterFactory<"cors"> = ({ spec }) => {
   const { allowOrigins, allowCredentials = false, exposeHeaders = [] } = spec;
   const allowed = new RegExp(`^(?:${allowOrigins.map(patternOf).join("|")})$`, "i");

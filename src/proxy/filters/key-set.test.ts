@@ -56,7 +56,7 @@ function aKeyServer() {
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-test("the key cache accepts a new signing key at once, and rejects a revoked key after the next download", async () => {
+test("a new signing key is accepted at once, and a revoked key is rejected after the next download, even for a cached token", async () => {
   const { clock, server, start } = aKeyServer();
   const { ask } = start();
   expect(await ask("a")).toBe("good");
@@ -88,7 +88,7 @@ test("a flood of unknown key ids causes at most one download per five seconds", 
   expect(server.downloads).toBe(12);
 });
 
-test("a slow key server does not delay requests whose token has a known key", async () => {
+test("a slow key server delays no request whose token has a known key, and at most 5,000 other requests", async () => {
   const { server, start } = aKeyServer();
   server.keys = "a,b";
   const { ask } = start();

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { TrustedProxies as Networks } from "../request/client-address.ts";
 import { denialResponse, type FilterFactory } from "./filter.ts";
 
-/** A client without a valid address is always rejected. */
+/** Admits clients by IP address. A client without a valid address is always rejected. */
 export const open: FilterFactory<"networks"> = (use) => {
   const allowed = use.spec.allow && new Networks(use.spec.allow);
   const denied = use.spec.deny && new Networks(use.spec.deny);

@@ -64,7 +64,7 @@ test.each([
   expect(isDone).toBe(false);
 });
 
-test("a response may have a Cookie trailer, but not a Content-Length trailer", () => {
+test("a response, unlike a request, may have a Cookie trailer, but may not have a Content-Length trailer", () => {
   const cookie = bytesOf("0\r\nSet-Cookie: a=b\r\nCookie: a\r\n\r\n");
   expect(read(cookie, [], false)).toMatchObject({ isDone: true, fault: "" });
   expect(read(cookie).fault).toContain("Cookie cannot be a trailer");

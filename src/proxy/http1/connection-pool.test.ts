@@ -63,7 +63,7 @@ test("a paused connection is resumed for the next request", async () => {
   await ask(connection, true);
 });
 
-test("the pool stops reusing connections to an endpoint that closes them after each response", async () => {
+test("the pool does not reuse connections to an endpoint that closes each connection after one response", async () => {
   const pool = await poolTo((socket) => setTimeout(() => socket.end(), 20));
   pool.release(await next(pool));
   await waitUntil(() => expect(pool.isUnused).toBe(true));

@@ -40,7 +40,10 @@ const MAX_IDLE_SWEEPS = 4;
 /** Upper limit for the timeout in an endpoint's Keep-Alive header. */
 const MAX_KEEP_ALIVE_SECONDS = 60;
 
-/** For how many one-second sweeps connections are not reused after an endpoint closed one after its first response. */
+/**
+ * For how many one-second sweeps connections are not reused after an endpoint closed a connection right after the
+ * connection's first response.
+ */
 const DISTRUST_SWEEPS = 60;
 
 /**
@@ -209,7 +212,8 @@ export class Http1Pool
     this.#connecting--;
     // The endpoint is only busy, so waiting requests may still get an open connection before they time out.
     if (connection.timedOutWhileBusy) return;
-    // Fail one waiter, or all waiters if this connection was to be multiplexed and would have served them all.
+    // Fail only one waiter, because each waiter has its own pending connection. If this connection was to be
+    // multiplexed, it would have served all waiters, so fail them all.
     const isForAll = this.#mayShare && "encrypted" in connection.socket;
     const failed = isForAll ? this.#waiting.takeAll() : [this.#waiting.takeNext()];
     const why = error ?? new Error("the connection was closed before it was open");

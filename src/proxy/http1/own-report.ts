@@ -6,7 +6,7 @@ export function loadReportHeaderLine(report: ServerLoadReport): string {
   return `${REPORT_HEADER}: ${formatOrcaReport(report)}\r\n`;
 }
 
-/** Returns a copy of `request` that does not ask for the application's load report. The agent adds its own report. */
+/** Returns a copy of `request` for which the application's load report is dropped. The agent adds its own report. */
 export function withoutReportRequest(request: RelayedRequestTraits): RelayedRequestTraits {
   const { isHead, isOld, upgrade, expectsContinue } = request;
   return { isHead, isOld, upgrade, expectsContinue, asksForReport: false };

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ReplayBuffer } from "./replay-buffer.ts";
 
 test.each([[[5]], [[1, 1, 40_000]], [[65_536]], [[40_000, 20_000, 100_000, 3]]])(
-  "ReplayBuffer returns a body that was added in pieces of %j bytes",
+  "ReplayBuffer copies a body that is added in pieces of %j bytes, and does not mix it with other bodies",
   (sizes) => {
     const bodies = [new ReplayBuffer(), new ReplayBuffer(), new ReplayBuffer()];
     for (const round of [0, 100]) {

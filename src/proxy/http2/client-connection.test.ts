@@ -115,7 +115,7 @@ test.each([
   { what: "receives messages", sent: 0, received: 1, isOpen: true },
   { what: "carries nothing", sent: 0, received: 0, isOpen: false },
 ])(
-  "many pings count as a flood only without data: a connection whose stream $what stays open: $isOpen",
+  "pings count as a flood only without data (many pings, and a stream that $what; connection stays open: $isOpen)",
   ({ sent, received, isOpen }) => {
     const { client, connection } = connect();
     client.say([{ ...request(1, "POST"), flags: END_HEADERS }]);

@@ -47,7 +47,10 @@ const MAX_STREAMS = 10_000;
 /** Limits the response bytes buffered for a client that does not read. About 1,000 blocked streams reach the limit. */
 const MAX_HELD_BYTES = 64 * 1024 * 1024;
 
-/** The idle timeout is long, because gRPC clients keep channels open for days. Source: Envoy's default. */
+/**
+ * The idle timeout is long, because gRPC clients keep channels open for days and would otherwise have to reconnect.
+ * Source: Envoy's default.
+ */
 const MAX_IDLE_MS = 3_600_000;
 
 /** How long a client may take to read its last responses before the connection closes. */
@@ -77,7 +80,10 @@ export class Http2ClientConnection
   readonly #outlines: ShedRequestCache;
   #prefaceLeft = CLIENT_PREFACE.length;
   #guard = new FloodGuard();
-  /** The highest stream ids: accepted (`#lastId`), opened by the client (`#openedId`), reset or ignored (`#resetId`). */
+  /**
+   * The highest stream ids: accepted (`#lastId`), opened by the client (`#openedId`), and reset or ignored by this side
+   * (`#resetId`).
+   */
   #lastId = 0;
   #openedId = 0;
   #resetId = 0;
@@ -227,7 +233,10 @@ export class Http2ClientConnection
     }
   }
 
-  /** Handles a frame for a stream that is not open. It may predate a reset, and is then ignored (RFC 9113, 5.1). */
+  /**
+   * Handles a frame for a stream that is not open. A frame may cross a reset on the wire, so frames are ignored up to
+   * the highest stream id that was reset. Source: RFC 9113, 5.1.
+   */
   protected override stray(type: number, id: number): void {
     if (id > this.#openedId || id % 2 === 0)
       throw new ConnectionFault(PROTOCOL_ERROR, "a frame refers to a stream that was never opened");

@@ -25,7 +25,10 @@ class Asker extends FakeStreamHandler implements Http2ResponseReceiver {
   }
 }
 
-/** Starts a server and returns a pool for it. @param maxStreams its stream limit; `undefined` sends no settings */
+/**
+ * Starts a server and returns a pool for it.
+ * @param maxStreams the server's limit of concurrent streams per connection; with `undefined`, the server sends nothing
+ */
 async function poolTo(maxStreams: number | undefined) {
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
@@ -177,7 +180,7 @@ test("the pool opens no stream on a connection whose writes fail", async () => {
   expect(sockets).toHaveLength(2);
 });
 
-test("after many stream resets, the pool avoids a connection for 30 s", async () => {
+test("after many stream resets, the pool avoids a connection for 30 s, so that the server does not close it", async () => {
   const { pool } = await poolTo(10);
   const lasting = new Request(pool);
   await waitUntil("it is asked", () => isAsked(lasting));

@@ -228,7 +228,8 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     );
     if (overdue.length === 0) return;
     const step = liveness.check();
-    // Probe with an empty SETTINGS frame. It is acknowledged like a ping, but gRPC servers tolerate it.
+    // Probe with an empty SETTINGS frame. It is acknowledged like a ping, but gRPC servers may close a connection
+    // because of pings.
     if (step === "probe") this.output.frame(SETTINGS, 0, 0, NOTHING, 0, 0);
     if (step !== "give-up") return;
     this.leave();

@@ -5,7 +5,10 @@ const EACH_SECOND = 1_000;
 /** How many useless frames a finished request makes up for. Covers the pings and window updates of that request. */
 const EARNED_BY_REQUEST = 20;
 
-/** How many useless frames each data chunk makes up for. grpc-go answers a chunk with a ping and two window updates. */
+/**
+ * How many useless frames each data chunk, in either direction, makes up for. grpc-go answers a chunk with a ping and
+ * two window updates.
+ */
 const EARNED_BY_DATA = 4;
 
 /**

@@ -34,7 +34,10 @@ import type { Http2Stream, StreamConnection } from "./http2-stream.ts";
 import { Http2LinkStats } from "./receive-window.ts";
 import { StreamTable } from "./stream-table.ts";
 
-/** The connection's receive window. It is nearly unlimited, so that a blocked stream cannot block other streams. */
+/**
+ * The connection's receive window. It is nearly unlimited, because streams have their own windows, and a blocked stream
+ * must not block other streams.
+ */
 const CONNECTION_WINDOW = 2 ** 30;
 
 /** Limits the queued bytes of frames without flow control, such as response headers and ping replies. */
@@ -76,7 +79,7 @@ export abstract class Http2Connection implements FrameHandler, StreamConnection 
 
   protected pinged(_isAnswer: boolean): void {}
 
-  /** Unknown settings are ignored. */
+  /** Applies one of the peer's settings. Unknown settings are ignored. */
   protected setting(_setting: number, _value: number): void {}
 
   /** Called after a SETTINGS frame was applied. */
@@ -264,7 +267,10 @@ export abstract class Http2Connection implements FrameHandler, StreamConnection 
     this.settled((to - from) / SETTING_ENTRY_BYTES);
   }
 
-  /** Applies a new initial window to every stream. Runs once per SETTINGS frame, and counts towards the flood limit. */
+  /**
+   * Applies a new initial window to every stream, and therefore counts towards the flood limit. Runs at most once per
+   * SETTINGS frame, however many settings the frame contains.
+   */
   #changeWindows(size: number): void {
     this.wasted(Math.ceil(this.streams.size / STREAMS_A_COST));
     const change = size - this.streamWindow;

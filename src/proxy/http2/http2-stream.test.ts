@@ -40,7 +40,7 @@ test("a stream sends data that fits the window at once, and reports it as sent",
 test.each([
   { name: "the stream's window", limits: { window: 3 } },
   { name: "the connection's window", limits: { connectionWindow: 3 } },
-])("a stream queues its data while $name is exhausted", ({ limits }) => {
+])("a stream queues its remaining data and its end while $name is exhausted", ({ limits }) => {
   const { carrier, stream, user, say } = streamOf(limits);
   say("hello");
   say(" world", true);

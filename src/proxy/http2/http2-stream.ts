@@ -31,7 +31,7 @@ export interface StreamConnection {
   readonly link: Http2LinkStats;
   /** The peer's flow-control window for all streams together. */
   sendWindow: number;
-  /** Streams that wait only for the connection's flow-control window, not for their own. */
+  /** Streams whose data waits only for the connection (its window or its blocked output), not for their own windows. */
   readonly blocked: Set<Http2Stream>;
   /** The total number of queued bytes in all streams. */
   heldBytes: number;
@@ -224,7 +224,7 @@ export class Http2Stream {
 
   /** Waits for the peer to open the window of the stream or of the connection. */
   #wait(): void {
-    // Each window update scans `blocked`, so list only the streams that wait for the connection's window alone.
+    // Each window update scans `blocked`, so list only the streams that are not blocked by their own windows.
     if (this.sendWindow > 0) this.#carrier.blocked.add(this);
     else this.#carrier.blocked.delete(this);
     if (this.#last !== undefined) this.dueTick = ticker.after(MAX_UNREAD_MS);

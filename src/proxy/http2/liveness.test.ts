@@ -10,7 +10,7 @@ test("a ping counts as keepalive only if no data was sent since the previous pin
   expect(keepalive.isUsed).toBe(true);
 });
 
-test("a client's keepalive is assumed to be in use for 30 s after the client sends a liveness probe", () => {
+test("a probe from another agent counts as keepalive until this agent's own probe would have timed out", () => {
   const keepalive = new ClientKeepalive();
   keepalive.probed();
   keepalive.waited(26_000);

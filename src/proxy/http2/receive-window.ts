@@ -4,7 +4,10 @@ import { MAX_STREAM_WINDOW, type WindowBudget } from "./window-budget.ts";
 /** The window grows if half of it is used within this many round trips. Source: QUIC in Chromium. */
 const GROW_BELOW_ROUND_TRIPS = 2;
 
-/** The window shrinks if half of it lasts longer than this many round trips. The value is high to prevent flapping. */
+/**
+ * The window shrinks if half of it lasts longer than this many round trips. The value is far from the growth threshold,
+ * so that steady transfers keep a stable window.
+ */
 const SHRINK_ABOVE_ROUND_TRIPS = 16;
 
 /** The minimum assumed round trip time. On loopback, an event loop turn takes longer than the network. */
@@ -71,7 +74,7 @@ export class ReceiveWindow {
     return this.#left >= 0;
   }
 
-  /** Counts forwarded bytes. @returns the WINDOW_UPDATE increment, or 0 until half of the window is used */
+  /** Counts forwarded bytes. @returns the WINDOW_UPDATE increment, or 0 until half of the window has been forwarded */
   credit(byteCount: number): number {
     this.#uncredited += byteCount;
     const forwarded = this.#uncredited;

@@ -61,7 +61,7 @@ test("a header block that adds to the HPACK dynamic table is never served from t
   expect(read(Buffer.from([0xbe + 2]))?.target).toBe("/2");
 });
 
-test("an undecodable header block is rejected again when it is repeated", () => {
+test("an undecodable header block is rejected each time, and is not mistaken for the cached previous block", () => {
   const read = newBlocks();
   expect(read(encodeLiteralField(":path", "/a"))).toBeDefined();
   expect(read(NEWEST)).toBeUndefined();
