@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PlainClient } from "./plain-client.ts";
 
-/** The number of concurrent clients. With the pause below, they send a few hundred requests per second. */
+/** The number of concurrent clients. With the pause below, they send a few hundred requests per second on any machine. */
 const CUSTOMERS = 8;
 const PAUSE_MS = 20;
 

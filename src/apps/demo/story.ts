@@ -21,7 +21,11 @@ export interface DemoMesh {
 
 const OTHERS = ["prices", "stock"];
 
-/** @param tell prints a paragraph @returns the number of failed requests */
+/**
+ * Demonstrates load balancing, a crash and a deployment.
+ * @param tell prints a paragraph
+ * @returns the number of failed requests
+ */
 export async function runDemoScenes(mesh: DemoMesh, tell: (text: string) => void): Promise<number> {
   for (const service of OTHERS)
     for (const number of [1, 2]) await mesh.start(service, `${service}-${number}`);

@@ -61,7 +61,7 @@ export class BackendReconciler {
     this.changed();
   }
 
-  /** Triggers an immediate poll. */
+  /** Triggers an immediate poll. Call this method when the desired servers change. */
   changed(): void {
     this.#isWoken = true;
     this.#wake();

@@ -119,7 +119,7 @@ export class MeshTraffic {
     for (const message of codec.encode(sums)) bus.publish(subject, message);
   }
 
-  /** Keeps a service without instances in the registry while callers still send requests to the service. */
+  /** Keeps a service in the registry while its callers still fail to find an instance. */
   #noteMissed(sum: OutboundTraffic): void {
     const { namespace, service, hadInstances } = sum;
     const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));

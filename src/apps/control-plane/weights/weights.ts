@@ -101,7 +101,7 @@ export class ServiceWeights implements RegistryObserver {
     );
   }
 
-  /** Returns `""` if the service's automatic weights are disabled. */
+  /** Returns a human-readable status of a service's automatic weights, or `""` if they are disabled. */
   describe(key: ServiceKey): string {
     if (this.#settings.get(key)?.isAuto !== true) return "";
     const records = this.#options.registry.services.get(key)?.records.values() ?? [];
@@ -146,7 +146,10 @@ export class ServiceWeights implements RegistryObserver {
     return scale > 1;
   }
 
-  /** The time since the instance last recovered or first registered, measured with the cluster's clock. */
+  /**
+   * The time since the instance last recovered, or else since it first registered. All replicas agree on the
+   * registration time.
+   */
   #ageMs(key: ServiceKey, { id, firstRegistered = 0 }: Endpoint): number {
     const { registry, clock } = this.#options;
     const record = registry.services.get(key)?.records.get(id);

@@ -41,7 +41,7 @@ export interface XdsSink {
   send(frame: Uint8Array): boolean;
   /** Ends the stream, with status OK if there is no error. */
   end(error?: MeshError): void;
-  /** Ends the stream, so that the client opens a new connection, possibly to another replica. */
+  /** Ends the stream, and makes the client open its next stream on a new connection, possibly to another replica. */
   sendAway(): void;
 }
 

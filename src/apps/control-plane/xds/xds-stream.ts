@@ -109,7 +109,7 @@ export class XdsStream implements XdsSession, ParentXdsStream {
   closed(isByClient: boolean): void {
     this.isWritable = false;
     this.#context.closed(this);
-    // A client that was told to reconnect keeps calling its endpoints, so drains treat that client as disconnected.
+    // A client that was told to reconnect keeps calling its endpoints, so drains treat this like a broken connection.
     for (const type of this.types.values()) type.close(isByClient && !this.#isSentAway);
   }
 }

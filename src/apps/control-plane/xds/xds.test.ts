@@ -107,7 +107,7 @@ test("endpoints are sent again after their xDS cluster's settings change", async
   ]);
 });
 
-test("when one instance changes, a proxy receives only that endpoint instead of the whole list", async () => {
+test("a proxy receives only the changed endpoint, and gets a new endpoint list only when the endpoint groups change", async () => {
   register(1, 2);
   const proxy = anEnvoyXdsClient(plane);
   expect(proxy.resourcesOf("member")).toEqual(["10.0.0.1:8080*100, 10.0.0.2:8080*100"]);

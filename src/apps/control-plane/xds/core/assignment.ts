@@ -155,7 +155,10 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
   return speaksMeshTls(endpoint) ? { ...member, isMarked: true } : member;
 }
 
-/** Names a locality after its registered priority, so the name is stable when another priority becomes empty. */
+/**
+ * Names a locality after its registered priority, not its rank. The name is then stable, so connections survive when
+ * another priority becomes empty.
+ */
 function localityOf(
   { locality, weight }: Endpoint,
   priority: number,

@@ -43,7 +43,8 @@ export const ENVOY_OUTLIER_CONFIG: OutlierDetection = {
   consecutive5xx: FAILURES,
   // Envoy checks for expired ejections only at this interval.
   interval: msToDuration(1_000),
-  // Envoy includes the next ejection in this limit. It can eject one of two or three endpoints, but not a lone one.
+  // Envoy includes the next ejection in this percentage. So Envoy can eject one of two or three endpoints, but never a
+  // sole endpoint.
   maxEjectionPercent: 50,
   failurePercentageThreshold: undefined,
   enforcingFailurePercentage: undefined,

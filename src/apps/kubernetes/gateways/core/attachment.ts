@@ -28,7 +28,10 @@ export const ROUTE_TOO_LARGE = unsupportedValue(
   "its rules, once for each hostname, exceed what older routes left of the 256 KiB of a Weir Route",
 );
 
-/** @returns the problem if none of the listeners that `reference` selects accepts the route */
+/**
+ * Attaches a route to the listeners that `reference` selects.
+ * @returns the problem if no listener accepts the route
+ */
 export function attachToGateway(
   cluster: ClusterResources,
   plan: GatewayPlan,

@@ -18,7 +18,7 @@ import type { RouteParentResult } from "./translate.ts";
 
 const OWN_TYPES = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"];
 
-/** The API server rejects a status message above 32,768 characters. */
+/** Messages are truncated, because the API server rejects a status message above 32,768 characters. */
 const MAX_MESSAGE = 4_096;
 
 function condition(type: string, problem: ConditionProblem | undefined): StatusCondition {

@@ -267,7 +267,7 @@ describe("a route whose parent is a Service", () => {
     [{ ...OF_A, hostnames: ["a"] }, [], "leave hostnames out"],
     [OF_A, ["shop/a"], "another author"],
   ])(
-    "a route with the spec %j cannot attach to a Service while the Weir Routes %j have other authors",
+    "a route is rejected by its Service parent (route spec %j, Weir Routes of other authors: %j)",
     (spec, foreign, text) => {
       const route = aRoute("web", [aRuleForServices("b")], spec);
       const { verdicts, documents } = translateObjects({ routes: [route], services, foreign });

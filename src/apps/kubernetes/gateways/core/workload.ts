@@ -41,7 +41,7 @@ const CERTIFICATES = { name: "certificates", mountPath: "/etc/weir/certificates"
 /** How long a deleted pod keeps accepting connections, while load balancers and nodes learn of the deletion. */
 const LINGER_SECONDS = 10;
 
-/** Builds the Kubernetes objects that run a Gateway; none if no listener is valid. `replicas` is left unset. */
+/** Builds the Kubernetes objects that run a Gateway; none if no listener is valid. The Deployment omits `replicas`. */
 export function buildWorkload(
   plan: GatewayPlan,
   settings: WorkloadSettings,

@@ -122,7 +122,7 @@ describe("an injected pod", () => {
     { ...CALLER, metadata: {} },
     aPod({ annotations: { upstream: "db:80,cart:8080", capture: "true" } }),
     aPod({ annotations: { upstream: "db:80" }, app: { envFrom: [{}] } }),
-  ])("injecting a pod twice gives the same result as injecting it once", (pod) => {
+  ])("injecting a pod again changes nothing, unless the agent's image is new", (pod) => {
     const once = injected(pod).pod;
     expect(injected(once)).toMatchObject({ warnings: [] });
     expect(injected(once).pod).toEqual(once);

@@ -153,7 +153,10 @@ function portsOf(pod: Pod): number[] {
   return [...declared, ...(weirAnnotationOf(pod, "port") ?? "").split(",").map(Number)];
 }
 
-/** The init container that installs the capture rules, so that the agent itself needs no privileges. */
+/**
+ * The init container that installs the capture rules. It exits before the agent starts, so the agent needs no
+ * privileges.
+ */
 function captureContainer({ image, args, env, resources }: ReturnType<typeof agentContainer>) {
   const capabilities = { drop: ["ALL"], add: ["NET_ADMIN"] };
   const securityContext = {
