@@ -106,7 +106,10 @@ export class AdmissionQueues {
     };
   }
 
-  /** Returns the queue that goes before new connections: `preferred` during a flood, and none during a short burst. */
+  /**
+   * Returns `preferred` only during a connection flood. Open connections then get priority over new connections, but a
+   * short burst is not slowed.
+   */
   duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefined {
     return this.#flooded.size > 0 ? preferred : undefined;
   }
@@ -130,7 +133,10 @@ export class AdmissionQueues {
     this.unlessAbandoned(socket, () => admitConnection(this.#handshakes, socket, begin));
   }
 
-  /** Calls `admit`, unless the port is flooded and the client left while it waited in the kernel's accept queue. */
+  /**
+   * Calls `admit`. During a flood on any port, closes the connection instead if its client left while the connection
+   * was in the kernel's accept queue.
+   */
   unlessAbandoned(socket: Socket, admit: () => void): void {
     if (this.#flooded.size === 0) return void admit();
     socket.on("error", ignore);

@@ -45,7 +45,7 @@ test("an open stream is closed once when its token is removed or given to anothe
   expect(grants.map(({ isRevoked }) => isRevoked)).toEqual([false, true, true, false]);
 });
 
-test("revoking a token with many streams ends the streams gradually, over a few seconds", () => {
+test("a token with many streams is revoked at once, but its streams end gradually over a few seconds", () => {
   const tokens = tokensOf({ a: "all" });
   const authenticator = new Authenticator(tokens);
   let ended = 0;

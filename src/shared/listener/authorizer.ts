@@ -9,7 +9,7 @@ export interface Principal {
   readonly holder?: string;
   /** For a caller with a mesh certificate: all services that the caller has joined the mesh for. */
   readonly services?: readonly ServiceKey[];
-  /** Set on ports whose clients cannot authenticate. Such clients act with the identity configured for the port. */
+  /** Set on ports whose clients cannot present a token. A client without an identity acts as the port's identity. */
   readonly port?: "dns" | "nacos";
 }
 

@@ -163,7 +163,8 @@ export function createPortServer(port: ListenOptions, accept: (socket: Socket) =
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
   const context = () => ({ ...serverTlsOptions(certificates), ...tls });
-  // Set `allowHalfOpen` only after the handshake. Otherwise a connection that ends during it would never close.
+  // Set `allowHalfOpen` only after the handshake. Otherwise a connection that ends during the handshake would never
+  // close.
   const options = {
     noDelay: true,
     ALPNProtocols: [...protocols],

@@ -2,7 +2,10 @@ import type { MeshErrorCode } from "../core/mesh-error.ts";
 
 /** How to bind a port. By default, binding a port that is in use is an error. */
 export interface BindOptions {
-  /** Whether to share the port with the process that uses it. If `undefined`, errors do not suggest `--take-over`. */
+  /**
+   * Whether to share the port with the process that holds it. `undefined` means that `--take-over` cannot help, so
+   * errors do not suggest the flag.
+   */
   readonly takeOver?: boolean | undefined;
   /** Whether to share the port with another listener of this process, which gets the connections until it stops. */
   readonly inherits?: boolean;

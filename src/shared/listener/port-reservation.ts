@@ -31,7 +31,10 @@ export function reservePort(bound: HostPort): () => void {
   };
 }
 
-/** Binds the port so that outgoing connections cannot take it. The kernel still refuses incoming connections. */
+/**
+ * Binds the port so that outgoing connections cannot take it. The kernel still refuses incoming connections while
+ * nothing listens.
+ */
 function bindWithoutListening(bound: HostPort): net.BoundSocket | undefined {
   try {
     return new net.BoundSocket({ ...bound, reusePort: true });

@@ -12,7 +12,10 @@ export interface TlsDetectionOptions {
   readonly requiredProtocol?: string;
 }
 
-/** The wait for a client's first bytes. It equals the HTTP idle timeout, as pools and browsers connect in advance. */
+/**
+ * The wait for a client's first bytes. It equals the HTTP idle timeout, because pools and browsers connect before they
+ * have a request.
+ */
 const MAX_SILENCE_MS = 75_000;
 
 /** A TLS record starts with its type, major version, minor version and length. Source: RFC 8446, 5.1. */

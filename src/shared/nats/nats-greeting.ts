@@ -12,7 +12,10 @@ import { TimedOutError, withNatsTimeout } from "./within-time.ts";
 /** The size limit of a NATS greeting. It usually has 500 bytes, or a few thousand with the URLs of a large cluster. */
 const MAX_GREETING_BYTES = 64 * 1024;
 
-/** The wait for a plaintext greeting before a TLS-first connection is also tried. A slow server costs one connection. */
+/**
+ * The wait for a plaintext greeting before a TLS-first connection is also tried. A slow server only costs an extra
+ * connection.
+ */
 const TLS_FIRST_AFTER_MS = 250;
 
 export class NotNatsError extends Error {
@@ -36,8 +39,9 @@ export interface NatsGreetingOptions {
 }
 
 /**
- * Finds an address of the host at which a NATS server sends its INFO line. The `nats` library is not used for this: it
- * ignores /etc/hosts, and it leaks the socket if a server accepts the connection and then stays silent.
+ * Finds an address of the host at which a NATS server sends its INFO line. The `nats` library is not used for this,
+ * because it never closes a socket whose server accepts and then stays silent. Each attempt at a frozen server would
+ * leak a file descriptor. The library also ignores /etc/hosts.
  * @param timeoutMs the timeout for resolving the name, and again for each address
  * @throws the failure of the last address
  */

@@ -1,6 +1,9 @@
 import { explainJetStreamError } from "./jetstream-trouble.ts";
 
-/** Infers from JetStream requests whether the NATS servers have a quorum. Even an error response proves a quorum. */
+/**
+ * Infers from JetStream requests whether the connected NATS servers have a quorum. An error response also shows a
+ * quorum, unless the error means that there is no quorum or no leader.
+ */
 export class QuorumWatch {
   #isMissing = true;
   #isDenied = false;

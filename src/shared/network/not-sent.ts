@@ -1,5 +1,5 @@
 /**
- * A `Connection` header option. An instance's agent sends it if it could not connect to the instance, so that the
+ * A `Connection` header option. An instance's agent sends it if it could not connect to the instance, so that any
  * request may be retried elsewhere. The header is hop-by-hop, so it always refers to this connection. Source: RFC 9110,
  * 7.6.1.
  */

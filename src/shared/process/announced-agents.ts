@@ -15,7 +15,11 @@ const MAX_AGENTS = 100;
 
 const LOOPBACK_OF_ALL: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
-/** Publishes an agent's admin `host:port` on this machine (Linux only). @returns a function that withdraws it */
+/**
+ * Publishes an agent's admin port on this machine (Linux only).
+ * @param admin the bound `host:port`
+ * @returns a function that withdraws the announcement
+ */
 export function announceAgent(admin: string): () => void {
   if (process.platform !== "linux") return () => undefined;
   const { host, port } = splitHostPort(admin);
@@ -29,7 +33,10 @@ export function announceAgent(admin: string): () => void {
   return () => void server.close();
 }
 
-/** Lists the announced admin addresses for which `isOwn` is true, because any process can announce any address. */
+/**
+ * Lists the announced admin addresses. Only local addresses count, because any process can announce any address.
+ * @param isOwn whether an IP address belongs to this machine
+ */
 export async function listAnnouncedAgents(isOwn: (ip: string) => boolean): Promise<string[]> {
   const table = await readFile("/proc/net/unix", "latin1").catch(() => "");
   const addresses = Array.from(table.matchAll(ANNOUNCEMENT), ([, address = ""]) => address);

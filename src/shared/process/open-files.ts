@@ -3,7 +3,10 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Log } from "../log/log.ts";
 
-/** The share of the descriptor limit kept free. Accepting stops earlier than dialling, so outgoing calls still work. */
+/**
+ * The share of the descriptor limit that each kind of connection must leave free. Accepted connections leave more, so
+ * that dialling still works.
+ */
 const RESERVE = { accepted: 1 / 8, dialled: 1 / 16 } as const;
 
 /** The number of reserved file descriptors grows with the descriptor limit only up to this limit. */

@@ -15,7 +15,7 @@ const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
 
 /**
  * The limits while HTTP/2 requests are queued. With the usual limits, full collections would take a quarter of the CPU
- * time. Other queues keep the usual limits, because a larger heap adds little throughput for them.
+ * time. Other queues keep the usual limits, because a larger heap would cost much memory for little throughput.
  */
 const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
 

@@ -110,7 +110,7 @@ test("a stopped StreamTurnover asks no stream to move", () => {
   expect(asked(streams)).toEqual([]);
 });
 
-test("a partitioned replica waits longer each time before it sends a returning client away", () => {
+test("a partitioned replica sends a client away even if no other replica is known, but waits longer if the client keeps returning", () => {
   const { clock, turnover } = turning(0, seededRandom(1), () => false);
   turnover.setCutOff(true);
   const staysMs = Array.from({ length: 10 }, () => {

@@ -17,12 +17,18 @@ export const STREAM_MOVE_TIMEOUT_MS = 5_000;
 /** The slowest rate at which streams move, so that a few streams do not take all of `REBALANCE_WINDOW_MS`. */
 const MOVES_PER_SECOND = 100;
 
-/** Younger streams are not moved, because gRPC's xDS clients fail if a stream ends before its first response. */
+/**
+ * Younger streams are not moved, because they may not have had their first response. gRPC's xDS clients treat the end
+ * of such a stream as a failure.
+ */
 const MIN_MOVED_AGE_MS = 2_000;
 
 const SWEEP_MS = 1_000;
 
-/** How many times a partitioned replica sends the same client away quickly. A load balancer may send it back. */
+/**
+ * How many times a partitioned replica sends the same client away quickly. A load balancer may return a client this
+ * often by chance. After that, the client stays longer.
+ */
 const QUICK_VISITS = 3;
 
 /** The longest a partitioned replica keeps a stream. With all replicas cut off, 10,000 agents reconnect at 40/s. */

@@ -80,7 +80,7 @@ export function readCaBundle(path: string, wallMs: number): string {
   // Files that were concatenated may lack the line break between them.
   const ca = readSecretFile(path).replaceAll("----------BEGIN", "-----\n-----BEGIN");
   const certificates = certificatesIn(ca, path);
-  // One valid certificate is enough, because a bundle may still hold an expired CA after a rotation.
+  // One valid certificate is enough, because a bundle holds both the old and the new CA during a rotation.
   const usable = certificates.find((certificate) => certificate.validToDate.getTime() > wallMs);
   if (usable === undefined) {
     const [first] = certificates;

@@ -52,7 +52,10 @@ export class TokenFiles implements BearerTokens {
   }
 }
 
-/** Supplies a client's token from the token file (checked at each call), or else from the environment. */
+/**
+ * Supplies a client's token: the first token in the token file, which is rechecked at each call. Without a file, the
+ * token comes from the environment variable.
+ */
 export function createTokenGetter(settings: TokenSettings, clock: Clock, log: Log): TokenGetter {
   const { tokenFile, token } = settings;
   if (tokenFile === undefined && token === undefined) return () => undefined;

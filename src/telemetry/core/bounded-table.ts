@@ -1,4 +1,4 @@
-/** Names come from agents, so their length is limited. */
+/** Agents choose the names, so the length of a name needs a limit too. */
 const MAX_NAME_LENGTH = 512;
 
 export class BoundedTable<Row> {

@@ -26,7 +26,10 @@ export interface MeteredConnection {
   readonly receivedBytes: number;
   /** Whether the client has sent application data. */
   readonly isAsked: boolean;
-  /** Whether the instance has replied. A greeting counts as a reply only while the client has sent nothing. */
+  /**
+   * Whether the instance has replied, or no reply is expected. A greeting counts as a reply only while the client has
+   * sent nothing.
+   */
   readonly isAnswered: boolean;
   readonly closeEvent: CloseEvent | undefined;
 }
@@ -93,7 +96,10 @@ export class WebSocketMeter extends ConnectionMeter {
     else super.closing(this.#hasInstanceClosed ? "instance" : event);
   }
 
-  /** Whether an instance's WebSocket Close frame signals a rejection or a server error instead of a normal close. */
+  /**
+   * Whether an instance's WebSocket Close frame signals a rejection or a server error. Any other Close frame may be the
+   * reply to a client's Close frame that was not detected.
+   */
   #isRejection(frame: Uint8Array): boolean {
     const code = ((frame[2] ?? 0) << 8) | (frame[3] ?? 0);
     return this.sentBytes === 0 || (code >= SERVER_ERRORS.first && code <= SERVER_ERRORS.last);

@@ -1,7 +1,10 @@
 /** The histogram's smallest bound, about the latency of a loopback hop. */
 const SMALLEST_BOUND_MS = 0.25;
 
-/** The number of histogram buckets per doubling of latency. For quantiles, each bucket is split into two halves. */
+/**
+ * The number of buckets per doubling of latency, in metrics and on the wire. For quantiles, each bucket is split into
+ * two halves.
+ */
 const BOUNDS_PER_DOUBLING = 2;
 
 /** This many bounds reach 46 s, beyond every sensible request timeout. */

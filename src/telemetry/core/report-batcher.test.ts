@@ -55,7 +55,7 @@ test("ReportBatcher loses no counts when its batch interval is shortened", () =>
   expect(sent).toEqual(["2000: 5", "5000: 6", "5500: 1"]);
 });
 
-test("a report of traffic that used route rules is sent without batching", () => {
+test("a report of traffic that used route rules is not batched, because rollouts evaluate it", () => {
   const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
   const routed = aTrafficReport({ routes });
   expect(aBatcher(3).pass([REPORT, routed], 0)).toEqual([routed]);

@@ -5,8 +5,8 @@ const SECONDS = 5;
 const WINDOW = { sliceMs: 1_000, pastSlices: SECONDS - 1, newSlice: () => ({ sum: 0 }) };
 
 /**
- * The sum of a value that every agent reports once per second. A late report is missing from one second and counted
- * twice in the next, so the gauge returns the median of the last five seconds.
+ * The sum of a value that every agent reports once per second. A late report leaves one second short and adds an extra
+ * report to the next second. So the gauge returns the median of the last five seconds.
  */
 export class ReportedGauge {
   readonly #seconds: SlidingWindow<{ sum: number }>;

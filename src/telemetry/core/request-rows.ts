@@ -9,7 +9,10 @@ import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import { addLatencies, type LatencySum } from "./latency-histogram.ts";
 import type { EndpointTraffic, RequestCount, ServiceTraffic } from "./traffic-report.ts";
 
-/** Row limits that keep a report in one message. Later rows first lose their endpoint, and then all detail. */
+/**
+ * Row limits per service, which keep a report within one message. Further requests first lose their endpoint, and then
+ * all detail.
+ */
 const MAX_ROWS_BY_ENDPOINT = 1_500;
 const MAX_ROWS = 2_000;
 

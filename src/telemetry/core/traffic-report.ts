@@ -77,7 +77,7 @@ export interface OutboundTraffic extends CommonTraffic {
 /** The traffic that instances received from all callers. Callers with an agent also report it as outbound traffic. */
 export interface InboundTraffic extends CommonTraffic {
   readonly isServed: true;
-  /** Reported only by agents with an identity. A caller with zero counts is listed for its open connections. */
+  /** Reported only by processes with an identity. A caller with zero counts is listed for its open connections. */
   readonly callers: readonly CallerTraffic[];
   /** The instances that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
   readonly openPorts: readonly string[];

@@ -33,7 +33,10 @@ export class UnknownServiceTracker {
   readonly #named = new BoundedTable<Row>(MAX_NAMES);
   readonly #other = new Row();
 
-  /** Reduces a report to its call count. Clears the service name if too many unknown names are tracked already. */
+  /**
+   * Reduces an agent's report to its call count. Clears the service name if too many unknown names are tracked already,
+   * so that sums of reports stay small.
+   */
   bounded(traffic: OutboundTraffic, nowMs: number): OutboundTraffic {
     const { source, unavailable } = traffic;
     const isOther = this.#rowOf(traffic, nowMs) === this.#other;

@@ -127,7 +127,8 @@ export class UnreportedTrafficFinder {
       latency: scaleCounts(served.latency, share),
       clientErrors: Math.round((served.clientErrors * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,
-      // Omit connections if a caller reported any, because byte counts differ by side and cannot be subtracted.
+      // Omit connections if a caller reported any. The two sides count slightly different bytes, so subtracting would
+      // show a caller that does not exist.
       connections: sent.some((one) => one.connections) ? undefined : served.connections,
     };
   }

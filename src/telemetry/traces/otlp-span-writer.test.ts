@@ -68,7 +68,7 @@ test("an invalid collector URL logs a warning instead of throwing", async () => 
   expect(warnings).toHaveLength(1);
 });
 
-test("the span exporter sends the collector URL's credentials, and logs spans that the collector rejects", async () => {
+test("the span exporter sends the collector URL's credentials, and logs spans that are rejected in a 200 response", async () => {
   const logins: unknown[] = [];
   const { port } = await aServer((request, response) => {
     logins.push(request.headers.authorization);

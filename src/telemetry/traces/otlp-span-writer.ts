@@ -39,7 +39,10 @@ export async function openOtlpSpanWriter(options: OtlpOptions): Promise<SpanWrit
   }
 }
 
-/** Loads the OpenTelemetry packages lazily, because most agents do not need them, and they cost 200 ms and 20 MB. */
+/**
+ * Sends spans as OTLP JSON over HTTP. Loads the OpenTelemetry packages lazily, because most agents do not need them,
+ * and they cost 200 ms and 20 MB.
+ */
 async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) {
   const [sdk, { OTLPTraceExporter }, sharedFields, takeRejection] = await Promise.all([
     import("@opentelemetry/sdk-trace"),

@@ -41,7 +41,7 @@ export type SubjectKind =
 const SUBJECT = /^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/;
 const PATTERN = /^([A-Za-z0-9_-]+|\*)(\.([A-Za-z0-9_-]+|\*))*(\.>)?$/;
 
-/** The maximum subject length: above every subject that Weir uses, and far below NATS's 4,096-byte line limit. */
+/** The maximum subject length: above every subject that Weir uses, and far below the 4,096 bytes of a NATS control line. */
 const MAX_LENGTH = 512;
 
 export function isSubject(text: string): boolean {

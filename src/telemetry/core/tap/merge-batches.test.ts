@@ -8,7 +8,7 @@ function batchOf(agentId: string, seen: Partial<TapBatch>): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [agentId], gaps: [], ...seen };
 }
 
-test("merging tap results from several agents orders the requests by time", () => {
+test("merged tap results are ordered by time, and an agent that answered through another replica is not reported as missing", () => {
   const batch = mergeTapBatches([
     batchOf("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
     batchOf("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
