@@ -126,7 +126,7 @@ export class ReplicaList {
     }
   }
 
-  /** Stores the addresses of a host name. Addresses that were already known keep their failure history. */
+  /** Replaces the addresses of a host name. Addresses that were already known keep their failure history. */
   resolved(name: string, hosts: readonly string[]): void {
     const entry = this.#names.get(name);
     if (entry === undefined || hosts.length === 0) return;

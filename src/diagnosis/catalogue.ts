@@ -59,7 +59,10 @@ export const ALL_DIAGNOSIS_RULES: readonly DiagnosisRule[] = [
   ...OF_ALARMS_ONLY,
 ];
 
-/** The rules for `weir check` and the dashboard. Rules that only replicas can run show their alarms, firing or not. */
+/**
+ * The rules for `weir check` and the dashboard. Rules that only replicas can run report their findings even before the
+ * alarm fires.
+ */
 export const FINDING_RULES: readonly DiagnosisRule[] = [
   ...OF_SHARED_FACTS,
   ...OF_ALARMS_ONLY.map(

@@ -39,7 +39,7 @@ export interface MeshFacts {
   readonly ca?: CaExpiryStatus | undefined;
   readonly rollouts?: readonly RolloutFacts[];
   readonly gatewayCertificates?: readonly GatewayCertificateFacts[];
-  /** Routes in which requests can bypass an authorization filter, because another rule matches them first. */
+  /** Routes in which requests can bypass a rule that restricts access, because another rule captures them. */
   readonly bypassedRoutes?: MeshFacts["failingRoutes"];
   readonly failingRoutes?: readonly {
     readonly name: string;

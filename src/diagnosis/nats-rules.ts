@@ -18,7 +18,10 @@ const SMALL_PAYLOAD_BYTES = 64 * 1024;
 /** Below this NATS payload limit, a record with maximum metadata does not fit. */
 const TINY_PAYLOAD_BYTES = 16 * 1024;
 
-/** The NATS round-trip time that triggers a warning. Under 5 ms is normal in a region, and an update needs two. */
+/**
+ * The NATS round-trip time that triggers a warning. Within a region, a round trip takes less than 5 ms. An update needs
+ * two round trips.
+ */
 const RTT_WARNING_MS = 50;
 
 /** At this round-trip time, peers soon suspect the replica, because heartbeats are sent every second. */

@@ -30,7 +30,10 @@ export interface DiagnosisRule<Facts = MeshFacts> {
   readonly title: string;
   /** Why the fault matters, in one sentence. */
   readonly why: string;
-  /** If set, the rule also raises alarms. Replicas and settings identify alarms by subject, so keep subjects stable. */
+  /**
+   * If set, the rule also raises alarms of the same severity. Replicas and settings identify alarms by subject, so keep
+   * subjects stable.
+   */
   readonly alarm?: AlarmTerms;
   /** The id of a more general rule whose alarm this rule raises. */
   readonly raises?: string;

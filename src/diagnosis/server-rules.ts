@@ -28,7 +28,7 @@ const MIB = 2 ** 20;
 const DISK_WARNING_SHARE = 0.1;
 const DISK_WARNING_BYTES = 5 * GIB;
 
-/** Less free disk space is an error. Roughly the size of a snapshot of 100,000 instances. */
+/** Free disk space below this size is an error. A snapshot of 100,000 instances is roughly this size. */
 const DISK_ERROR_BYTES = 64 * MIB;
 
 /** An open file limit that suffices for a medium fleet (1 or 2 streams per agent). Node raises its own soft limit. */
@@ -110,7 +110,8 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
         .filter(({ used, limit }) => used >= limit * NEAR_LIMIT_SHARE)
         .map(({ name, used, limit }) => ({
           subject: name,
-          // A full table of recently removed instances (`fences`) only drops an entry, so it is just a warning.
+          // A full table of recently removed instances (`fences`) drops its oldest entry and rejects nothing, so it is
+          // only a warning.
           severity: used >= limit && name !== "fences" ? "error" : "warning",
           what: `${used} of ${limit} ${name} are in use (${inPercent(used, limit)}).`,
           fix: weirCommand(facts, LIMIT_FIXES[name] ?? "health"),

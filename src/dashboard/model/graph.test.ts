@@ -27,7 +27,7 @@ const services = [
   aService("loop", "default/loop", "default/cart"),
 ];
 
-test("the call map omits idle services, and shows only a focused service's neighbours", () => {
+test("the call map omits idle services, and a focus keeps only one service and its neighbours", () => {
   expect(callGraph(services, "").keys).toEqual([
     ...[OTHER_CLIENTS, "default/cart", "default/loop", "default/orders", "default/web"],
   ]);

@@ -96,7 +96,10 @@ function sumOf(a: CallEdge, b: CallEdge): CallEdge {
   return { ...a, perSecond, failedShare, p99Ms, isEncrypted, connections };
 }
 
-/** @param focus if not empty, the graph has only the service with this key, its callers and its callees */
+/**
+ * Builds the graph of the services that make or receive calls.
+ * @param focus if not empty, the graph has only the service with this key, its callers and its callees
+ */
 export function callGraph(services: readonly ServiceOverview[], focus: string): CallGraph {
   const all = services.flatMap((service) =>
     service.callers.map(({ source, ...stats }) => ({

@@ -12,7 +12,7 @@ export function textWidth(text: string, font: string): number {
   return canvas.measureText(text).width;
 }
 
-/** @param width in pixels */
+/** Shortens the text with an ellipsis until it fits into `width` pixels. */
 export function truncateText(text: string, width: number, font: string): string {
   let shown = text;
   for (let length = text.length - 1; length > 0 && textWidth(shown, font) > width; length--)
