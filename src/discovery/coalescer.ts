@@ -5,7 +5,10 @@ export const MAX_COALESCE_MS = 2;
 /** The shortest pause between two sends, which batches the changes of one event loop turn. */
 export const MIN_COALESCE_MS = 0.2;
 
-/** The pause as a multiple of the send time, so that sending uses at most a sixth of the time. */
+/**
+ * The pause as a multiple of the send time, so that sending uses at most a sixth of the time. `MAX_COALESCE_MS` caps
+ * the pause.
+ */
 const REST_FACTOR = 5;
 
 /**

@@ -30,7 +30,11 @@ export function endpointListOf(all: readonly Endpoint[]): EndpointList {
   return { endpoints, backups };
 }
 
-/** Weights one priority's endpoints. @param isShared whether other priorities also get a share of requests */
+/**
+ * Weights the endpoints of one priority.
+ * @param isShared whether other priorities also get requests, so that the weights must also express this priority's
+ * share
+ */
 function weighted({ loads, share }: PriorityLevel, isShared: boolean): Endpoint[] {
   const all = loads.map(({ endpoint }) => endpoint);
   const unsuspected = all.filter((endpoint) => !isSuspect(endpoint));

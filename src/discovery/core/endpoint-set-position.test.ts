@@ -19,7 +19,7 @@ import { EndpointSet } from "./endpoint-set.ts";
 describe("an unusable endpoint", () => {
   const bad = anEndpoint("a", { port: 0 });
 
-  test("the endpoint set rejects an update with an invalid port, and keeps the endpoint's previous state", () => {
+  test("an endpoint keeps its previous state after an update with an invalid port, while the digest and version advance", () => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     const result = set.apply(aDelta(1, [bad, ENDPOINT_B], { upserts: [bad] }), TEST_EPOCH);
     expect(result.rejected).toEqual([{ id: "a", reason: "it has no port from 1 to 65535" }]);
@@ -114,7 +114,7 @@ describe("the version and epoch of an endpoint set", () => {
     ).toBe("applied");
   });
 
-  test("after resuming at another replica, an agent reports on its draining endpoints again", () => {
+  test("a resumed update lists the draining endpoints again, because the new server expects reports on them", () => {
     const set = endpointSetOf(ENDPOINT_A_DRAINING, ENDPOINT_B);
     const result = set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 2 }, TEST_EPOCH);
     expect(result.draining).toEqual([ENDPOINT_A_DRAINING]);
@@ -132,7 +132,7 @@ test("a removal deletes the endpoint with that instance id, even if it names an 
   expect(set.resumeToken()?.digest).toEqual(endpointsDigestOf([ENDPOINT_B]));
 });
 
-test("an endpoint is kept when an unsettled replica removes a different process with the same instance id", () => {
+test("an endpoint that an unsettled replica omitted is kept when that replica removes a different process with the same instance id", () => {
   const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
   set.apply(aSnapshot([ENDPOINT_B], { version: 5, settled: false }), TEST_EPOCH + 1);
   const removals = [aRemoval("a", "deregistered", "a-0")];

@@ -166,7 +166,7 @@ describe("stale updates do not restore old state", () => {
     expect(set.endpoints()).toEqual([a2]);
   });
 
-  test("a lagging replica cannot bring back an old process after its replacement was deregistered", () => {
+  test("a lagging replica cannot bring back an old process whose replacement came and went within one update", () => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     set.apply(
       aDelta(1, [ENDPOINT_B], { removals: [aRemoval("a", "deregistered", "a-2")] }),

@@ -13,7 +13,10 @@ import { RetiredRegistrations } from "./retired-registrations.ts";
 import type { EndpointsUpdate, RejectedEndpoint, ResumeToken } from "./update.ts";
 import { whyEndpointUnusable } from "./usable-endpoint.ts";
 
-/** The maximum endpoints per service (about 40 MB). A server that sends more is faulty. */
+/**
+ * The maximum number of endpoints per service (about 40 MB), far above the largest service. A server that sends more is
+ * faulty.
+ */
 const MAX_ENDPOINTS = 100_000;
 
 /** One digest mismatch may be a race that the next update repairs. Two in a row mean that the set is wrong. */
@@ -53,7 +56,7 @@ export class EndpointSet {
     this.#retired = retired;
   }
 
-  /** Returns the endpoints to route to, including retained ones. Returns the same array until the set changes. */
+  /** Returns the endpoints to route to, including held endpoints. Returns the same array until the set changes. */
   endpoints(): readonly Endpoint[] {
     if (this.#endpoints === undefined) {
       const list: Endpoint[] = [];
@@ -234,7 +237,7 @@ export class EndpointSet {
     if (slot === undefined) return;
     const { listed, content } = slot;
     if (content?.registrationId !== removal.registrationId) {
-      // The server never listed the agent's endpoint, which may be newer than the removed process. Keep it.
+      // The server does not list the held process, which may be newer than the removed process. Keep the held process.
       if (listed === undefined) return;
       // A lagging server removed an older process, which does not affect the newer process.
       if (isOlderProcess(listed, content)) {

@@ -284,7 +284,8 @@ export class ServiceView {
       former?.state === "draining" &&
       former.registrationId === registrationId &&
       former.operatorRevision === operatorRevision;
-    // A higher revision means a new drain: the previous drain was cancelled, although this replica missed that.
+    // A higher revision means a new drain: the instance served requests in between, although this replica missed the
+    // undrain.
     if (!isKnown) this.#drains.set(id, version);
   }
 

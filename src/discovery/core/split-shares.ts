@@ -56,7 +56,10 @@ export function splitSharesOf(
   return shares;
 }
 
-/** Weights endpoints by a rollout's split, up to 10,000; a retired version gets 0. @param rules the rollout's rules */
+/**
+ * Weights endpoints by a rollout's split, up to 10,000; a retired version gets 0.
+ * @param rules compiled from the rollout only
+ */
 export function withRolloutWeights(
   endpoints: readonly Endpoint[],
   rules: ServiceRules | undefined,

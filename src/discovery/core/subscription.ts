@@ -58,7 +58,10 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   lastSent: "nothing" | "by-other-replica" | "unsettled" | "settled" = "nothing";
   trouble: Trouble | undefined;
   chunks: PendingChunks | undefined;
-  /** In simple mode, the requests in flight to draining or removed processes, by registration id. */
+  /**
+   * The requests in flight to draining or removed processes, by registration id. Set only in simple mode, after the
+   * first list.
+   */
   declare busy: ReadonlyMap<string, number> | undefined;
   #sent: UnackedUpdate[] | undefined;
 
@@ -152,7 +155,10 @@ function isCovered(update: UnackedUpdate, { type, version, chunk }: UpdateNonce)
   return update.version < version || (update.version === version && update.chunk <= chunk);
 }
 
-/** Updates the known problems from an acknowledgement, which covers either the endpoints or the service record. */
+/**
+ * Updates the known problems from an acknowledgement, which covers either the endpoints or the service record. Problems
+ * with the other resource type are kept.
+ */
 function troubleOf(ack: ResourceAck, former: Trouble | undefined): Trouble | undefined {
   const text = rejectionText(ack);
   const { isHeld, rejection, refusedDefaults } = former ?? NO_TROUBLE;

@@ -50,7 +50,7 @@ export interface DrainBarrierInput {
   readonly outSince: number | undefined;
   /** Whether the instance was removed. Agents report on a removed instance only while requests are in flight. */
   readonly hasEnded: boolean;
-  /** The first version that lists another usable endpoint; `undefined` if there is none. */
+  /** The version since which agents know another usable endpoint; `undefined` if there is none. */
   readonly otherSince: number | undefined;
   /** All agents that may send to the service. */
   readonly agents: readonly ServiceAgent[];

@@ -4,7 +4,7 @@
  */
 export const CALLS_END_WITHIN_MS = 10_000;
 
-/** The state of a client's calls from before it applied a version. For clients without in-flight reports. */
+/** The state of the calls that a client started before it applied a version. For clients without in-flight reports. */
 export type EarlierCallsState = "running" | "assumed-over" | "over";
 
 interface Step {
@@ -12,7 +12,10 @@ interface Step {
   readonly atMs: number;
 }
 
-/** Versions applied within this interval share one entry with the later time, which keeps about a dozen entries. */
+/**
+ * Versions applied within this interval share one entry with the later time, so a client under churn stores about a
+ * dozen entries.
+ */
 const STEP_MS = 1_000;
 
 /** Records when a client applied each version of a service, for as long as earlier calls may still run. */

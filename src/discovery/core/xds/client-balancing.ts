@@ -39,7 +39,10 @@ export function supportedBalancing(client: XdsClientKind, text: string): Balanci
   return followed;
 }
 
-/** Whether to enable outlier detection. With it, grpc-java 1.85 can hang past a deadline when a cluster changes. */
+/**
+ * Whether to enable outlier detection. With it, grpc-java 1.85 can leave calls hanging past their deadline when the
+ * cluster changes.
+ */
 export function allowsOutlierDetection(client: XdsClientKind): boolean {
   return client !== "java";
 }
