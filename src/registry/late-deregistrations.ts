@@ -20,7 +20,10 @@ export interface LateDeregistration {
   end(record: InstanceRecord, atHlc: number): void;
 }
 
-/** Remembers deregistrations while a replica is unreachable, and applies them to older registrations that arrive later. */
+/**
+ * Remembers deregistrations by name while a replica is unreachable, and applies them to older registrations that arrive
+ * later.
+ */
 export class LateDeregistrations {
   readonly #clock: Clock;
   readonly #contact: Pick<PeerContact, "hearsEveryone">;

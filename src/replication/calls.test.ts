@@ -108,7 +108,7 @@ describe("a renewal at a replica that does not own the lease", () => {
 });
 
 describe("a drain at a replica that does not own the instance", () => {
-  test("a drain at any replica completes immediately when no agent watches the service", async () => {
+  test("a drain at a replica other than the owner is safe immediately when no agent watches the service", async () => {
     await passRenewing(6_000);
     expect(await during(drain(two))).toMatchObject({ outcome: "safe", agentCount: 0 });
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
@@ -140,7 +140,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(reasons(await during(drain(two, 0)))).toEqual(["deaf not-acknowledged"]);
   });
 
-  test("a second drain ignores the request counts that an agent reported during the first drain", async () => {
+  test("a second drain ignores the request counts that another replica's agent reported during the first drain", async () => {
     const agent = new TestAgent(one, "agent").watch();
     const first = drain(three);
     await cluster.pass(50);

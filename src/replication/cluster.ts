@@ -90,7 +90,7 @@ export interface ClusterContext {
 export interface ClusterCallbacks extends CallHandlers {
   /** Asks a fraction (0..1) of the streams to move to other replicas. */
   rebalance(share: number, reason?: string, moveTo?: string): void;
-  /** Called each second with whether this replica is partitioned, so that its clients must move to another replica. */
+  /** Called each second with whether all clients should move to another replica because this replica is cut off. */
   sendAway(isCutOff: boolean): void;
   /** Counts the client streams that could move to other replicas. */
   streams(): StreamCounts;

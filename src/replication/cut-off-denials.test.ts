@@ -67,7 +67,7 @@ test.each([
 );
 
 test.each([true, false])(
-  "after a partition, the most recent drain or undrain wins (the most recent is a drain: %s)",
+  "after a partition, the latest drain or undrain wins, even if the other side made more of them (draining: %s)",
   async (isDraining) => {
     const cluster = new FakeCluster();
     const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];

@@ -74,7 +74,10 @@ export class MissingReplicas {
     return [...silent, ...this.#unmetPeers(), ...this.#mentioned(members)];
   }
 
-  /** Lists members for operators. A replica that was never seen, or restarted without contact, is shown as dead. */
+  /**
+   * Lists members for operators. A replica is shown as dead if it has been absent since this replica started, or if it
+   * has restarted and is cut off.
+   */
   shown(): MemberView[] {
     const members = this.#options.members.list().map((one): MemberView => {
       const isBack = one.state === "left" && !this.isDown(one.origin.replicaId);

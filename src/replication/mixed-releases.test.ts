@@ -103,7 +103,7 @@ test.each([1, 3])(
   },
 );
 
-test("replicas do not settle while a replica with an incompatible protocol is running", async () => {
+test("replicas that start beside a cluster with an incompatible protocol do not settle until that cluster is gone", async () => {
   const pair = new ReplicaPair();
   const stop = sendOtherReleaseHeartbeats(pair, "old", { protocolVersion: 1 });
   const planes = [start(pair, "one").plane, start(pair, "two").plane];

@@ -104,7 +104,7 @@ test("a restarted replica never serves an instance that was deregistered during 
   expect([...counts]).toEqual([0]);
 });
 
-test("one slow snapshot write does not delay later snapshots", async () => {
+test("in a small mesh, one slow snapshot write does not delay later snapshots", async () => {
   const cluster = new FakeCluster();
   const disk = aDisk();
   let delayMs = 5_000;

@@ -96,7 +96,8 @@ export class PeerPulls {
     if (!isLoaded) peer.loadCount++;
     else if (session.entries().length > 0) peer.repairCount++;
     if (!isSpreading) return;
-    // The peer had a change from a third replica that was missing here. Compare with the other peers too.
+    // A third replica's change reached only some replicas. That replica may be gone, so compare with the other peers
+    // too.
     if (isLoaded) peer.mismatchCount++;
     for (const other of heardPeers()) if (other !== peer) other.compare(clock.nowMs());
   }

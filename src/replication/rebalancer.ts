@@ -13,7 +13,10 @@ import type { StreamTurnover } from "../shared/streams/stream-turnover.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { MemberView } from "./core/member.ts";
 
-/** The pause after a rebalancing round: 1 s each to close a stream, to reconnect and to send a heartbeat. */
+/**
+ * The pause after a round's last move request: 1 s each to close the stream, to reconnect and to send the next
+ * heartbeat.
+ */
 const ROUND_PAUSE_MS = 3_000;
 
 /**

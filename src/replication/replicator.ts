@@ -163,7 +163,10 @@ export class Replicator {
     return [{ ...origin, sequence: seq }, ...loaded.map(({ received }) => received.position)];
   }
 
-  /** Returns the log positions that the instance list covers. Omits replicas with delayed, future-dated entries. */
+  /**
+   * Returns the log positions that this replica's instance list covers. Omits replicas whose changes are delayed by a
+   * future-dated entry.
+   */
   #listedPositions(): OriginPosition[] {
     const [own, ...others] = this.positions() as [OriginPosition, ...OriginPosition[]];
     if (this.#absence.isOpen) return [own];
@@ -361,7 +364,8 @@ export class Replicator {
     return Array.from(this.peers.values(), (peer) => {
       const { received, heardAtMs } = peer;
       const { replicaId, epoch, sequence } = received.position;
-      // Report position 0 while the peer's future-dated entries are delayed, because clients cannot see them yet.
+      // Report position 0 while a future-dated entry delays the peer's changes, because clients cannot see those
+      // changes yet.
       const seq = received.isLoaded && !this.incoming.holdsBack(replicaId) ? sequence : 0;
       const times = { silentMs: nowMs - heardAtMs, echoMs: peer.echoMs(nowMs) };
       return { replicaId, epoch, seq, heardEpoch: epoch, ...times };

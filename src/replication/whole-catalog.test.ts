@@ -31,7 +31,7 @@ async function withOrders(options = {}): Promise<FakeCluster> {
   return cluster;
 }
 
-test("a new replica serves the service list as soon as it has caught up with a settled peer", async () => {
+test("a new replica that has caught up with a settled peer serves full lists before it has settled itself", async () => {
   const cluster = await withOrders();
   const fresh = cluster.replica("two", "two", SLOW);
   expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
@@ -62,7 +62,7 @@ test("a new replica serves no list if its settled peer dies before sending its r
   expect(await listsAt(cluster, fresh)).toEqual(["no list"]);
 });
 
-test("a new replica answers a blocking Consul query after catching up with its peer", async () => {
+test("a new replica answers a blocking Consul query with another replica's index after catching up", async () => {
   const cluster = await withOrders();
   const consul = new TestConsul(cluster.replica("two", "two", SLOW), cluster.clock);
   const lists: unknown[] = [];

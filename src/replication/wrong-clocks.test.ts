@@ -50,7 +50,7 @@ test.each<[string, (plane: ControlPlane) => unknown]>([
     (plane) => plane.replica.register(aRegisterInput({ id: "a", health: "unhealthy" })),
   ],
 ])(
-  "%s overrides instance state that an earlier run of the replica wrote with a wrong, higher epoch",
+  "%s overrides instance state that a forgotten run of the replica wrote with a higher epoch",
   async (_, change) => {
     const { service, id, state } = recordAt((await afterWrongStart(MONTHS_MS)).two);
     const cluster = new FakeCluster();

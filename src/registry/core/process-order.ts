@@ -121,7 +121,8 @@ function derive(
 ): RegistrationId {
   const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
   let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
-  // Old ids were trimmed from `state`. Mix in the newest id, so that an id that has ended is not derived again.
+  // Old ids may have been trimmed from `state`, while a peer or the journal still knows them as ended. Mix in the
+  // newest id, so that those ids are not derived again.
   if (state.length > MAX_FORMER_PROCESSES) attempt = `${attempt}/${state[0]?.registrationId}`;
   for (;;) {
     const derived = `${DERIVED}${mark}${hash64(attempt).toString(16)}`;

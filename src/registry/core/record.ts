@@ -177,7 +177,10 @@ export class ServiceEntry<Member extends Registered> {
     if (ports[0] !== undefined) this.protocols[ports[0].protocol] += change;
   }
 
-  /** Updates the service's defaults after an instance has joined. @returns whether the defaults changed */
+  /**
+   * Updates the service's defaults after an instance has joined. Needs no scan, unless the new instance is the oldest.
+   * @returns whether the defaults changed
+   */
   joined(member: Member): boolean {
     if (member.defaults === undefined) return false;
     const decider = this.#decider;
@@ -186,7 +189,11 @@ export class ServiceEntry<Member extends Registered> {
     return false;
   }
 
-  /** Updates the service's defaults after an instance has left. @returns whether the defaults changed */
+  /**
+   * Updates the service's defaults after an instance has left. Needs a scan only while the instances' defaults
+   * conflict.
+   * @returns whether the defaults changed
+   */
   left(member: Member): boolean {
     if (this.#decider === member) this.#decider = undefined;
     return member.defaults !== undefined && this.hasConflictingDefaults && this.refreshDefaults();

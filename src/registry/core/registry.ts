@@ -379,7 +379,8 @@ export class Registry {
       state,
       (process, present) => group ?? this.#groupOf(process, present, time.nowMs),
     );
-    // Publish the state after a peer's guess, because the replicas that can reach this replica ignored that guess.
+    // Publish the state even if the instance was not reclaimed, because the replicas in contact with this replica have
+    // ignored the peer's guess.
     if (guess !== undefined) this.#listener.written(service, id);
     const repeatedHlc = own?.isGone === true ? this.dates.lastRepeated(own) : undefined;
     if (own === undefined || repeatedHlc === undefined) return;

@@ -56,7 +56,7 @@ export class SelfPreservation {
     this.#limits = limits;
   }
 
-  /** Called before the expiries of a round. */
+  /** Updates the frozen scopes. Called before the expiries of a round. */
   review(fleet: ScopeCount, services: ReadonlyMap<ServiceKey, ScopeCount>, nowMs: number): void {
     this.#forgetOld(nowMs);
     for (const scope of [...this.#frozen.keys()]) {
@@ -112,7 +112,7 @@ export class SelfPreservation {
   #serviceBreach(key: ServiceKey, count: ScopeCount): string | undefined {
     const gone = this.#expiries.reduce((sum, { service }) => sum + (service === key ? 1 : 0), 0);
     const budget = (count.total + gone) * this.#limits.serviceShare;
-    // Expiry never freezes for a single instance, because `lastEndpointMs` already protects it.
+    // A single instance is the service's last endpoint, which `lastEndpointMs` already protects.
     if (count.total + gone < 2 || gone + count.overdue <= budget) return undefined;
     return `${count.overdue} of ${count.total} instances of ${key} are silent and ${gone} expired in the last minute; at most ${Math.floor(budget)} may`;
   }

@@ -20,7 +20,7 @@ export interface Tombstone {
   readonly state: InstanceState;
 }
 
-/** When full, evicts the oldest tombstone. */
+/** Stores the tombstones of ended instances for the retention time. When full, evicts the oldest tombstone. */
 export class Tombstones {
   readonly #digest: TableDigest;
   readonly #retentionMs: number;

@@ -109,7 +109,7 @@ describe("an unowned registration", () => {
   });
 });
 
-test("a silent registration is not expired because of another service that already shared its port", () => {
+test("a silent registration is not expired because of another service that shared its port before the silence", () => {
   const register = (service: string, nowMs: number) => {
     const group = new LeaseGroup<InstanceRecord>(15_000, "", nowMs);
     const input = { instance: anInstance({ service }), defaults: undefined };
@@ -151,7 +151,7 @@ test.each([
   },
 );
 
-test("after a restart, an instance whose address a newer instance now uses expires after one lease", () => {
+test("after a restart, an instance expires after one lease if a newer instance of its service uses its address", () => {
   adopted(1);
   const group = new LeaseGroup<InstanceRecord>(15_000, "", 0);
   const input = { instance: anInstance({ id: "younger" }), defaults: undefined };

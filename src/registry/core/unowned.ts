@@ -10,7 +10,7 @@ export const UNREACHABLE_AFTER_MS = 30_000;
  * for silent registrations that self-preservation keeps.
  */
 export class UnownedRecords {
-  /** The lease group of all adopted registrations whose client has not reconnected. Never in the timer wheel. */
+  /** The lease group of all unowned registrations, which have no connected client. Never in the timer wheel. */
   readonly group: RecordLeases = new LeaseGroup<InstanceRecord>(DEFAULT_LEASE_MS, "", 0);
   /** The monotonic time of the last message from each registration's client, if known. */
   readonly heardAtMs = new Map<InstanceRecord, number>();

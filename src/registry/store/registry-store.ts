@@ -52,7 +52,10 @@ export interface SnapshotHeader {
 
 /** A confirmed decision that must survive a restart. Idempotent. Stored as JSON, so field names must not change. */
 export type JournalEntry =
-  /** Written for clients that register only once. Release 0.1 safely skips this kind of entry. */
+  /**
+   * Written for clients that register only once. Release 0.1 skips this entry, because it finds no known instance in
+   * the entry.
+   */
   | { readonly kind: "register"; readonly record: SnapshotRecord }
   | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedTombstone }
   | {

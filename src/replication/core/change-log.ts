@@ -8,7 +8,7 @@ export const MAX_LOG_ENTRIES = 10_000;
 export interface BatchLimits {
   /** The maximum number of entries per batch. 512 typical instances take about 100 KB. */
   readonly maxEntries: number;
-  /** The maximum batch size, unless one entry is larger. Small batches let other messages pass on the bus. */
+  /** The maximum size of a batch's entries, unless one entry is larger. 128 KiB lets other messages pass on the bus. */
   readonly maxBytes: number;
 }
 

@@ -251,7 +251,7 @@ describe("the witness", () => {
     expect(members.isIsolated).toBe(true);
   });
 
-  test("a replica that starts without a JetStream quorum stays isolated until a peer's heartbeat arrives", () => {
+  test("a replica that starts without a JetStream quorum is isolated until it gains one or receives a peer's heartbeat", () => {
     members = new Membership(SELF, 0);
     members.witness = "elsewhere";
     pass(600);

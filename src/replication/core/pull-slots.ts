@@ -1,4 +1,7 @@
-/** The limit on concurrent pulls. With two, one slow peer cannot block all pulls, and the load stays low. */
+/**
+ * The limit on concurrent pulls. With two, one slow peer cannot block all pulls, and a returning replica is not
+ * flooded.
+ */
 export const MAX_PULLS = 2;
 
 /** Limits the concurrent pulls of one replica, over all origins. */

@@ -11,7 +11,10 @@ export interface HeaderChanges {
   readonly removed: ReadonlySet<string>;
   /** The headers to add after the removals. */
   readonly added: HeaderList;
-  /** The entries of `added` that go before the backend's response headers, so that the backend's cookies win. */
+  /**
+   * The entries of `added` that go before the backend's response headers. The backend's cookies then win, because
+   * clients keep the last cookie of a name.
+   */
   readonly leading?: HeaderList;
   /** The entries of `added` that are not in `leading`, preformatted as HTTP/1.1 lines. */
   readonly lines: string;

@@ -36,7 +36,7 @@ test.each([
   },
 );
 
-test("a version whose rollout was aborted keeps no sticky sessions", () => {
+test("a version whose rollout was aborted keeps no sticky sessions, even when the next rollout begins", () => {
   expect(after({ 0: HALF, 10: ABORTED }).keepsSessions("v2", 10)).toBe(false);
   const next = { ...NEXT, retired: ABORTED.retired };
   expect(after({ 0: HALF, 10: ABORTED, 20: next }).keepsSessions("v2", 20)).toBe(false);

@@ -2,7 +2,10 @@ import { hash64 } from "../../../shared/core/hash.ts";
 import { TokenBucket } from "../../../shared/core/token-bucket.ts";
 import type { RateSpec } from "./limit-spec.ts";
 
-/** Limits the keys, which clients choose. A full map is replaced, and active keys are carried over to the new map. */
+/**
+ * Bounds memory, because clients choose the keys. A full map is replaced, but is kept for one more generation, so that
+ * active keys survive.
+ */
 const MAX_KEYS = 5_000;
 
 /** The weight of the latest second in the smoothed demand. A lower value is steadier but reacts more slowly. */
@@ -78,7 +81,10 @@ export class RateLimiter {
     if (allowance !== undefined && share > 0 && share <= 1) allowance.share = share;
   }
 
-  /** Returns a share's token bucket size. It is at least 2 if allowed, because size 1 loses tokens between requests. */
+  /**
+   * Returns the token bucket size for a share. A size of at least 2 is preferred, because a bucket of size 1 loses
+   * refills between requests.
+   */
   #burst(share: number): number {
     const { burst, perSecond } = this.spec;
     if (share === 1) return burst ?? Math.max(1, perSecond);
