@@ -4,7 +4,7 @@ import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { ExternalRegistry, StoreFolder, StoreListener, StoreSession } from "./entry-store.ts";
 
-/** The reconnect backoff is short, because Weir keeps listing removed instances while the mirror is disconnected. */
+/** The reconnect backoff is short, because removed instances stay listed while the mirror is disconnected. */
 const BACKOFF = { baseMs: 200, capMs: 3_000 };
 
 /** Limits warnings, so that a long outage does not fill the disk with logs. */

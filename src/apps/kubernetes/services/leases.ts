@@ -18,7 +18,7 @@ export interface LeaseRenewerOptions {
   restore(lease: LeaseIdentifier): Promise<void> | undefined;
 }
 
-/** Renews the leases of instances that any controller imported, even while Kubernetes is unreachable. */
+/** Renews the leases of imported instances, whichever controller registered them, even while Kubernetes is unreachable. */
 export class ImportedLeaseRenewer {
   readonly #options: LeaseRenewerOptions;
   readonly #log: Log;

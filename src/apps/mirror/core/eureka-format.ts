@@ -79,7 +79,10 @@ export function eurekaNameOf(service: string, metadata: Metadata): string {
   return typeof app === "string" ? app : service.toUpperCase();
 }
 
-/** Returns `hostName` if it is a valid name or address, and `ipAddr` otherwise, like Weir's own Eureka API. */
+/**
+ * Picks the host as Weir's own Eureka API does: `hostName` if it is valid, or else `ipAddr`. Other hosts cannot resolve
+ * an invalid name.
+ */
 function hostOf({ hostName, ipAddr }: Fields): unknown {
   const address = addressOf(typeof hostName === "string" ? hostName : "");
   const isIp = (text: string): boolean => addressOf(text).kind === "ip";

@@ -121,7 +121,7 @@ function originOf({ registry, path }: MirroredService): string {
   return `${registry}:${path}`;
 }
 
-/** Returns the addresses of the instances that were not imported from an external registry. */
+/** Returns the host and port keys of the instances that were not imported from this external registry's folder. */
 export function nativeInstanceAddresses(
   to: MirroredService,
   endpoints: readonly Pick<Endpoint, "address" | "ports" | "metadata">[],
@@ -191,7 +191,8 @@ export function foreignEntryToInstance(from: MirroredService, entry: ForeignEntr
     metadata: new Map([...metadata, [MIRRORED_FROM_KEY, originOf(from)]]),
     // Liveness is tracked by the program's lease in the external registry.
     health: "healthy",
-    // Left empty: the control plane derives both from the other fields, so all mirrors share one registration.
+    // Left empty: the control plane derives both values from the other fields, so all mirrors get the same
+    // registration.
     registrationId: "" as RegistrationId,
     generation: 0,
     leaseMs: MAX_LEASE_MS,

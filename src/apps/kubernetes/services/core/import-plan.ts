@@ -20,7 +20,7 @@ const POD_WAIT_MS = 2_000;
 /** If two slices list the same pod name, as during a pod replacement, the lower rank wins. */
 const RANKS = { ready: 0, "not-ready": 1, terminating: 2 };
 
-/** Separates address and port in the instance name if servers share an address. No pod name has this character. */
+/** Separates address and port in the name of an additional server at a shared address. No pod name has this character. */
 const PORT_MARK = "_";
 
 interface Listing {

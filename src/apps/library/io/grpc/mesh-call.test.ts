@@ -102,7 +102,7 @@ test("a picked call that never starts counts as in flight until the event loop t
   ]);
 });
 
-test("a gRPC call that starts long after it was picked counts as in flight again", async () => {
+test("a gRPC call that starts in a later event loop turn than its pick counts as in flight again", async () => {
   const stage = new Stage();
   const call = stage.call();
   await turn();

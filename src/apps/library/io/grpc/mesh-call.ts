@@ -165,7 +165,7 @@ export class MeshCall implements experimental.PickResult {
       onReceiveStatus: (status) => {
         this.#untrack?.();
         this.#readReport(status.metadata);
-        // End the call here too, because gRPC skips `onCallEnded` for a call that fails before it starts.
+        // End the call here too. gRPC does not invoke `onCallEnded` if it starts a call that it has already failed.
         const outcome = outcomeOfGrpcCode(status.code);
         const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
         this.#endWith(status.code, status.metadata);

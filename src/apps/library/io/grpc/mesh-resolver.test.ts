@@ -53,7 +53,7 @@ test("the gRPC resolver reports its first result asynchronously after updateReso
   expect(plans).toEqual(["no mesh is open "]);
 });
 
-test("the gRPC resolver reports each change of the mesh's state exactly once", async () => {
+test("the gRPC resolver reports a missing mesh, a timeout, the first endpoints and a closed mesh once each", async () => {
   const { mesh, clock, resolver, plans, opened, open } = resolving();
   resolver.updateResolution();
   await turn();

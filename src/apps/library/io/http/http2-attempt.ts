@@ -45,7 +45,10 @@ export class Http2Attempt implements Handler {
     this.options = { ...options, headers, body: body as null };
   }
 
-  /** undici opens the stream right after this callback, in the same tick. It calls again if it retries the stream. */
+  /**
+   * undici opens the stream right after this callback, in the same tick. undici invokes the callback again to retry a
+   * refused stream.
+   */
   onRequestStart(controller: Controller, context: unknown): void {
     subscribe(STREAM_CREATED, this.#onStream);
     queueMicrotask(() => unsubscribe(STREAM_CREATED, this.#onStream));

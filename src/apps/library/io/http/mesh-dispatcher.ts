@@ -49,7 +49,7 @@ export class MeshDispatcher extends Dispatcher {
     return false;
   }
 
-  /** Rejects new requests. Requests in flight continue. */
+  /** Rejects new requests to the mesh. Requests in flight continue. */
   refuse(): void {
     this.#isClosed = true;
   }

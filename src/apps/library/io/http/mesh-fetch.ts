@@ -12,7 +12,10 @@ import { makeUndiciCompatible } from "./undici-response.ts";
 type Input = Parameters<typeof globalThis.fetch>[0];
 type Init = Parameters<typeof globalThis.fetch>[1];
 
-/** Declares `fetch` as a method, because only then does TypeScript accept the platform's `fetch` for this type. */
+/**
+ * Declares `fetch` as a method, because method parameters are bivariant. The platform's `fetch` is then assignable to
+ * this type.
+ */
 interface Fetcher {
   fetch<Result extends Response | UndiciResponse = Response>(
     input: Input | UndiciInput,

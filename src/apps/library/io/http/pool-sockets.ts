@@ -16,7 +16,7 @@ export class PoolSockets<Pool> {
     });
   }
 
-  /** Returns an endpoint's open sockets by pool, including the pools that are closing. */
+  /** Returns the open sockets to one endpoint process by pool, including the pools that are closing. */
   of(key: string): ReadonlyMap<Pool, ReadonlySet<Socket>> {
     return this.#byKey.get(key) ?? new Map();
   }

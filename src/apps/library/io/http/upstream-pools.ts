@@ -151,7 +151,10 @@ export class UpstreamPools {
     this.#retire(key + HTTP2_SUFFIX);
   }
 
-  /** Counts a server-sent event stream. Replaces the pool once such streams occupy half of its connections. */
+  /**
+   * Counts a server-sent event stream. Replaces the pool once such streams reach half of its connection limit, because
+   * undici cannot exempt them from the limit.
+   */
   streamBegan(key: string): void {
     const entry = this.#entries.get(key);
     if (!entry || ++entry.streamCount < entry.limits.maxConnectionsPerEndpoint / 2) return;
@@ -168,7 +171,10 @@ export class UpstreamPools {
     this.#close(entry.pool);
   }
 
-  /** Destroys an endpoint's upgraded sockets when its requests have ended, and all its sockets after `graceMs`. */
+  /**
+   * Destroys an endpoint's upgraded sockets when the endpoint's requests have ended, and all remaining sockets after
+   * `graceMs`.
+   */
   cut(key: string, why: string, graceMs: number): void {
     this.retire(key);
     for (const [pool, sockets] of this.#sockets.of(key)) {

@@ -30,7 +30,7 @@ const SHORT_WAIT = "2s";
 /** The service under which Consul lists its own servers. */
 const OWN_SERVICE = "consul";
 
-/** One element of Consul's response to `/v1/health/service/NAME`. */
+/** The fields that Weir reads from one element of Consul's response to `/v1/health/service/NAME`. */
 interface HealthEntry {
   readonly Node: { readonly Node: string; readonly Address: string };
   readonly Service: {

@@ -106,7 +106,7 @@ export class RegistryClient {
     throw this.#error(statusCode === 404 ? "INSTANCE_NOT_FOUND" : "UNREACHABLE", why);
   }
 
-  /** Aborts requests in flight. */
+  /** Aborts requests in flight and closes the connections. */
   close(): void {
     this.#closed.abort();
     this.#connections.destroy();
