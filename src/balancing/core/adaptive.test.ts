@@ -50,7 +50,7 @@ test("adaptive avoids an idle endpoint that reports errors", () => {
   expect(share).toBeLessThan(0.05);
 });
 
-test("the adaptive policy ignores small differences in endpoint speed", () => {
+test("the adaptive policy ignores differences in endpoint speed that may be noise", () => {
   const slower = { ...NORMAL, idleMs: 23 };
   const [share = 0] = sharesOf({ loads: equalLoads(2), reports: [slower, NORMAL] });
   expect(Math.abs(share - 0.5)).toBeLessThan(0.05);

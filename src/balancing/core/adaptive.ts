@@ -9,7 +9,7 @@ import { LoadReportPool } from "./report-pool.ts";
 import { TwoChoicesPolicy } from "./two-choices.ts";
 import { isOfSimilarWeight } from "./weights.ts";
 
-/** The minimum probability of trying a new endpoint. Low, so that all clients together do not overload the endpoint. */
+/** The minimum probability of trying a new endpoint. Low, because all clients at once would overload the endpoint. */
 const MIN_TRIED = 0.03;
 
 /** The window of the moving average `#silentShare`, in picks. */

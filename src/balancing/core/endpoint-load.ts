@@ -74,11 +74,14 @@ export class EndpointLoad {
   isFar = false;
   /** Whether the ejection has expired and the endpoint may receive one trial request. */
   isOnTrial = false;
-  /** True after an ejection until the endpoint's application responds. Meanwhile, connections to backups stay open. */
+  /**
+   * True after an ejection until the endpoint's application responds. Meanwhile, a failback must not rely on the
+   * endpoint, so connections to backups stay open.
+   */
   isUnproven = false;
   /** When this agent last cut the endpoint's long-lived connections. Earlier attempts then do not count as failures. */
   cutAtMs = Number.NEGATIVE_INFINITY;
-  /** Like `cutAtMs`, for upstreams that may use only this instance. A return to the primaries does not cut them. */
+  /** Like `cutAtMs`, for upstreams that are pinned to this instance. A failback does not cut their connections. */
   pinnedCutAtMs = Number.NEGATIVE_INFINITY;
   /** Callbacks that abort running calls on gRPC channels, which bypass the connection pool. */
   calls: Set<(why: string) => void> | undefined;

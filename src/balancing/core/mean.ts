@@ -16,7 +16,7 @@ export class MovingAverage {
   }
 }
 
-/** Caps a sample at e^2 times the typical time, because a slower one may be a download or a garbage collection. */
+/** Caps a sample at e^2 times the typical time, because a slower sample may be a download or a garbage collection pause. */
 export const MAX_LOG_DEVIATION = 2;
 
 /** With fewer samples than this, a large gap may mean that the mean is wrong, not that the new sample is an outlier. */

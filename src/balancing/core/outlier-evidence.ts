@@ -4,19 +4,28 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 /** The number of consecutive failures that makes an endpoint an outlier. Source: Envoy, `consecutive_5xx`. */
 export const OUTLIER_FAILURE_STREAK = 5;
 
-/** A failure streak is ignored if the other endpoints would have such a streak with at least this probability. */
+/**
+ * A failure streak is attributed to chance if the other endpoints would have such a streak with at least this
+ * probability.
+ */
 const MAX_CHANCE = { usual: 1e-3, drastic: 1e-6 };
 
-/** At most this many consecutive failures count. Otherwise a long streak would always look significant. */
+/**
+ * At most this many consecutive failures count. Otherwise a long streak would outweigh any failure rate of the other
+ * endpoints.
+ */
 const MAX_COUNTED_ROW = 50;
 
-/** If the other endpoints' failure rate rises by this much after an ejection, they cannot take the extra load. */
+/** If the other endpoints' failure rate rises by this much after an ejection, they probably cannot take the extra load. */
 const HARMFUL_RISE = 0.15;
 
 /** The maximum number of alternative endpoints to sample. */
 const MAX_COMPARED = 16;
 
-/** An endpoint counts as recovered this long after its last failure, because an idle backup cannot prove recovery. */
+/**
+ * An endpoint is presumed recovered this long after its last failure, because an idle backup gets no requests to prove
+ * it.
+ */
 const FAILING_FOR_MS = 4_000;
 
 /** How fast an endpoint's failures are forgotten while it gets no requests (an exponential time constant). */
@@ -43,7 +52,7 @@ export function meanFailureRates(
   for (const load of usable) {
     const { failuresInARow: row, failedAtMs, successRate } = load;
     const ageMs = nowMs - failedAtMs;
-    // An ejected endpoint that awaits its trial request counts as failing for longer than other endpoints do.
+    // An outlier counts as failing until its trial request, unless no request arrives for a long time.
     const failingMs = load.isOnTrial ? 2 * FORGETTING_MS : FAILING_FOR_MS;
     if (load === except || (row >= OUTLIER_FAILURE_STREAK && ageMs < failingMs)) continue;
     const kept = Math.exp(-ageMs / FORGETTING_MS);
@@ -69,7 +78,10 @@ export function isStreakSignificant(
   return chance < MAX_CHANCE[isDrastic ? "drastic" : "usual"];
 }
 
-/** Whether the other endpoints now fail too. @param former their failure rates when the endpoint was first ejected */
+/**
+ * Whether the ejections are harmful or useless, because the other endpoints now fail more often or none is left.
+ * @param former the other endpoints' failure rates at the first ejection
+ */
 export function isEjectionHarmful(
   former: AlternativeFailureRates,
   now: AlternativeFailureRates | undefined,

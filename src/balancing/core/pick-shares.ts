@@ -13,7 +13,7 @@ const MAX_PICKS = 4_000;
 const SCANNING: ReadonlySet<PolicyName> = new Set(["least_request_full_scan", "source_hash"]);
 const MAX_ENDPOINTS_SEEN = 500_000;
 
-/** The number of uncounted warm-up picks, in which `adaptive` learns which share of endpoints report what load. */
+/** The number of uncounted warm-up picks, in which `adaptive` learns how many endpoints report, and their typical load. */
 const WARM_UP = 250;
 
 /** An arbitrary fixed seed, so that the same state gives the same result. */

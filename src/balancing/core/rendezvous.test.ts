@@ -78,7 +78,8 @@ test("rendezvous hashing depends only on the current endpoints, not on earlier o
   );
 });
 
-// Hashing and sampling each add a standard deviation of 3 %. The 25 % tolerance is over five times their total.
+// Hashing and sampling (1,000 keys per endpoint) each add a standard deviation of 3 %. The 25 % tolerance is over five
+// times their total.
 test("rendezvous hashing gives 300 endpoints equal shares", () => {
   const policy = new RendezvousPolicy();
   policy.update(equalLoads(300));

@@ -41,7 +41,7 @@ test("LoadReportGuard routes a small share of requests without load reports", ()
   expect(trusted).toBeLessThan(0.99);
 });
 
-test("LoadReportGuard ignores harmful load reports for 60 s, then 120 s, then 240 s", () => {
+test("LoadReportGuard ignores load reports that slow down requests for 60 s, then 120 s, then 240 s", () => {
   const { pausesS } = run(500, (random, usesReports) =>
     drawLogNormal(random, usesReports ? 60 : 30),
   );

@@ -16,7 +16,10 @@ const ALLOWANCE = 0.15;
 /** The CUSUM threshold at which reports are paused. Reaching it by chance takes some hundred million requests. */
 const ENOUGH = 40;
 
-/** Caps a sample at this many standard deviations, so that a few very fast responses (cache hits) cause no pause. */
+/**
+ * Caps one sample's evidence at this many standard deviations, so that a few very fast responses (cache hits) cause no
+ * pause.
+ */
 const MAX_FASTER = 2;
 
 const MIN_PAUSE_MS = 60_000;

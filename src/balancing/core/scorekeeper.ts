@@ -34,10 +34,16 @@ const CERTAIN = 2.5;
 /** Twice the response time gives an eighth of the weight, as a slow endpoint raises tail latency before it saturates. */
 const SLOWNESS_POWER = 3;
 
-/** One slow response keeps at least this share of the weight, so that the endpoint still gets requests to recover. */
+/**
+ * After one slow response, an endpoint keeps at least this share of its weight, so that it still gets requests to
+ * recover.
+ */
 const MIN_SPEED_PER_SAMPLE = 0.25;
 
-/** More consecutive errors than this reduce an endpoint's weight, but only to 1/8, so that a recovery shows soon. */
+/**
+ * More consecutive errors than this reduce an endpoint's weight until its next success. The factor is at least 1/8, so
+ * that a recovery shows soon.
+ */
 const HARMLESS_ROW = 3;
 const MIN_ROW_FACTOR = 1 / 8;
 
@@ -76,8 +82,8 @@ export class EndpointScorer {
 
   /** @param firstByteMs the time to first byte, or the attempt's duration if there was no response */
   ended(load: EndpointLoad, outcome: AttemptOutcome, firstByteMs: number, nowMs: number): void {
-    // A failed attempt's duration is only a lower bound of the response time, so it counts only if it is unusually
-    // long.
+    // An unsuccessful attempt's duration is only a lower bound of the response time, so it counts only if it is slower
+    // than usual.
     if (outcome === "success" || this.#isSlow(load, outcome, firstByteMs)) {
       this.#addTime(load, firstByteMs, nowMs);
     }
