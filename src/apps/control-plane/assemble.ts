@@ -69,7 +69,10 @@ export interface ControlPlaneOptions {
   readonly peers?: () => readonly ReplicaAddress[];
   /** Mean age at which streams are asked to move to another replica, if there is one. */
   readonly streamAgeMs?: number;
-  /** Returns how far this replica has applied each replica's changes. Sent to clients. Default: ask the cluster. */
+  /**
+   * Returns how far this replica has applied each replica's changes. The result is sent with every response. Default:
+   * ask the cluster.
+   */
   readonly positions?: () => readonly OriginPosition[];
   /** Omitted for a standalone replica. */
   readonly cluster?: ClusterOptions;

@@ -112,7 +112,7 @@ test("a restarted replica resolves its earlier alarms without sending them again
   expect(channel.told).toEqual([`+${ORDERS}`, `-${ORDERS}`]);
 });
 
-test("an expiring root certificate is listed as a problem immediately after startup", () => {
+test("an expiring root certificate is listed as a problem before the first poll, without starting an alarm", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const facts = () => ({

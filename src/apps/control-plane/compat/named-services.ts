@@ -9,7 +9,10 @@ import { isMissingService } from "../missing-service.ts";
 /** The service keys to which another registry's name can map: the plain label (if valid), then the hashed name. */
 export type ServiceKeyCandidates = readonly [ServiceKey, ServiceKey?];
 
-/** Selects a new instance's service: the plain name, or the hashed name if another foreign name has taken it. */
+/**
+ * Selects a new instance's service: the plain name, or the hashed name if another name from the same registry already
+ * maps to the plain name.
+ */
 export function chooseServiceKey(
   registry: Pick<RegistryService, "holderOf">,
   [plain, hashed = plain]: ServiceKeyCandidates,

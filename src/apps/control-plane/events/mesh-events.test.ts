@@ -29,7 +29,7 @@ test("each change of an instance's state produces one event, and a renewal produ
   expect(admin.events(1)[0]).toMatchObject({ service: "orders", address: "127.0.0.1:8080" });
 });
 
-test("the event log records one event when lease expiry is frozen, and one when it resumes", () => {
+test("the event log records one event per scope when lease expiry is frozen, and one when it resumes", () => {
   const events = new MeshEvents(new FakeClock());
   const fleet = { scope: "fleet", reason: "many are silent", sinceMs: 0 };
   const orders = { scope: "default/orders", reason: "all are silent", sinceMs: 0 };

@@ -350,7 +350,7 @@ test("an agent is missing only when it is connected to no replica", () => {
 test.each([
   ["is not missing if it left another replica later", 10_000, 0],
   ["is missing if it had left the other replica before", 30_000, 1],
-])("after a partition between replicas heals, a disconnected agent %s", (_, lostAtMs, count) => {
+])("an agent that disconnected during a partition between replicas %s", (_, lostAtMs, count) => {
   const [one, two] = [new MissingAgentTracker(), new MissingAgentTracker()];
   one.poll([{ id: "web", peer: "p", isLost: true }], lostAtMs);
   two.poll([{ id: "web", peer: "p", isLost: false }], 20_000);

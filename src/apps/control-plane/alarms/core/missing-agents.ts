@@ -19,10 +19,13 @@ export interface MissingAgent {
 
 /** The agent information that replicas exchange to find missing agents. */
 export interface MissingAgentsReport {
-  /** `missing`: agents that left the reporting replica. `present`: queried agents connected to that replica. */
+  /**
+   * `missing`: agents that the reporting replica lost. `present`: agents that its peers lost, but that are connected to
+   * the reporting replica.
+   */
   readonly missing: readonly string[];
   readonly present: readonly string[];
-  /** The queried agents that were last connected to the reporting replica `agoMs` ago. */
+  /** The agents that peers lost, and that were last connected to the reporting replica `agoMs` ago. */
   readonly departed: readonly { readonly id: string; readonly agoMs: number }[];
 }
 

@@ -1,7 +1,7 @@
 import { formatCountOf } from "../../../../shared/core/counted.ts";
 import type { Alarm, AlarmNotice } from "./alarm.ts";
 
-/** Characters that could forge an extra line in a message: controls, line separators and bidirectional marks. */
+/** Characters with which an agent id could forge a line in a message: controls, line separators and bidirectional marks. */
 const NOT_TEXT = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu;
 
 /** Sanitizes user-supplied text for use within a single line. */

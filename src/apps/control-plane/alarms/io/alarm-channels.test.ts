@@ -295,7 +295,7 @@ async function aMailServer(options: SMTPServerOptions = {}) {
 
 const FROM = { from: "weir@example.com", to: "a@example.com, b@example.com" };
 
-test("an email is delivered to one recipient even if the mail server rejects another", async () => {
+test("each email recipient is a separate channel, so that a rejected recipient is retried alone", async () => {
   const { server, mails } = await aMailServer({ disabledCommands: ["STARTTLS", "AUTH"] });
   const to = ["a@example.com", "missing@example.com"];
   const file = { path: "alarms.yaml", text: JSON.stringify({ email: { server, ...FROM, to } }) };

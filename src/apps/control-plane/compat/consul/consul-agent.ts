@@ -353,7 +353,8 @@ export class ConsulAgent {
 
   #withCheck(sender: ConsulRequestSender, checkId: string): ConsulServiceRecord {
     const found = this.find(sender, checkId, "check");
-    // Only a starting replica returns NOT_SYNCED. Other replicas report an unknown check, so the client re-registers.
+    // Only a starting replica returns NOT_SYNCED. Later, even a partitioned replica reports an unknown check, so that
+    // the client re-registers.
     if (found === undefined && this.#options.registry.awaitsPeers)
       throw notSyncedError(quoteUntrusted(checkId));
     return found ?? unknownCheck(checkId);

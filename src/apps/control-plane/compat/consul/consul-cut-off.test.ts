@@ -213,7 +213,7 @@ test.each([
   expect((await api({} as never)).headers).toEqual(headers);
 });
 
-test("a newly started replica returns 503 instead of 404 for an unknown check", async () => {
+test("a newly started replica returns 503 instead of 404 for a check that its peers may have", async () => {
   const fresh = new TestConsul(cluster.replica("four"), cluster.clock);
   const statuses = async () => [
     (await fresh.put("/v1/agent/check/pass/service:o9")).status,
@@ -224,7 +224,7 @@ test("a newly started replica returns 503 instead of 404 for an unknown check", 
   expect(await statuses()).toEqual([404, 404]);
 });
 
-test("a check ignores a probe timeout from before its port became reachable again", async () => {
+test("a check ignores a probe timeout from a partition once its port is reachable again, but counts a later timeout", async () => {
   await register(one, 1, { HTTP: "http://10.0.0.1/", Interval: "60s" });
   await cutOff();
   one.result = SILENT;

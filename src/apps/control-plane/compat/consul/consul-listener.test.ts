@@ -159,7 +159,7 @@ test("a blocking query returns only when its result changes", async () => {
   expect(moved.map((by) => by > 0)).toEqual([false, true, true]);
 });
 
-test("an unsettled replica never answers a Consul query with an empty list", async () => {
+test("an unsettled replica returns 503 instead of an empty list, and blocking queries wait until the replica settles", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   expect(await consul.get("/v1/health/service/web")).toMatchObject({ status: 503 });
@@ -182,7 +182,7 @@ test("an unsettled replica never answers a Consul query with an empty list", asy
   expect((await consul.get("/v1/health/service/web")).body).toEqual([]);
 });
 
-test("an unsettled replica answers blocking queries once it has loaded a settled peer's state", async () => {
+test("an unsettled replica answers a blocking query with an unknown index once it has loaded a settled peer's state", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   plane.replica.register(aRegisterInput({ service: "shop" }));

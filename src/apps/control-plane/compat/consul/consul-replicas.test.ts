@@ -105,7 +105,7 @@ test("a service stays listed while another replica takes over its checks from a 
   expect(await listed(two)).toEqual([BOTH[0]]);
 });
 
-test("a dead replica's Consul services are taken over immediately and stay listed", async () => {
+test("a dead replica's Consul services are never without an owner, so that a closed port cannot expire them", async () => {
   for (let i = 0; i < 18; i++)
     await from("10.0.0.1", one).put(REGISTER, { ...spring("10.0.0.1"), ID: `orders-${i}` });
   await pair.pass(3_000);

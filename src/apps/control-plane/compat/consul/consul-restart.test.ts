@@ -55,7 +55,7 @@ test("acknowledged registrations survive a crash, even if the replica restarts w
   expect(await next.agent("checks")).toHaveProperty("beat");
 });
 
-test("after a replica restart, a dead service's check turns critical after the usual number of failures", async () => {
+test("a service that died during a replica restart turns critical after the usual number of failures, without a startup grace period", async () => {
   const first = aRun();
   const Check = {
     TCP: "127.0.0.1:80",
@@ -82,7 +82,7 @@ test("an acknowledged deregistration survives a crash", async () => {
   expect(await next.agent("services")).toEqual({});
 });
 
-test("a check keeps its initial status until it has failed `FailuresBeforeCritical` times", async () => {
+test("a check keeps its initial status after fewer failures than `FailuresBeforeCritical`", async () => {
   const { consul, pass, agent } = aRun();
   consul.result = { ok: false, detail: "refused", isRefused: true };
   const Check = {

@@ -105,7 +105,8 @@ export class ServiceTagsResponse {
 
 /**
  * Returns the instances with this Consul name (case-insensitive), plus instances registered through other APIs. If no
- * instance has this Consul name, returns all instances of `views`.
+ * instance has this Consul name, the name is treated as the service's mesh name. A non-ASCII name matches only Consul
+ * names.
  */
 export function findByConsulName(
   views: readonly ServiceView[],

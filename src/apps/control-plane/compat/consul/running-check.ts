@@ -77,7 +77,7 @@ export class RunningCheck {
     return this.#result;
   }
 
-  /** @param isTakenOver delays the first probe randomly, so that a bulk takeover does not run out of sockets */
+  /** @param isTakenOver spreads the first probes over the interval, so that a bulk takeover does not run out of sockets */
   start(isTakenOver: boolean): void {
     const { plan } = this.definition;
     const { clock, random } = this.#options;

@@ -54,7 +54,10 @@ export class ConsulServiceIndex {
     return record && registration && { record, registration };
   }
 
-  /** Finds services by ID, check ID, catalog node, or machine. A machine matches the sender's or the service's IP. */
+  /**
+   * @param by `id`, `check` and `machine` find services of the agent API, and `node` finds services of the catalog API.
+   * A machine matches the sender's or the service's address.
+   */
   find(by: Key, text: string): ConsulServiceRecord[] {
     return [...(this.#byKey.get(`${by} ${text}`) ?? [])].flatMap((record) => {
       const registration = this.registrationOf(record);

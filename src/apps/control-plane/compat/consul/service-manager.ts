@@ -172,7 +172,10 @@ export class ConsulServiceManager {
     for (const session of this.#sessions.values()) session.closed();
   }
 
-  /** Starts the checks of an adopted service at once, so that a closed port fails a check instead of expiring it. */
+  /**
+   * Starts the checks of an adopted service at once. Otherwise a closed port would expire the service instead of
+   * failing its check.
+   */
   #upserted(record: InstanceRecord): void {
     this.index.update(record);
     if (!record.isOwn || this.#kept.has(record) || !this.index.has(record)) return;
@@ -299,7 +302,8 @@ export class ConsulServiceManager {
 
   /**
    * Re-registers a service whose lease expired during a process stall, or whose ID another machine took concurrently.
-   * @param isReplaced whether the service was superseded while failing. Such a service does not reclaim its old ID.
+   * @param isReplaced whether the service was superseded while failing. If its ID is then free, its application has
+   * exited, so the service is not re-registered.
    */
   #comeBack({ registration, place }: OwnedConsulService, isReplaced: boolean): void {
     const holder = this.#options.records.records.find({ ...place, registrationId: "" });

@@ -35,8 +35,8 @@ export interface ResponseSource {
    */
   since(caller: Principal, version: number, signal: AbortSignal): Promise<ResponseSnapshot>;
   /**
-   * Set for the routes under `/v1/agent`. Their responses always count as complete, and are rebuilt for each query,
-   * because a check's output can change without a new version.
+   * Set for data that is local to the Consul agent. Such a response always counts as complete. It is rebuilt for each
+   * query, because a check's output can change without a new version.
    */
   readonly isOwn?: boolean;
 }

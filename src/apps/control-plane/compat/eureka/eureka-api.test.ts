@@ -106,7 +106,7 @@ describe("Eureka registration", () => {
     ["its group", { appGroupName: "SHOP", asgName: "shop-1" }],
     ["its lease", { leaseInfo: { renewalIntervalInSecs: 5, durationInSecs: 15 } }],
   ])(
-    "the Eureka list returns an instance exactly as it was registered, including %s",
+    "the Eureka list returns an instance as it was registered, including %s",
     async (_, of) => {
       await register(of);
       const { application } = await applications();
@@ -335,7 +335,7 @@ describe("the Eureka application list", () => {
     "GET /eureka/constructor/a",
     "POST /eureka/apps",
     "PATCH /eureka/apps/ORDERS/a",
-  ])("the unsupported Eureka request %s returns 404", async (call) => {
+  ])("the Eureka request %s returns 404", async (call) => {
     expect((await ask(call)).status).toBe(404);
   });
 });
@@ -353,6 +353,6 @@ test("registering a Eureka instance again restarts its lease, and creates no sec
   expect(await listed()).toEqual(["other UP"]);
 });
 
-test("the Eureka API returns 404 for the unknown HTTP method `toString`", async () => {
+test("the Eureka API returns 404 for an unknown HTTP method, even if the method is named like an Object property", async () => {
   expect((await ask("toString /eureka/apps/ORDERS/a")).status).toBe(404);
 });

@@ -3,7 +3,10 @@ import type { RegistryHttpHandler } from "../http/registry-http.ts";
 import { handleEurekaChange } from "./changes.ts";
 import { createEurekaReadHandler } from "./reads.ts";
 
-/** Netflix' Eureka API at `http://HOST:PORT/eureka/`. Source: github.com/Netflix/eureka/wiki/Eureka-REST-operations. */
+/**
+ * Netflix' Eureka REST API at `http://HOST:PORT/eureka/`, so that Eureka clients work unchanged. Source:
+ * github.com/Netflix/eureka/wiki/Eureka-REST-operations.
+ */
 export function eurekaApi(registry: RegistryService): RegistryHttpHandler {
   const read = createEurekaReadHandler(registry);
   return (request) => {

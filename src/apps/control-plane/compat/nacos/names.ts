@@ -67,7 +67,10 @@ export function nativePrefixOf({ namespace, groupName, serviceName }: NacosName)
   );
 }
 
-/** Whether an instance was registered under another Nacos name. @param prefix the result of `nativePrefixOf` */
+/**
+ * Whether an instance was registered under another Nacos name. False for instances from other APIs.
+ * @param prefix the result of `nativePrefixOf` for the requested name
+ */
 export function hasOtherNacosName(native: string | undefined, prefix: string): boolean {
   return native?.startsWith(NATIVE_PREFIX) === true && !native.startsWith(prefix);
 }

@@ -2,7 +2,10 @@ import { type Authority, trustedRoots } from "./authority.ts";
 import { holdersOf } from "./holders.ts";
 import { isUsedUp } from "./tokens.ts";
 
-/** Lists the credentials that are valid after a restore of this state. Service holders appear only as a count. */
+/**
+ * Lists the callers and credentials that are accepted after a restore of this state, even those that were revoked
+ * later. Each entry is one line. Service holders appear only as a count.
+ */
 export function describeAcceptedCallers(authority: Authority, nowMs: number): string[] {
   const holders = holdersOf(authority);
   const others = holders.filter(({ role }) => role !== "service");

@@ -50,7 +50,7 @@ it.each([
   [inPod("weir", "server"), "", "is for replicas"],
   [inPod("shop", "orders.v2"), "", "cannot name a service"],
 ])(
-  "the Kubernetes service account %j is rejected if it does not fit the replica id %j",
+  "the Kubernetes service account %j with the replica id %j is rejected",
   (account, replicaId, message) => {
     expect(() => roleAndNamesOfAccount(account, RULES, replicaId)).toThrow(message);
   },

@@ -41,7 +41,10 @@ export function accountOf(status: TokenReviewStatus, audience: string): ServiceA
   return { namespace, name, pod: pod && uid ? { name: pod, uid } : undefined };
 }
 
-/** Returns `reader/NAMESPACE.ACCOUNT` for each account with the role `controller`. These names get special rights. */
+/**
+ * Returns `reader/NAMESPACE.ACCOUNT` for each account with the role `controller`. These names get a controller's rights
+ * instead of a reader's.
+ */
 export function controllerNames(rules: readonly string[]): string[] {
   return rules.flatMap((rule) => {
     const [account = "", role] = rule.split("=");

@@ -111,10 +111,13 @@ export interface AccessChangeCount {
 
 /** The CA state shared by the replicas of an initialised cluster. Earlier releases preserve the optional fields. */
 export interface Authority {
-  /** The CA's permanent id. */
+  /** The cluster's id, which never changes. */
   readonly id: string;
   readonly trustDomain: string;
-  /** Increases with each change, to at least the current time, so that a change after a restore gets a higher version. */
+  /**
+   * Increases with each change, to at least the current time, so that a change after a restore outranks the changes
+   * that the restore lost.
+   */
   readonly version: number;
   /** The `version` of the last change that members must receive. */
   readonly trustVersion: number;
@@ -131,7 +134,10 @@ export interface Authority {
   readonly revoked: readonly BlockedName[];
   /** Deleted tokens, recorded so that a restore cannot bring them back. */
   readonly deleted?: readonly BlockedName[];
-  /** When the cluster last became strict. Kept in permissive mode, so that a merge cannot restore strict mode. */
+  /**
+   * When the cluster last became strict. Kept in permissive mode, so that a merge does not apply the same switch to
+   * strict mode again.
+   */
   readonly strictSinceMs?: number;
   /** A lower bound on the current time that does not depend on the wall clock; see `RunningTime`. */
   readonly passedMs?: number;
@@ -201,7 +207,10 @@ export function withNextVersion(
   return { ...next, ...lag, version, trustVersion: isSameTrust ? former.trustVersion : version };
 }
 
-/** Returns the time from which new deadlines are computed, so that a slow wall clock cannot make them expire early. */
+/**
+ * Returns the time from which new deadlines are computed. Deadlines based on a wall clock that is behind would expire
+ * immediately.
+ */
 export function deadlineBaseTimeMs({ passedMs = 0 }: Authority, wallMs: number): number {
   return Math.max(wallMs, passedMs);
 }

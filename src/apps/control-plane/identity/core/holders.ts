@@ -40,7 +40,10 @@ export function creatorChainFor({ holders = [], tokens }: Authority, holder: str
   return [...makers.slice(0, MAX_MAKERS - 1), holder];
 }
 
-/** Drops the oldest holder records (revoked first, then services), so that the CA state stays within its size limit. */
+/**
+ * Drops the oldest holder records (revoked first, then services), so that no change fails because of the CA state's
+ * size limit.
+ */
 export function trimHolders(authority: Authority): Authority {
   if (authority.holders === undefined) return authority;
   const trust = trustOf(authority);

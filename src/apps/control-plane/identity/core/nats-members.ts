@@ -72,7 +72,11 @@ export function withNatsMember(
   return { ...next, nats: { ...nats, names } };
 }
 
-/** Validates a joining replica's NATS server. Call it before using the token. @throws MeshError INVALID_ARGUMENT */
+/**
+ * Validates a joining replica's NATS server. Call it before using the token.
+ * @param requested `undefined` if the replica uses `--nats`
+ * @throws MeshError INVALID_ARGUMENT
+ */
 export function checkNatsMember(
   authority: Authority,
   { replicaId, publicKey }: Pick<Replica, "replicaId" | "publicKey">,
@@ -93,7 +97,10 @@ export function checkNatsMember(
     checkNoMemberConflict(other, { replicaId, address: requested.address }, nats);
 }
 
-/** Rejects a join that reuses `other`'s id or address. If both match, `other` is rejoining after a disk loss. */
+/**
+ * Rejects a join that conflicts with `other`. The same id and the same address mean that `other` is rejoining after a
+ * disk loss.
+ */
 function checkNoMemberConflict(
   other: NatsReplica,
   { replicaId, address }: { readonly replicaId: string; readonly address: string },

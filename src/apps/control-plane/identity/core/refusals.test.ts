@@ -43,7 +43,7 @@ test("a CA state restored from a backup regains later revocations by merging a r
   ).toHaveLength(1);
 });
 
-test("merging an outdated revocation list does not change a newer CA state", () => {
+test("merging an old revocation list neither undoes a return to permissive mode nor restores expired entries", () => {
   const passedMs = 99 * DAY_MS;
   const later = withoutExpiredEntries(
     { ...LOST, mode: "permissive", passedMs },

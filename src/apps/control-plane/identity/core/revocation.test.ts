@@ -69,7 +69,7 @@ test.each([
   },
 );
 
-test("a revocation with `all` also revokes the tokens that the target used or created", () => {
+test("a revocation with `all` also removes the related tokens and holders, and nothing else", () => {
   const left = (name: string, isAll: boolean) => {
     const after = withRevocation(mesh(), planRevocation(mesh(), name, 0), isAll, 0);
     const machines = holdersOf(trimHolders(after)).flatMap(({ machine }) => machine || []);

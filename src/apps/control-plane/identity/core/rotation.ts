@@ -33,7 +33,10 @@ export function withNewGeneration(
   return nowMs < waitsUntilMs ? withWait(next, waitsUntilMs) : next;
 }
 
-/** Keeps the previous root issuing until all members know the new root, or until the previous root nears expiry. */
+/**
+ * Keeps the previous root issuing until all members with valid certificates know the new root, or until the previous
+ * root nears expiry.
+ */
 export function withRootSwitchDelayed(authority: Authority, nowMs: number): Authority {
   const [former = activeRoot(authority)] = trustedRoots(authority);
   const lastMs = former.expiresAtMs - authority.leafLifeMs;

@@ -158,7 +158,7 @@ test("the chance that a DNS answer lists an instance first is proportional to th
   expect(first / 4_000).toBeCloseTo(0.75, 1);
 });
 
-test("a DNS answer for a very large service lists a random subset of 1,000 instances", () => {
+test("a DNS answer for a very large service lists a random subset of 1,000 primary instances", () => {
   const given = Array.from({ length: 2_000 }, (_, i) => ({ at: `10.0.${i >> 8}.${i & 255}` }));
   const endpoints = toDnsEndpoints([{ at: one, priority: 1, port: 1 }, ...given].map(endpoint));
   const source = {

@@ -14,7 +14,10 @@ import type { CertAndKey, LeafSignRequest, Signer } from "../../signer.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
 
-/** An intermediate CA's lifetime, in leaf lifetimes. The CA issues only during the first, so no leaf outlives it. */
+/**
+ * An intermediate CA's lifetime, in leaf lifetimes. The CA is replaced after one leaf lifetime, so that no leaf
+ * outlives the CA.
+ */
 const ISSUER_LIVES = 3;
 
 /**
@@ -53,7 +56,8 @@ export class IntermediateCa {
   /** @returns the leaf with its chain. @throws MeshError when the root has expired */
   async issue(open: UnlockedAuthority, leaf: LeafSubject, nowMs: number): Promise<string> {
     const { authority } = open;
-    // Replicas always use the new root. Old members accept its cross-signature, and new members trust no other root.
+    // Replicas always use the new root. Existing members verify it through the succession of roots, and new members
+    // know no other root.
     const isReplica = leaf.hosts.length > 0;
     const root = isReplica ? activeRoot(authority) : issuingRoot(authority, nowMs);
     const { expiresAtMs } = root;
