@@ -4,8 +4,9 @@ import { ServedEndpoint } from "../registry/core/served-endpoint.ts";
 import type { Discovery } from "./discovery.ts";
 
 /**
- * While the replica is partitioned, republishes a process that registers again, even with unchanged content. An agent
- * may have a different state from another replica, and replaces that state only with a higher content version.
+ * While the replica is partitioned, republishes a process that registers again, even with unchanged content, which
+ * normally causes no update. An agent may hold a different state from another replica until the agent sees the higher
+ * content version.
  */
 export function partitionRepublisher(registry: Registry, discovery: Discovery): RegistryObserver {
   return {

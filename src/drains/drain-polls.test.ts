@@ -34,7 +34,7 @@ const OTHER: MemberView = {
   clockOffsetMs: 0,
 };
 
-test("a drain ignores another replica's answer that is 2 s old", async () => {
+test("a drain ignores another replica's answer that is 2 s old, as after a pause of this process", async () => {
   const clock = new FakeClock();
   const pending = () => Promise.resolve(NO_AGENTS);
   const polls = new PeerDrainPoller(
@@ -54,7 +54,7 @@ test("a drain ignores another replica's answer that is 2 s old", async () => {
   expect(answers()).toEqual([NO_AGENTS]);
 });
 
-test("a drain counts a known replica that was never heard from as dead, instead of ignoring that replica", () => {
+test("a drain counts a replica that has sent nothing since startup as dead, because that replica may have agents", () => {
   const unmet = () => [{ replicaId: "other", silentMs: 9_000 }];
   const polls = new PeerDrainPoller({ ...NO_PEERS, unmet }, "self", new FakeClock());
   expect(polls.reports()).toMatchObject([{ replicaId: "other", state: "dead", silentMs: 9_000 }]);

@@ -171,7 +171,10 @@ export class DrainWaiter {
     return drainVerdict({ ...own, pending }, polls.reports());
   }
 
-  /** Returns `newestVersion` if the registration has ended and is no longer published; otherwise `undefined`. */
+  /**
+   * Returns `newestVersion` for an ended registration that the view has dropped, because that version excludes the
+   * registration. Otherwise returns `undefined`.
+   */
   #endedSince(question: DrainQuestion, newestVersion: number): number | undefined {
     const { tombstones } = this.#options.registry;
     const { service, instanceId, registrationId } = question;

@@ -152,7 +152,7 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("a drain does not finish until agents have another endpoint for the service", async () => {
+  test("a drain is not safe until agents have another endpoint for the service", async () => {
     await plane.replica.deregister(aLeaseKey("b"));
     const agent = new TestAgent(plane, "agent").watch();
     const box = await drain();
@@ -169,7 +169,7 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("a drain of an evicted instance waits only for agents with requests in flight", async () => {
+  test("if the instance is evicted during a drain, the drain waits only for agents with requests in flight", async () => {
     const [idle, busy] = ["idle", "busy"].map((id) => new TestAgent(plane, id).watch());
     const box = await drain();
     await plane.replica.evict(aLeaseKey("a"));
@@ -194,7 +194,7 @@ describe("a drain", () => {
     expect(again.answer?.outcome).toBe("deadline");
   });
 
-  test("a drain does not finish before the replica has settled", async () => {
+  test("a drain is not safe before the replica has settled", async () => {
     clock = new FakeClock();
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
     plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));

@@ -1,4 +1,7 @@
-/** The histogram's bucket bounds. Agents acknowledge drains and removals at once, and other updates every 100 ms. */
+/**
+ * The upper bounds of the histogram's buckets, in milliseconds. Agents acknowledge drains and removals at once, and
+ * other updates every 100 ms.
+ */
 export const ACK_BUCKET_BOUNDS_MS: readonly number[] = [
   ...[1, 2.5, 5, 10, 25, 50, 100, 150, 250, 500],
   ...[1_000, 2_500, 5_000, 10_000, 30_000],

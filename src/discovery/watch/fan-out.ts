@@ -223,7 +223,10 @@ export class UpdateBroadcaster {
     service.isJoinedByAll = view.exists;
   }
 
-  /** Unsubscribes a watcher of all services from a nonexistent service, until the service appears. */
+  /**
+   * Unsubscribes a watcher of all services from a service that was reported as absent. The watcher is subscribed again
+   * if the service appears.
+   */
   #dropIfUnknown(subscription: StreamSubscription): void {
     const { watcher, view, lastSent } = subscription;
     if (!view.exists && lastSent === "settled" && this.#all.has(watcher))

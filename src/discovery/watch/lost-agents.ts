@@ -29,7 +29,7 @@ export class DisconnectedAgents {
     if (this.#agents.size > this.#limit && oldest !== undefined) this.#agents.delete(oldest);
   }
 
-  /** Forgets a disconnected agent that came back and exited. Matches by run id, as agent ids may not be unique. */
+  /** Forgets a disconnected agent that came back and exited. Needs a run id, because processes may share an agent id. */
   exited({ agentId, runId = "" }: WatchHello): void {
     // In a secured cluster, the server appends `@` and the caller's identity even to an empty run id.
     if (runId !== "" && !runId.startsWith("@")) this.#agents.delete(agentRunKey(agentId, runId));

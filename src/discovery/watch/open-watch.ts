@@ -100,7 +100,8 @@ export class OpenWatchStream implements WatchSession {
       );
     const subscription = this.#watcher.subscriptions.get(keyOf(applied));
     if (subscription?.busy === undefined) return;
-    // Count only draining or removed registrations, so that a client cannot exhaust memory with arbitrary ids.
+    // Count only draining or removed registrations, because only drains need the counts. Dropping other ids keeps a
+    // client from exhausting memory.
     const leaving = busy.length === 0 ? undefined : subscription.view.leaving();
     const counts = new Map<string, number>();
     for (const id of busy) if (leaving?.has(id)) counts.set(id, (counts.get(id) ?? 0) + 1);

@@ -84,7 +84,7 @@ test("an agent that returns to its first replica is matched by its endpoints, no
   expect(agent.ids).toEqual(["a", "b"]);
 });
 
-test("an unsettled replica never removes endpoints that it does not know from an agent", () => {
+test("an unsettled replica removes no endpoints that it does not know from an agent until the replica has settled", () => {
   const late = aControlPlane(clock, { settleAfterMs: 5_000 });
   register(here, "a");
   register(here, "b");
@@ -107,7 +107,7 @@ test("an unsettled replica that knows no endpoints yet leaves an agent's endpoin
   expect(agent.ids).toEqual(["a"]);
 });
 
-test("every update carries the replica's current version vector", () => {
+test("every update carries the replica's version vector from the time of encoding", () => {
   let sequence = 3;
   const positions = () => [{ replicaId: "r2", epoch: 5, sequence }];
   const plane = aControlPlane(clock, { positions });

@@ -19,7 +19,10 @@ export interface ReplicaFreshness {
 
 /** Decides whether a replica's lists may replace those that a client in simple mode received elsewhere. */
 export class SimpleModeAdmission {
-  /** When this replica first lagged behind each set of replication positions. Kept across a client's retries. */
+  /**
+   * When this replica first lagged behind each set of replication positions. Stored here, because a rejected stream is
+   * closed.
+   */
   readonly #behindSinceMs = new Map<string, number>();
 
   /** @returns `undefined` if the client may receive lists */
@@ -34,7 +37,7 @@ export class SimpleModeAdmission {
     const behind = replica.positions.filter((own) =>
       seen.some((one) => one.replicaId === own.replicaId && isBefore(own, one)),
     );
-    // `behind` is empty if the client has seen changes from a replica that this replica does not know.
+    // `behind` is empty if the client has seen changes from an origin replica for which this replica has no position.
     const key = JSON.stringify(
       behind.length > 0 ? behind : seen.map(({ replicaId }) => replicaId.slice(0, 128)),
     );

@@ -35,7 +35,7 @@ test("an agent can subscribe to a service after 10,000 subscriptions to services
   expect(agent.updateLines.at(-1)).toContain("+a:healthy");
 });
 
-test("a stream at its subscription limit stays open when a further subscription is rejected", () => {
+test("at the subscription limit, only the new subscription is rejected if all subscribed services exist", () => {
   const { plane, clock, register } = aPlane();
   const services = many("service", MAX_SUBSCRIPTIONS);
   for (const { service } of services) register(service);

@@ -26,7 +26,7 @@ type NoticeKind = "pending" | "resumed" | "absent";
 export class WatchedService {
   readonly view: ServiceView;
   readonly subscribers = new Set<StreamSubscription>();
-  /** Whether the streams that watch all services were added as subscribers. False until the service exists. */
+  /** Whether the streams that watch all services were added as subscribers. False while the service does not exist. */
   isJoinedByAll = false;
   readonly #encoder: UpdateEncoder;
   #deltas = new Map<number, Uint8Array | undefined>();

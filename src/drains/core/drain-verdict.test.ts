@@ -69,7 +69,7 @@ describe("a drain over all replicas", () => {
     expect(named(drainVerdict(lost, [same]))).toEqual([]);
   });
 
-  test("an agent that has not acknowledged a drain blocks it, even if the agent is also connected to another replica", () => {
+  test("an agent that waits for its first update blocks a drain, even if another replica reports the agent as connected", () => {
     const own = says({ pending: [agent("x", "not-acknowledged")] });
     expect(named(drainVerdict(own, [peer(says({ backAgentIds: ["x"] }))]))).toHaveLength(1);
   });

@@ -23,7 +23,7 @@ export interface PeerReport {
 }
 
 export interface DrainVerdict {
-  /** The agents and replicas that block the drain, for display. Empty when the process may be killed. */
+  /** The agents and replicas that block the drain, without run ids, for display. Empty when the process may be killed. */
   readonly pending: readonly PendingAgent[];
   readonly agentCount: number;
   /** The run ids of disconnected agents. The next poll asks each replica whether these agents reconnected there. */

@@ -13,7 +13,7 @@ test.each([
   ).toHaveLength(count);
 });
 
-test("an access rule that names a caller from another trust domain causes a warning", () => {
+test("an access rule that names a caller from another trust domain causes a warning if the mesh's trust domain is known", () => {
   const callers = ["web", "spiffe://weir/reader/ann", "spiffe://prod/ns/shop/svc/cart"];
   expect(ineffectivePatternWarnings({ allow: [{ callers }] }, "weir")).toEqual([
     expect.stringContaining("spiffe://prod/ns/shop/svc/cart never matches"),

@@ -4,7 +4,10 @@ import type { AccessSpec } from "./access-rules.ts";
 /** Matches the route template syntax of web frameworks: `{id}`, `/:id`, `<id>`, `[0-9]`, `.*`, or a non-final `*`. */
 const TEMPLATE = /[{}<>[\]^]|\/:|\*.|\/\.\*$/;
 
-/** @param trustDomain the mesh's trust domain; `undefined` if unknown */
+/**
+ * Returns warnings for the paths and callers in an Access spec that cannot match as the author intended.
+ * @param trustDomain the mesh's trust domain; `undefined` if unknown
+ */
 export function ineffectivePatternWarnings(
   { allow = [] }: AccessSpec,
   trustDomain: string | undefined,

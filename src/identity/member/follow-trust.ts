@@ -28,7 +28,8 @@ export function followTrust(
   const failed = (error: MeshError): void => {
     connection?.close();
     if (isStopped) return;
-    // An open long poll also fails when the previous certificate expires, so only a failed retry counts as a refusal.
+    // An open long poll also fails when its certificate expires, so only a rejected retry shows that the current
+    // certificate is bad.
     if (isCertificateRejection(error) && backoff.failures > 0) identity.markRefusedByReplica();
     cancel = clock.after(backoff.nextMs(), () => void follow().catch(failed));
   };

@@ -4,7 +4,10 @@ import type { VerifiedPeer } from "./verified-peer.ts";
 
 const SWEEP_MS = 1_000;
 
-/** Replace a connection this long before its certificate expires, but at most a quarter of the time left. */
+/**
+ * How long before its certificate expires a connection is replaced. The margin is at most a quarter of the remaining
+ * time.
+ */
 const EXPIRY_MARGIN_MS = 60_000;
 
 /** How long requests may finish once a peer is distrusted. Longer than the grace period of the access rules. */

@@ -40,7 +40,10 @@ export class ConnectionRenewer {
     this.#renewals.set(connection, { connection, redial, triedAtMs: Date.now(), failures: 0 });
   }
 
-  /** Renews the connections that are due. @param lasting connections that cannot be replaced, such as tunnels */
+  /**
+   * Renews the connections that are due.
+   * @param lasting the connections that are still open although they were asked to close, such as tunnels and streams
+   */
   renewDue(lasting: readonly MeshConnection[]): void {
     const nowMs = Date.now();
     const due = lasting

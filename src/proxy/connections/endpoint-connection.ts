@@ -64,7 +64,10 @@ export interface ConnectionOwner {
 /** Multiplies the connect timeout for a handshake, which costs each side 1 to 2 ms and may wait for the CPU. */
 const HANDSHAKE_FACTOR = 4;
 
-/** A non-SSE response of unknown length counts as a stream only after this time, as its server may just be slow. */
+/**
+ * A non-SSE response of unknown length counts as a stream only after this time, so that the pool limit still protects a
+ * slow server.
+ */
 const STREAM_AFTER_MS = 5_000;
 
 const BATCH = new WriteBatch();
@@ -99,7 +102,7 @@ export class EndpointConnection implements RequestCarrier {
   /** The pool closes the idle connection after this many periodic checks, before the endpoint would close it. */
   maxIdleSweeps = 0;
   isConnected = false;
-  /** Whether the connect timeout expired although the endpoint accepts or answers other connections. */
+  /** Whether opening this connection timed out although the endpoint has accepted or responded on other connections. */
   timedOutWhileBusy = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
@@ -218,7 +221,10 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.resume();
   }
 
-  /** Called after a response timeout. Does nothing, because the connection is closed after that request anyway. */
+  /**
+   * Called after a response timeout. Does nothing, because no other request uses this connection, and the connection is
+   * closed after the timeout.
+   */
   doubt(): void {}
 
   streamBegan(isEventStream: boolean): void {

@@ -45,7 +45,7 @@ test("each port of an endpoint has its own connection pool, which is replaced wh
   expect(first.isRetired).toBe(true);
 });
 
-test("the connection pool of a removed endpoint still closes its idle connections", async () => {
+test("the connection pool of a removed endpoint is still checked periodically until its last request ends", async () => {
   const pools = newPools();
   const pool = pools.poolFor(target(1));
   pools.retire("a");

@@ -56,7 +56,7 @@ test("a direct write to a socket's file descriptor still emits an error if the p
   ]);
 });
 
-test("readBorrowedBytes reuses one buffer for all reads on this Node version", async () => {
+test("on this Node version, readBorrowedBytes reuses one buffer for the reads of an accepted socket", async () => {
   const { client, accepted } = await connected();
   const buffers: ArrayBufferLike[] = [];
   readBorrowedBytes(accepted, (bytes) => buffers.push(bytes.buffer));

@@ -12,7 +12,10 @@ const BUFFER_BYTES = 128 * 1024;
 
 const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
 
-/** The key for caching a handle's `fd`, which is a slow native getter. A handle in use never changes its `fd`. */
+/**
+ * The key for caching a handle's `fd`, which is a native getter. A connected handle keeps its descriptor, and a socket
+ * drops its handle when it closes the handle.
+ */
 const DESCRIPTOR = Symbol("descriptor");
 
 interface Handle {
@@ -20,7 +23,7 @@ interface Handle {
   [DESCRIPTOR]?: number;
 }
 
-/** Buffer pools, smallest first. `spare` is a buffer that can be reused, because the kernel has copied its bytes. */
+/** Buffer pools, smallest first. `spare` is reused once the kernel has copied its bytes, which usually happens at once. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
   { pool: sharedBlockPool },
   { pool: new BlockPool(BUFFER_BYTES) },

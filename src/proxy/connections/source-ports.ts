@@ -3,8 +3,8 @@ import { errorCodeAndMessage } from "../../shared/network/error-text.ts";
 
 /**
  * Chooses local ports for connections with a source address. Node binds such a socket before connecting, so Linux
- * reserves the port for a minute after the socket closes. Binding the port explicitly reuses it at once. Port usage
- * then depends on the number of open connections, not on the rate of new connections.
+ * withholds the port from all other programs until a minute after the close. A socket that binds the port explicitly
+ * can reuse it at once. Port usage then depends on the number of open connections, not on the rate of new connections.
  */
 export class SourcePorts {
   /** Free ports by source address. The oldest is reused first, because its peer has had the most time to close. */

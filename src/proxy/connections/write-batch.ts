@@ -18,7 +18,7 @@ export class WriteBatch {
   #countInTurn = 0;
   #skipsLeft = SKIPPED_WRITES;
 
-  /** Calls `write.flush` at the end of this event loop turn, or immediately if traffic is light. */
+  /** Calls `write.flush` by the end of this event loop turn, and immediately if traffic is light. */
   add(write: DeferredWrite): void {
     if (this.#skipsLeft > 0) {
       this.#skipsLeft--;

@@ -28,7 +28,10 @@ export class ConcurrencyLimit {
     this.#limit = Number.POSITIVE_INFINITY;
   }
 
-  /** Raises the limit if it was reached during the last second, and otherwise removes the limit. */
+  /**
+   * Raises the limit to probe for more capacity if the limit was reached during the last second. Otherwise removes the
+   * limit.
+   */
   secondPassed(): void {
     this.#limit *= this.#wasReached ? GROWTH_PER_SECOND : Number.POSITIVE_INFINITY;
     this.#wasReached = false;

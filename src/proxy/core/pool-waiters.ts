@@ -6,14 +6,16 @@ export interface QueuedRequest {
 const LONG_WAIT_MS = 250;
 
 /**
- * After `losses` waiting requests were cancelled within `withinMs`, long-waiting HTTP requests go last, although they
- * have no deadline. This lasts only `forMs`, because reordering causes failures that FIFO order might avoid.
+ * HTTP requests have no deadline, so a long wait counts as late only after `losses` long-waiting requests were
+ * cancelled within `withinMs`. This mode lasts only `forMs`, because reordering causes failures that FIFO order might
+ * avoid.
  */
 const CONGESTION = { losses: 8, withinMs: 1_000, forMs: 5_000 };
 
 /**
  * The queue of requests that wait for a pool's connection. Under lasting overload, FIFO order would send each request
- * just before its client gives up. Requests that have waited long are therefore sent only when no newer request waits.
+ * just before its client gives up, and none would succeed. Late requests are therefore sent only when no other request
+ * waits.
  */
 export class PoolWaitQueue<Item extends QueuedRequest> {
   readonly #nowMs: () => number;

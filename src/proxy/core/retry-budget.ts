@@ -12,7 +12,10 @@ export interface RetryBudgetOptions {
   readonly ttlMs: number;
 }
 
-/** A 20 % budget covers the failure of one endpoint in five, and adds at most 20 % load during a full outage. */
+/**
+ * A 20 % budget covers the failure of one endpoint in five. It caps the extra load of a full outage at 20 %, plus
+ * `minPerSecond`.
+ */
 export const DEFAULT_RETRY_BUDGET: RetryBudgetOptions = {
   percent: 20,
   minPerSecond: 10,
