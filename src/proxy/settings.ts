@@ -17,7 +17,10 @@ export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> 
   WatchPlan & {
     /** Set in a pod without `timeouts.request`, so that calls to cluster DNS names have no timeout, as without an agent. */
     readonly sparesUndeclared?: boolean;
-    /** Whether the connect timeout also limits the wait for a pooled connection. Set if `timeouts.connect` is changed. */
+    /**
+     * Whether the connect timeout also limits the wait for a pooled connection. Set if `timeouts.connect` is not the
+     * default.
+     */
     readonly limitsPoolWait?: boolean;
     /** The number of processes that share `maxConnectionsPerEndpoint`. */
     readonly poolSharers?: number;

@@ -201,7 +201,7 @@ export class OpenAttachSession {
     return this.#registry.register(input, this.#groupFor);
   }
 
-  /** Called once after a batch. */
+  /** Publishes the changes. Called once after a batch. */
   flush(): void {
     this.#changedAtMs = this.#parts.clock.nowMs();
     this.beat();

@@ -35,7 +35,10 @@ export class ShedRequestCache {
   readonly #streams: AdmissionQueue;
   readonly #known: Pattern[] = [];
 
-  /** @param reader the connection's HPACK reader. Parsing is skipped only while the dynamic table is disabled. */
+  /**
+   * @param reader the connection's HPACK reader. Parsing is skipped only while the dynamic table is disabled, because
+   * later blocks could otherwise refer to a skipped block.
+   */
   constructor(reader: HeaderReader, origin: ForwardingHeaderBuilder, streams: AdmissionQueue) {
     this.#reader = reader;
     this.#origin = origin;
@@ -56,7 +59,10 @@ export class ShedRequestCache {
     return undefined;
   }
 
-  /** Caches the headers that identify a shed request. The block must be valid, and the connection's most recent one. */
+  /**
+   * Caches the headers that identify a shed request. The block must be valid, and the one that the connection has just
+   * read.
+   */
   remember(bytes: Buffer, from: number, to: number): void {
     if (this.#known.length >= MAX_OUTLINES || this.#reader.hasTable) return;
     if (this.#known.some(({ all }) => startsWithBytes(bytes, from, to, all))) return;

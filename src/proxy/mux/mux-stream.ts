@@ -47,7 +47,10 @@ export class MuxStream extends Duplex {
   readonly #home: MuxStreamParent;
   #sendable = FIRST_WINDOW_BYTES;
   #window = FIRST_WINDOW_BYTES;
-  /** The bytes received since the last credit, and (`#runBytes`, which detects large bodies) since the last write. */
+  /**
+   * The bytes received since the last credit (`#uncredited`) and since the last write (`#runBytes`). A high `#runBytes`
+   * indicates one large body.
+   */
   #uncredited = 0;
   #runBytes = 0;
   #waiting: { readonly bytes: Buffer; readonly done: () => void } | undefined;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { StreamOpenThrottle } from "./stream-pace.ts";
 
 test.each([1, 150])(
-  "when many mux streams are open, a slow confirmation throttles new streams (round trip: %d ms)",
+  "new mux streams are throttled only after a slow confirmation, and only if many streams are open (round trip: %d ms)",
   (ms) => {
     const pace = new StreamOpenThrottle();
     for (let i = 0; i < 99; i++) pace.confirmed(ms);

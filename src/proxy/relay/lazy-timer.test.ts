@@ -61,7 +61,7 @@ test("start() with a short delay overrides a long delay, even after restart()", 
   expect(task).toHaveBeenCalledOnce();
 });
 
-test("a LazyTimer can be started again after end()", () => {
+test("a LazyTimer can be started again after end(), as for a retry", () => {
   const task = vi.fn();
   const timer = new LazyTimer(task);
   timer.start(50);

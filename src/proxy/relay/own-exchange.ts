@@ -125,7 +125,7 @@ class OwnClient implements Http1ExchangeClient, TranslatedResponseSink {
 
   end(): void {}
 
-  /** The exchange is notified in a microtask, because the relay may be in the middle of a read. */
+  /** Fails the call. The exchange is notified in a microtask, because the relay may be in the middle of a read. */
   #leave(why: string): void {
     this.#end(why);
     queueMicrotask(() => this.exchange.clientClosed());

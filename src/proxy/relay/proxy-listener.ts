@@ -63,7 +63,7 @@ export class ProxyListener {
   readonly #certificates: ListenerSecurity["certificates"];
   readonly #mesh: MutualTlsAcceptor | undefined;
   readonly #headTimeoutMs: number;
-  /** A socket is added after its TLS handshake. */
+  /** The relay of each client socket. On a TLS port, a socket is added after its handshake. */
   readonly #relays = new Map<Socket, ClientConnectionRelay>();
   readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
   #listener: Listener | undefined;

@@ -32,7 +32,10 @@ const MAX_CALLERS = 1_000;
 /** The most requests that may wait for the access rules. Each holds a caller's connection or stream. */
 const MAX_WAITING = 10_000;
 
-/** The minimum interval between logged rejections. TCP callers and audited callers see no reason, so it is logged. */
+/**
+ * The minimum interval between logged rejections. They are logged because TCP callers get no reason, and audited
+ * callers notice nothing.
+ */
 const WARNING_INTERVAL_MS = 10_000;
 
 export interface AccessGateDependencies {
@@ -123,7 +126,7 @@ export class AccessGate {
     this.#waiting.add(once);
   }
 
-  /** Requires `isReady`. Call `ended` when an admitted request ends. */
+  /** Checks access. Requires `isReady`. Call `ended` when an admitted request ends. */
   admit(exchange: Exchange): AdmittedRequest | { readonly refusal: string } {
     const row = this.#rowOf(exchange);
     const target = this.#judge(exchange, row);

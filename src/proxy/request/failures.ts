@@ -5,7 +5,7 @@ import { outsideHostAdvice } from "./refusals.ts";
 
 /**
  * The limit on failed connect attempts per request. It is high, because backups and fallbacks are tried only after all
- * other endpoints, and each failure ejects an endpoint.
+ * other endpoints. It only bounds the work of one request: each failure ejects an endpoint, which later requests skip.
  */
 export const MAX_CONNECT_ATTEMPTS = 100;
 

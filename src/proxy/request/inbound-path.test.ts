@@ -103,7 +103,7 @@ test("the cause of repeated invalid responses is logged once", () => {
   ]);
 });
 
-test("an inbound request that is rejected for overload is not reported as a connection failure", () => {
+test("an inbound request that is rejected for overload is not reported as a connection failure, which would eject the instance", () => {
   const { asked, rejections } = anInboundPath().send(true);
   expect([asked, rejections]).toEqual([{}, [[503, "UO", undefined]]]);
 });

@@ -56,7 +56,7 @@ const IDLE_TIMEOUT_MS = 3_600_000;
 
 /**
  * Above this request rate, responses within `SAME_REPORT_MS` share one load report. Encoding and parsing a report costs
- * a tenth as much as proxying a request, and a report that is 2 ms newer adds nothing.
+ * a tenth as much as proxying a request, and a new report would be no fresher on arrival.
  */
 const BUSY_PER_SECOND = 1_000;
 const SAME_REPORT_MS = 2;

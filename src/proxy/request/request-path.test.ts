@@ -256,7 +256,7 @@ class HangingExchange extends ScriptedExchange {
   }
 }
 
-test("a hanging service uses at most half of the agent's in-flight limit", () => {
+test("a hanging service uses at most half of the agent's in-flight limit, so that other services stay reachable", () => {
   const hanging = new UpstreamService(serviceKey("default", "hangs"), SETTINGS);
   const healthy = new UpstreamService(serviceKey("default", "orders"), SETTINGS);
   for (const service of [hanging, healthy]) service.update([endpointAtPort("o-1", 80)]);

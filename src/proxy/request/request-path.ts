@@ -202,7 +202,10 @@ export class OutboundRequestHandler
     return this.#table.lookup(namespace, service)?.rules;
   }
 
-  /** Handles a request on a gateway's public port. @param route the matched route, or a response to send instead */
+  /**
+   * Handles a request on a gateway's public port, where only the Route's rules forward requests.
+   * @param route the matched route, or a response to send instead
+   */
   handleAtEdge(exchange: Exchange, route: ServiceMatch | DirectResponse): void {
     const nowMs = this.clock.nowMs();
     this.#inFlight += 1;
@@ -288,7 +291,10 @@ export class OutboundRequestHandler
     return matchHost(this.#routes, host) === undefined && this.#undeclared?.hasLeft(host) === true;
   }
 
-  /** Whether a forward-proxy request may leave the mesh. Path prefix routes do not apply to such requests. */
+  /**
+   * Whether a forward-proxy request may leave the mesh. Checked before path prefix routes, which do not apply to such
+   * requests.
+   */
   #mayLeave({ host, clientAddress }: Exchange): boolean {
     if (this.#outside === undefined || matchHost(this.#routes, host) !== undefined) return false;
     return THIS_MACHINE.trusts(clientAddress);

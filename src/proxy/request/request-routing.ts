@@ -106,7 +106,10 @@ export class RequestRouting<Request extends RouteRequest> {
     return hasSameFilters(this.decision, next) ? { decision: next, service } : undefined;
   }
 
-  /** Whether a session may keep its endpoint, because the rule includes the endpoint or its sessions are draining. */
+  /**
+   * Whether a session may keep its endpoint: true if a backend of the rule contains the endpoint, or if the endpoint's
+   * sessions are draining.
+   */
   keepsSessionEndpoint({ endpoint }: EndpointLoad, nowMs: number): boolean {
     const { backend: chosen, rule, rules } = this.decision;
     const own = [chosen, ...rule.split.backends].filter(

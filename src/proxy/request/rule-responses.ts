@@ -2,7 +2,7 @@ import type { RoutingDecision } from "../../routing/core/decide.ts";
 import { grpcCodeOfNonGrpcReply } from "../core/grpc-status.ts";
 import type { DirectResponse } from "../exchange.ts";
 
-/** `undefined` if the rule forwards the request. */
+/** Returns a rule's redirect or fixed response; `undefined` if the rule forwards the request. */
 export function directResponseOfRule({
   redirect,
   backend,

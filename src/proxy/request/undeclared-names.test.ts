@@ -71,7 +71,7 @@ test.each([
   },
 );
 
-test("a short name that resolves in DNS bypasses the mesh, with a warning that suggests --upstream", async () => {
+test("a service name that also resolves in DNS bypasses the mesh, with one warning that suggests --upstream", async () => {
   const { names, clock, warnings } = namesOf(false, ["orders"], SERVICES);
   expect(await names.isService("orders:9100")).toBe(false);
   clock.advance(5_000);

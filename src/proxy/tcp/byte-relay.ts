@@ -66,7 +66,8 @@ export class ByteRelay implements ConnectionUser {
   endpointEnded(): void {
     this.meter.closing("instance");
     this.#client.end();
-    // Poll for a full close, because a client's idle pooled socket would block drains and use up a connection slot.
+    // Poll for a full close. A client's idle pool keeps its half-closed socket, which would block drains and use up the
+    // connection limit.
     this.#halfClosedCheck ??= setInterval(() => {
       if (!isDisconnected(this.#connection.socket)) return;
       this.#connection.destroy();

@@ -81,7 +81,10 @@ export class TunnelConnection implements ClientConnectionRelay {
     return this.#phase === "listening" && this.#heard.length === 0;
   }
 
-  /** Looks up the protocol again, in case the first instance has appeared and a TCP client awaits its greeting. */
+  /**
+   * Looks up the service's protocol again. It is unknown until an instance exists, and a TCP client may be waiting for
+   * a greeting.
+   */
   #askAgain(): void {
     const fallback = this.#waitedMs < FIRST_INSTANCE_TIMEOUT_MS ? "http1" : "tcp";
     this.#context.handler.protocolOf(this.#tunnel.host, fallback).then(

@@ -18,7 +18,8 @@ export interface EndedRequest {
 export function countRequest(request: EndedRequest): void {
   const { called, chosen = called, decision, result, latencyMs } = request;
   chosen.stats.requests.add(request.operation, request.endpointId, result, latencyMs);
-  // Also count the request for the called service, which would otherwise show only its rejected requests.
+  // Also count the request for the called service. A service that only forwards would otherwise show only its rejected
+  // requests.
   if (decision !== undefined && chosen !== called)
     called.stats.requests.add(firstRuleOf(decision), "", result, latencyMs);
 }

@@ -9,7 +9,7 @@ import { CLIENT_CLOSED_REQUEST } from "../core/grpc-status.ts";
 import { resultOfGrpcCode, resultOfHttpStatus } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
 
-/** A half-close within this time of the request only means that the client has finished sending. */
+/** A client that half-closes only because it has finished sending does so within this time of its request. */
 const MAX_HALF_CLOSE_MS = 400;
 
 /** A cancel after this share of the timeout counts as a timeout, because the client's deadline includes connecting. */

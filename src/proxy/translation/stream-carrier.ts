@@ -155,7 +155,11 @@ export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
       this.#stream?.headers(encodeResponseBlock(parseEndToEndHeaders(body.trailers)), true);
   }
 
-  /** Checks a part of the response, and closes this carrier on a protocol error. @param fault the error, or `""` */
+  /**
+   * Closes this carrier if the latest part of the response has a protocol error.
+   * @param fault the error, or `""` if there is none
+   * @returns `false` if the carrier was closed
+   */
   #accepts(fault: string, isEnd: boolean): boolean {
     if (fault === "") this.#hasEnded = isEnd;
     else this.#close(new Error(fault));

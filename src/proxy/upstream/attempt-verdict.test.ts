@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test("requests that clients abandon at the same moment count as one endpoint failure", () => {
+test("requests that clients abandon at the same moment do not complete a streak of consecutive failures", () => {
   const row = { failuresInARow: 4, failedAtMs: 2_000 };
   const load = Object.assign(new EndpointLoad(endpointNamed("a")), row);
   expect([2_010, 2_200].map((ms) => verdictOnAbandoned(load, 0, ms))).toEqual([

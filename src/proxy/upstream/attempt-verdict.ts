@@ -18,7 +18,7 @@ export type AttemptVerdict = "serving" | "slow" | "silent" | "unknown";
 /** The minimum wait before an endpoint counts as silent. A client that leaves sooner may just be impatient. */
 const MIN_SILENCE_MS = 1_000;
 
-/** Requests abandoned within this interval count as one event, because one exiting client may have sent them all. */
+/** Requests that are abandoned within this interval may all belong to one client that has exited. */
 const SAME_EVENT_MS = 100;
 
 /** An overloaded process with a low CPU limit can be silent for this long. */
@@ -55,7 +55,10 @@ export function outcomeForBalancing(
   return verdict === "serving" && outcome === "failure" ? "client_error" : outcome;
 }
 
-/** Judges the endpoint of a request whose client left before the response, as many clients do before a timeout. */
+/**
+ * Judges the endpoint of a fully sent request whose client left before the response. Many clients leave before the
+ * timeout.
+ */
 export function verdictOnAbandoned(
   { respondedAtMs, failedAtMs, failuresInARow }: EndpointLoad,
   beganAtMs: number,
@@ -63,7 +66,7 @@ export function verdictOnAbandoned(
 ): AttemptVerdict | undefined {
   const isSilent =
     nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
-  // Requests abandoned together count as one failure, so that they cannot eject an endpoint by themselves.
+  // Requests that are abandoned together must not complete a failure streak, which would eject the endpoint.
   const isSameEvent =
     failuresInARow >= OUTLIER_FAILURE_STREAK - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
   return isSilent && !isSameEvent ? "silent" : undefined;

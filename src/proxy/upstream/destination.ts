@@ -3,7 +3,10 @@ import { type CallDestination, choosePort, portNameFor } from "../../routing/cor
 import type { Port } from "../../shared/core/instance.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** Returns the instance with this id, unless it is unhealthy, or draining while other instances take the traffic. */
+/**
+ * Returns the instance with this id, regardless of its weight and priority. Returns `undefined` if the instance is
+ * unhealthy, or is draining and not a candidate.
+ */
 export function usableInstance(service: UpstreamService, id: string): EndpointLoad | undefined {
   const load = service.loadOf(id);
   if (load === undefined || !service.allows(load.endpoint)) return undefined;
@@ -24,7 +27,10 @@ export function hasUsableDestination(
   );
 }
 
-/** Returns the port for a connection of unknown protocol; `undefined` if the service has no instances at all. */
+/**
+ * Returns the port for a connection of unknown protocol, even from an unusable instance; `undefined` if the service has
+ * no instances at all.
+ */
 export function portForNewConnection(
   service: UpstreamService,
   destination: CallDestination = {},

@@ -125,7 +125,7 @@ test("an endpoint that may be down is probed at most once in 5 s", async () => {
   expect(pickedIds()).toBe("a");
 });
 
-test("a nearby endpoint gets only a quarter of the connect timeout if another endpoint is available", async () => {
+test("an endpoint gets a quarter of the connect timeout, unless it is distant or the only one left", async () => {
   const { ejections, suspect, service, pass, alive } = serviceOf("ab");
   const { load } = suspect("b");
   expect(service.limitsFor(load).handshakeTimeoutMs).toBe(250);

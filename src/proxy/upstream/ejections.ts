@@ -182,7 +182,8 @@ export class UnreachableEjector {
     if (isProven) service.restore(load);
     else this.#offerTrial(suspect);
     if (!wereAllEjected) return;
-    // All endpoints were ejected, so the local network probably failed. Probe the others now to spread the load.
+    // All endpoints were ejected, so the local network probably failed. Probe the others now, so that one endpoint does
+    // not get all requests.
     for (const other of service.loads) {
       if (other.isUnreachable) this.#probe({ service, load: other, traffic });
     }

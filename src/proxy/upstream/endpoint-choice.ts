@@ -37,7 +37,7 @@ export class EndpointBalancer {
     this.#picker = this.policies.update(levels);
   }
 
-  /** All usable endpoints, including those that the policy currently gives no requests. Candidates come first. */
+  /** All endpoints that are not a last resort, including those that currently get no requests. Candidates come first. */
   get usable(): readonly EndpointLoad[] {
     this.#usable ??= [...new Set([...this.candidates, ...this.#loads])].filter(isUsable);
     return this.#usable;

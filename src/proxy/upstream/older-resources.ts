@@ -16,7 +16,10 @@ export interface DeferredRecord {
 /** Keeps an agent from applying older resources, such as a replaced Access, after it moves to a lagging replica. */
 export class ResourceRollbackGuard<Entry extends ServiceRecord> {
   readonly #held = new Map<Entry, DeferredRecord>();
-  /** The epoch of the replica that sent the current resources. If the same epoch sends older ones, they are applied. */
+  /**
+   * The epoch of the replica that sent the current resources. Older resources from the same epoch are applied, because
+   * such a rollback is an operator's decision.
+   */
   readonly #sources = new WeakMap<Entry, number>();
 
   /** @returns whether the record's resources should be applied. If so, stores their position in the entry. */

@@ -136,7 +136,7 @@ test("an ejected endpoint is restored when it starts a streaming response to its
   expect(used()).toEqual(["e0"]);
 });
 
-test("trial requests to ejected endpoints are limited to one in a hundred, but happen at least every 30 s", () => {
+test("at most one request in a hundred is a trial, but each ejected endpoint gets a trial within 30 s", () => {
   const { send } = serviceWith(10, firstIds(5));
   send(200, 0);
   expect(send(2 * REQUESTS_PER_TRIAL, 5_000)).toBe(2);

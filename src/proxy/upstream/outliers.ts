@@ -12,7 +12,10 @@ import {
   OUTLIER_FAILURE_STREAK,
 } from "../../balancing/core/outlier-evidence.ts";
 
-/** The failures before ejection if a hashing policy shows that only one client is affected. Exceeds page reloads. */
+/**
+ * Under a hashing policy, the number of failures that eject an endpoint if only one client is affected. The value
+ * exceeds a user's typical number of page reloads.
+ */
 export const ONE_CLIENT_EJECT_AFTER = 25;
 
 /** Ejecting a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */

@@ -272,7 +272,10 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     return result;
   }
 
-  /** Applies resources that were deferred for being older, once their replica's time to catch up has run out. */
+  /**
+   * Applies resources that were deferred for being older, once their replica's time to catch up has run out. Call it
+   * periodically.
+   */
   applyHeld(): void {
     for (const [entry, { content, epoch }] of this.#older.due(this.#options.clock.nowMs()))
       this.#applyRecord(entry, content, epoch);

@@ -356,7 +356,10 @@ export class UpstreamService {
     if (load.inFlight === 0) this.#becameIdle(load);
   }
 
-  /** Counts the requests in flight to an endpoint's process, even after removal. Kept sessions add 1 to the count. */
+  /**
+   * Counts the requests in flight to an endpoint's process, even after removal. Draining sessions together count as one
+   * request.
+   */
   inFlightOf(id: string, registrationId: string): number {
     const load = this.#byId.get(id);
     if (load?.endpoint.registrationId === registrationId) {

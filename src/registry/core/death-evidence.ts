@@ -48,8 +48,8 @@ export function findReplacedAtAddress(
     if (heardAtMs !== undefined) return other.firstRegisteredHlc > hlcOf(heardAtMs + 1);
     const missedAtMs = unowned.missedAtMs.get(record) ?? nowMs;
     if (other.firstRegisteredHlc >= hlcOf(missedAtMs)) return true;
-    // After a restart, it is unknown whether both processes shared the address. If so, the older one's client
-    // reconnects within a lease.
+    // After a restart, both processes may have run concurrently, as behind one router. If so, the older process's
+    // client reconnects within a lease.
     return nowMs - missedAtMs >= record.instance.leaseMs;
   };
   const replacedBy = (other: InstanceRecord) =>

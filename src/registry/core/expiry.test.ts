@@ -165,7 +165,7 @@ describe("expiry", () => {
     expect(removed).toEqual([]);
   });
 
-  test("self-preservation always lets three silent instances expire, even in a small mesh", () => {
+  test("self-preservation lets three silent instances expire, even in a small mesh", () => {
     fleet(10);
     run(0, 20_000, 3);
     expect(removed).toHaveLength(3);

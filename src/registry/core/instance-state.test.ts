@@ -110,7 +110,7 @@ describe("two processes with the same instance id", () => {
 });
 
 describe("merging the states of one process", () => {
-  test("an expired process is revived only by a lease that is newer than the expiry", () => {
+  test("the latest attachment wins, and an expired process is revived only by an attachment that is newer than the expiry", () => {
     const end = { generation: 2, adoption: 0, reason: "expired", hlc: 5 } as const;
     const over = { ...aProcessState({ generation: 2 }), attachment: undefined, end };
     expect(servedProcessOf(joinStates([aProcessState({ generation: 1 })], [over]))).toBeUndefined();

@@ -48,7 +48,7 @@ test("a lease group lists a member once, even after the member left and rejoined
   expect(one.size).toBe(2);
 });
 
-test("a short lease expires on time even if a longer lease was added first", () => {
+test("a short lease expires on time even if a longer lease was added first, before the first expiry round", () => {
   const wheel = new LeaseWheel<Holder>();
   for (const leaseMs of [300_000, 15_000]) {
     const group = new LeaseGroup<Holder>(leaseMs, "", 0);

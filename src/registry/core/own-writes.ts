@@ -5,7 +5,7 @@ import type { RegisterInput } from "./admission.ts";
 import { type Attachment, FINAL_GENERATION, type ProcessState } from "./instance-state.ts";
 import type { InstanceRecord } from "./record.ts";
 
-/** The result has a higher version than the previous attachment. */
+/** Builds this replica's attachment for a registration. Its version is higher than that of the previous attachment. */
 export function attachmentOf(
   instance: Instance,
   { defaults, isProvisional }: RegisterInput,
