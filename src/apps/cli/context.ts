@@ -65,7 +65,7 @@ export interface CliContext {
   /** The resources in a file of a server's state directory. @throws MeshError */
   readPolicies(path: string): Promise<readonly Pick<Revision, "key" | "spec">[]>;
   backupFolder(path: string): Promise<BackupFolder>;
-  /** Reads from an agent's admin port. @throws MeshError UNREACHABLE */
+  /** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
   agentPage(
     address: string,
     path: string,

@@ -21,9 +21,9 @@ while interrupted=; wait $agent; code=$?; [ -n "$interrupted" ]; do :; done
 exit $code`;
 
 /**
- * Ensures that orphans are reaped. PID 1 inherits all orphans, but Node cannot reap processes that it did not start. As
- * PID 1, this function therefore never returns: it replaces the process with a shell, which reruns the command line as
- * a child, forwards signals and reaps orphans.
+ * Ensures that orphans are reaped. PID 1 inherits all orphans, but Node cannot reap processes that it did not start. So
+ * PID 1 replaces itself with a shell, which reruns the command line as a child, forwards signals and reaps orphans. In
+ * that case, this function does not return.
  * @returns whether orphans are reaped; `false` for PID 1 in an image without a shell
  */
 export function ensureReaper(env: Environment): boolean {

@@ -28,7 +28,7 @@ test("a read-only command uses the control plane of a connected local agent, and
   expect(cli.said).toContain("using cp:7400, the control plane of the agent at 127.0.0.1:40000\n");
 });
 
-test("a command that changes state only suggests the control plane that a local agent uses", async () => {
+test("a command that changes state suggests the local agent's control plane, but does not use it", async () => {
   agentAt("127.0.0.1:15000", "cp:7400");
   expect(await cli.run("evict orders o-1")).toBe(4);
   expect(cli.connected).toEqual(["127.0.0.1:7400"]);

@@ -44,7 +44,7 @@ export async function queryOtherReplicas<T>(
   };
 }
 
-/** Explains how to query a replica that is unreachable from here. Omits the usual advice to start a server. */
+/** Explains how to query a replica that only its peers can reach. Omits the usual advice to start a server. */
 function outOfReach(id: string, address: string, { message }: MeshError): string {
   const [cause] = message.split("; ");
   return `${cause}. Run this where ${address} can be reached, or ask that replica through a tunnel; in Kubernetes: kubectl -n NAMESPACE port-forward pod/${id} 7400`;

@@ -2,7 +2,7 @@ import { pause } from "../../shared/timing/pause.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 
-/** @returns the exit code */
+/** Runs `step` repeatedly, with a pause, until Ctrl-C. Errors from `step` propagate. @returns the exit code */
 export async function repeatUntilStopped(
   { clock, signals }: CliContext,
   pauseMs: number,

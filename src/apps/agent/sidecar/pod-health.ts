@@ -8,10 +8,7 @@ import { PodProbes, type ProbeDependencies, type SidecarSettings } from "./pod-p
 /** How long a port must stay closed before `isHeldBack` is true. Finding the application's address takes less time. */
 const CLOSED_MS = 10_000;
 
-/**
- * How long a pod keeps serving after its Service stops selecting it, so that callers can learn of the change and close
- * their tunnels.
- */
+/** How long a pod keeps serving after its Service stops selecting it, so that callers can close their tunnels. */
 const UNSELECTED_GRACE_MS = 3_000;
 
 /** How long the unselected label stays after a Service selects the pod again, so callers return to a healthy pod. */
@@ -21,8 +18,9 @@ const ONLY_PORT =
   "the pod's readiness depends on a command or a gate, and the kubelet's verdict cannot be had, so an open port counts as ready";
 
 /**
- * Derives an instance's health from the kubelet's readiness result, which a replica relays. If that result is stale,
- * the agent runs the pod's probes itself. Probes that do not follow the pod's readiness run unchanged.
+ * Derives an instance's health from the kubelet's readiness result, which a replica relays. Without a current result,
+ * the agent runs the pod's probes itself, starting from the last result. Probes that do not follow the pod's readiness
+ * run unchanged.
  */
 export class PodHealth implements Prober {
   readonly #settings: SidecarSettings;
@@ -51,7 +49,10 @@ export class PodHealth implements Prober {
     return this.#markedUntilMs !== undefined;
   }
 
-  /** Whether readiness ignores health, because no Service selects the pod, a gate is pending or the port stays closed. */
+  /**
+   * Whether the pod may become ready although its instance is unhealthy. This applies if its Service selects other
+   * pods, a readiness gate is pending, or the pod is ready but its port stays closed.
+   */
   get isHeldBack(): boolean {
     if (this.#unselected || (this.#heard?.current && this.#heard.state === "gated")) return true;
     const { probes = [], needsKubelet = false } = this.#settings;

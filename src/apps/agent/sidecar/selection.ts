@@ -12,7 +12,8 @@ type Reload = RunningAgent["reload"];
 type AgentConfig = Parameters<Reload>[0];
 
 /**
- * Labels the pod's instances while its Kubernetes Service selects other pods, so that callers use the Service instead.
+ * Labels the pod's instances while its Kubernetes Service selects other pods, so that callers reach those pods through
+ * Kubernetes.
  * @returns a reload function that preserves the label
  */
 export function labelWhileUnselected(

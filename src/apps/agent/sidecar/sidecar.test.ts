@@ -24,7 +24,7 @@ function aSidecar(steps = new Set<string>()) {
   return { clock, state, drain, status };
 }
 
-it("the sidecar's /started and /serving probes pass once the agent is ready and serving", async () => {
+it("the sidecar's /started passes when the agent is ready, and /serving keeps passing once the instances have served", async () => {
   const { state, status } = aSidecar();
   const both = async () => [await status("/started"), await status("/serving")];
   expect(await both()).toEqual([503, 503]);
@@ -48,7 +48,7 @@ it("without a control plane, the kubelet's probes pass only if the pod had start
   expect(await both({ isConnected: false })).toEqual([200, 200]);
 });
 
-it("the sidecar's /drained hook responds only after the drain has finished", async () => {
+it("the sidecar's /drained hook responds only after the drain, even if it is called before the drain starts", async () => {
   const { clock, state, drain, status } = aSidecar();
   const hook = status("/drained");
   state.isAsked = true;
@@ -58,7 +58,7 @@ it("the sidecar's /drained hook responds only after the drain has finished", asy
   expect([await hook, state.leaves]).toEqual([200, 1]);
 });
 
-it("a call of the sidecar's /drained hook does not itself start a drain", async () => {
+it("the sidecar's /drained hook alone starts no drain, as when only the application's container restarts", async () => {
   const { clock, state, status } = aSidecar();
   const hook = status("/drained");
   clock.advance(5_000);

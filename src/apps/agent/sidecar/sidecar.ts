@@ -12,7 +12,7 @@ export interface SidecarOptions {
   readonly clock: Clock;
   readonly isReady: () => boolean;
   readonly isConnected: () => boolean;
-  /** The pod's completed startup steps. They are saved, so that a restarted agent is ready without a control plane. */
+  /** The pod's completed startup steps. They are saved, so that a restarted agent needs no control plane to pass them. */
   readonly steps: { has(step: string): boolean; add(step: string): void };
   /** Whether callers can reach all of the pod's instances. */
   readonly isServing: () => boolean;

@@ -14,8 +14,8 @@ export interface PortChoiceContext {
  * from `WEIR_*` variables may change: such variables often apply to a whole machine, and the command is told the
  * agent's address.
  * Any local caller can use the agent's identity through the request port. So an agent with an identity avoids the
- * default port if the agent runs a command, or once found that port in use. An agent without instances requires that
- * port.
+ * default port if the agent runs a command, or found that port in use at its first start. Otherwise, an agent with an
+ * identity but no instances requires the default port.
  */
 export function choosePorts(
   config: ApplicationConfig,

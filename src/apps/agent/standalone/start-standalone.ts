@@ -20,7 +20,7 @@ export interface AgentStartOptions extends RuntimeStartOptions {
   readonly command?: readonly string[];
 }
 
-/** Settings that cannot be reloaded, because the running command has these addresses in its environment. */
+/** Settings that cannot be reloaded while a command runs, because the command has these addresses in its environment. */
 const IN_COMMAND_ENVIRONMENT = ["listen", "upstream"];
 
 /** @throws MeshError */

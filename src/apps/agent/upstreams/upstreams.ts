@@ -55,7 +55,10 @@ export class Upstreams {
   /** The host names that the agent's command can use directly, because they resolve to the agent's listeners. */
   direct: readonly string[] = [];
   readonly #options: UpstreamOptions;
-  /** Varies upstream addresses per agent. Never changes, because applications cache the addresses they resolved. */
+  /**
+   * Varies upstream addresses per agent. Fixed at startup, because running applications keep the addresses they
+   * resolved.
+   */
   readonly #salt: string;
   readonly #capture: CaptureRuleManager;
 
@@ -169,7 +172,7 @@ export class Upstreams {
   }
 }
 
-/** @throws MeshError */
+/** Installs the rules of `--capture` permanently. @throws MeshError */
 export async function installPermanentCapture(
   config: ApplicationConfig,
   isInPod: boolean,

@@ -7,7 +7,10 @@ import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/co
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { ServiceChange, ToPrimary } from "./messages.ts";
 
-/** Gives a worker its endpoints. Updates count as settled snapshots, because the primary has verified them. */
+/**
+ * Gives a worker its endpoints. Updates count as settled snapshots, because the primary has checked their versions and
+ * digests.
+ */
 export class PrimaryLink implements Uplink {
   readonly state: ConnectionState = { isConnected: true, address: "", replicaId: "", problem: "" };
   readonly lastHeardAtMs = undefined;
@@ -52,7 +55,7 @@ export class PrimaryLink implements Uplink {
   changed(change: ServiceChange): void {
     const { table } = this.options;
     const { key, sequence, record } = change;
-    // Ignores a delta that was sent before an unsubscribe, because the endpoint list that it updates is gone.
+    // Ignores a delta that was in flight during an unsubscribe, because the endpoint list that it updates is gone.
     if (table.entry(key) !== undefined && (change.isWhole || this.#endpoints.has(key))) {
       const named = { ...splitServiceKey(key), version: sequence, settled: true };
       if (record !== undefined) table.apply({ type: "service", ...named, ...record }, 0);

@@ -3,7 +3,10 @@ import { seededRandom } from "../../../../test/support/determinism/seeded-random
 import { PermitLedger, type PermitNoticeSender } from "./core/permit-ledger.ts";
 import { ProcessPermits } from "./process-permits.ts";
 
-/** Simulates a process with a connection pool. Messages to and from the ledger are delayed but stay in order. */
+/**
+ * Simulates a process with a pool that keeps idle connections. Messages to and from the ledger are delayed but stay in
+ * order.
+ */
 function aProcess(ledger: PermitLedger, limit: number) {
   const [up, down]: [(() => void)[], (() => void)[]] = [[], []];
   const notify: PermitNoticeSender = (notice) => down.push(() => permits.received(notice));

@@ -42,7 +42,7 @@ export class WorkerSubscriptions {
     this.#services.delete(key);
   }
 
-  /** Sends a service's latest state to the worker, if the worker is subscribed to the service. */
+  /** Sends a service's changes to the worker, if the worker is subscribed to the service. */
   publish(
     { key, set, defaults, resources, exists, origin }: ServiceEntry,
     evicted: readonly string[],

@@ -6,7 +6,10 @@ const DEFAULT_WITHIN_MS = 600_000;
 
 /** A caller or a group of instances that works in permissive mode, but would fail in strict mode. */
 export interface StrictModeBlocker {
-  /** `caller`: a caller uses plaintext. `instances`: instances lack mutual TLS, so callers would not use them. */
+  /**
+   * `caller`: a caller sends plaintext to an inbound port. `instances`: instances lack mutual TLS, so callers would not
+   * use them.
+   */
   readonly kind: "caller" | "instances";
   /** `namespace/service` */
   readonly service: string;

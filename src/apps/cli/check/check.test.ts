@@ -34,7 +34,7 @@ beforeEach(() => {
   cli.probe.pages.set("127.0.0.1:7401/version", { status: 200, body: '{"version":"1.2.3"}' });
 });
 
-test("weir check reports a service's alarm only if -n includes the service's namespace", async () => {
+test("weir check fails for a service with failing requests, unless -n selects another namespace", async () => {
   cli.api.alarms = { ...cli.api.alarms, alarms: [anAlarm({ subject: "shop/cart" })] };
   expect([
     await cli.run("check"),
@@ -174,7 +174,7 @@ test("`weir check -o json` prints the findings and a summary of the checks", asy
   expect(json().summary.notChecked).toContain("agent-not-ready");
 });
 
-test("weir check fails on a warning only with --fail-on warning", async () => {
+test("weir check fails on a warning only with --fail-on warning, and never fails on a note", async () => {
   cli.api.agents = [];
   expect(await cli.run("check --fail-on warning -o json")).toBe(0);
   expect(ids()).toEqual(["no-agents"]);
@@ -248,7 +248,7 @@ test("weir check probes the --admin address even if the control plane is unreach
   expect(ids()).toEqual(["control-plane-unreachable", "admin-unreachable"]);
 });
 
-test("weir check reports that the server's clock is 45 s ahead", async () => {
+test("weir check reports a clock offset that exceeds the round-trip time", async () => {
   cli.api.state = { ...cli.api.state, wallMs: cli.clock.wallMs() + 45_000 };
   expect(await cli.run("check -o json")).toBe(1);
   expect(ids()).toEqual(["clock-offset"]);

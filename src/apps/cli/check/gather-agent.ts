@@ -55,7 +55,10 @@ export async function gatherAgent(
   return { ...none, ...(await firstProgram(probe, address)) };
 }
 
-/** Reads the admin pages of the first program that a machine-wide agent serves. Works only on the agent's machine. */
+/**
+ * Reads the admin pages of the first program that a machine-wide agent serves. The programs' admin ports are reachable
+ * only on the agent's machine.
+ */
 async function firstProgram(probe: PortInspector, machine: string) {
   const listed = isLoopback(machine)
     ? await read(probe, machine, "/programs", PROGRAMS)

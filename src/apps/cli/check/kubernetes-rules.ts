@@ -58,7 +58,7 @@ function missingRights({
   };
 }
 
-/** Reports pods without an agent. Groups the pods by namespace and cause, to keep the report short. */
+/** Reports pods without an agent. Groups the pods by namespace and cause, because a Deployment has many such pods. */
 function agentless(pods: NonNullable<KubernetesFacts["podsWithoutAgent"]>): RuleViolation[] {
   const groups = new Map<string, { namespace: string; isLabelled: boolean; names: string[] }>();
   for (const { key, isLabelled } of pods) {

@@ -55,7 +55,10 @@ function inWords(
   ];
 }
 
-/** Lists which components the check reached, so that a report without findings is not mistaken for success. */
+/**
+ * Lists which components the check did and did not reach, so that a report without findings is not mistaken for
+ * success.
+ */
 function lookedAt(facts: CheckFacts): string[] {
   const { target, server, cluster, agents, services, agent, clock } = facts;
   const plane =

@@ -61,7 +61,10 @@ export interface LocalIdentityStore {
     operator: { readonly name: string; readonly folder: string } | undefined,
     cluster?: NewClusterOptions,
   ): Promise<InitResult>;
-  /** Stores the replica's address in the identity in `folder`. @returns false for an identity of another CA */
+  /**
+   * Stores the replica's current address in the identity in `folder`.
+   * @returns false for an identity of another CA
+   */
   followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
   /** Runs one step of a root CA rotation. @returns notes for the operator */
   rotate(stateDir: string, rotation: CaSettings & { readonly step: string }): Promise<string[]>;

@@ -35,8 +35,8 @@ export function commandEnvironment(
     .replace(/^\[::\]:/, "[::1]:");
   const url = `${urlScheme(agent)}://${address}`;
   const { WEIR_JOIN: _secret, NOTIFY_SOCKET, ...others } = env;
-  // Hide NOTIFY_SOCKET unless a watchdog needs it. With the socket, the command could become the systemd unit's main
-  // process and stop without a drain.
+  // Hide NOTIFY_SOCKET unless a watchdog needs it, because only the agent reports readiness. With the socket, the
+  // command could become the systemd unit's main process and stop without a drain.
   const inherited = env["WATCHDOG_USEC"] ? { ...others, NOTIFY_SOCKET } : others;
   const { placed = [], direct = [] } = agent.upstreams ?? {};
   const stranded = placed.filter(({ problem }) => problem !== undefined);
@@ -45,7 +45,8 @@ export function commandEnvironment(
   // Bypass other proxies, which would route by the Host header instead of connecting to the agent's listener.
   const past = names.length === 0 ? undefined : bypassOtherProxies(env, names, command);
   const given = { ...inherited, ...past?.variables };
-  // The agent forwards HTTPS only for loopback clients. An agent with TLS is no proxy, as few clients support that.
+  // The agent forwards to hosts outside the mesh only for loopback clients. An agent with TLS is not set as the proxy,
+  // because few clients can use a proxy over TLS.
   const options = { takesTls: isLoopback(address), command };
   const proxies = agent.isTls || agent.needsToken ? {} : proxyVariables(given, url, options);
   const [first] = stranded;

@@ -24,7 +24,7 @@ export function stopSignalsOf(
   return terminal === "shared" ? all.filter((name) => !FROM_TERMINAL.includes(name)) : all;
 }
 
-/** Forwards all signals except stop signals to the wrapped command. Drops those that arrive before it starts. */
+/** Forwards signals to the wrapped command, but not stop signals. Drops signals that arrive before the command starts. */
 export class CommandSignals {
   readonly #terminal: TerminalSharing;
   #command: StartedCommand | undefined;

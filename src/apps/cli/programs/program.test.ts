@@ -213,7 +213,7 @@ describe("listing commands", () => {
     expect(await cli.run("services")).toBe(0);
   });
 
-  test("`weir endpoints` shows a lease as overdue if the instance is still listed after the lease's end", async () => {
+  test("`weir endpoints` shows a lease as overdue if its instance is still listed because expiry is frozen", async () => {
     cli.api.instances = [{ ...LISTING, leaseRemainingMs: -5 }];
     await cli.run("endpoints orders");
     expect(cli.out).toContain("overdue");

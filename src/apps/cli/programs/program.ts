@@ -47,7 +47,7 @@ export async function runCli(
 
 /**
  * Returns the exit code for a failure. Under systemd, a permanent error gets a dedicated code that prevents a restart.
- * The usual codes cannot serve this purpose, because a wrapped command may exit with them too.
+ * RestartPreventExitStatus cannot list the usual codes, because a wrapped command may exit with them too.
  */
 function failureCode(
   { systemd }: CliContext,
@@ -123,7 +123,10 @@ function newProgram({ version, terminal }: CliContext): Command {
   return program;
 }
 
-/** Pairs of equivalent flags. A command that defines one flag of a pair also accepts the other. */
+/**
+ * Pairs of equivalent flags, which commands and programs name differently. A command that defines one flag of a pair
+ * also accepts the other.
+ */
 const SYNONYMS = [
   ["--server", "--control-plane"],
   ["--ca", "--control-plane-tls-ca"],

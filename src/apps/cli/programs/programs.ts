@@ -93,7 +93,10 @@ export async function defineProgram(name: ProgramName) {
   };
 }
 
-/** Returns the wrapped command. @throws UsageError for a value after a boolean flag, as in `--insecure false` */
+/**
+ * Returns the wrapped command.
+ * @throws UsageError for a value after a boolean flag: `--insecure false` would enable the flag and run `false`
+ */
 function programOf({ args, parent }: Command): string[] {
   const [first = ""] = args;
   const words = parent?.args ?? [];

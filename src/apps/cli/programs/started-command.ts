@@ -17,7 +17,10 @@ import {
 /** The interval between process scans: short compared with a shutdown, long compared with one scan. */
 const POLL_MS = 50;
 
-/** If a shell still runs after this time, or after half the stop timeout, its children are signalled directly. */
+/**
+ * If a shell still runs after this time, or after half the stop timeout, it has probably not forwarded the signal. Its
+ * children are then signalled directly.
+ */
 const PASS_SHELLS_AFTER_MS = 10_000;
 
 /** The wait after SIGKILL. A process that survives longer belongs to another user and cannot be killed. */
@@ -122,7 +125,10 @@ export class StartedCommand {
     return isStuck ? 1 : this.ended;
   }
 
-  /** Falls back to SIGTERM if the process ignores the signal, as shell background jobs do with SIGINT and SIGQUIT. */
+  /**
+   * Falls back to SIGTERM if a descendant of the command ignores the signal, as shell background jobs do with SIGINT
+   * and SIGQUIT.
+   */
   #signalFor({ pid, ignored }: ProcessInfo, signal: StopSignal): StopSignal {
     if (pid === this.#child.pid) return signal;
     const isIgnored = ((ignored >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n;

@@ -131,7 +131,10 @@ export async function reportResourceChanges(
     terminal.out(`every agent has it (${formatCountOf(waited.agentCount, "agent")})\n`);
 }
 
-/** Waits for agents to receive the changes. @returns the pending agents, and the highest agent count per resource */
+/**
+ * Waits for agents to receive the changes.
+ * @returns the pending agents, and the highest agent count of any resource
+ */
 async function waitFor(
   { clock }: CliContext,
   { resources }: ControlPlaneApi,

@@ -40,7 +40,10 @@ export async function ineffectiveProtectionWarnings(
   return warnings;
 }
 
-/** Returns warnings for a service without instances. If it has a Route, its callers still apply its rate limits. */
+/**
+ * Returns warnings for a service without instances. A gateway's Route has no instances, but callers still apply its
+ * rate limits.
+ */
 async function withoutInstances(
   api: ControlPlaneApi,
   name: NonNullable<Resource["name"]>,

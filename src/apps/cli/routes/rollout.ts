@@ -27,7 +27,10 @@ const POLL_MS = 1_000;
  */
 const MAX_OUTAGE_MS = 120_000;
 
-/** How long to wait for the last change to reach all agents. Exceeds the 30 s wait for a disconnected agent. */
+/**
+ * How long to wait for the last change to reach all agents. Exceeds the 30 s for which a disconnected agent still
+ * counts.
+ */
 const MAX_DELIVERY_MS = 60_000;
 
 interface WaitOptions extends ConnectionOptions {

@@ -87,7 +87,8 @@ export function serviceStatsTables(
 
 export function serviceDetailTables(detail: MeshServiceDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    // Show the lower success rate. Rates per attempt miss abandoned calls, and rates per request miss retries.
+    // Show the lower success rate. Rates per attempt miss abandoned calls, and rates per request miss failures that
+    // were retried.
     const seen = withRequestRates(one);
     const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
     const { requestsPerSecond } = one;

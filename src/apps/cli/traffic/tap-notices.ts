@@ -5,7 +5,10 @@ import { TAP_IDLE_TIMEOUT_MS, type TapBatch } from "../../../telemetry/core/tap/
 /** The number of agent ids that fit on one line. */
 const MAX_NAMED = 5;
 
-/** Produces messages about which agents are tapped and which data is missing. Does not repeat a message. */
+/**
+ * Produces the messages of `weir tap` about which agents are tapped and which data is missing. Reports each change
+ * once.
+ */
 export class TapNotices {
   readonly #service: string;
   #last: { readonly batch: TapBatch; readonly atMs: number } | undefined;

@@ -191,7 +191,7 @@ const RETRY_ON_OTHER_INSTANCE = {
       },
     },
   ],
-  // Let Envoy pick a host many times, because most picks choose a dead instance: it has the fewest requests.
+  // Let Envoy pick a host many times, because a dead instance has the fewest requests and therefore wins most picks.
   host_selection_retry_max_attempts: 200,
   // The last attempt goes to a backup, if there is one.
   retry_priority: {

@@ -263,7 +263,7 @@ export class RegistryAccess implements RegistryService {
     };
   }
 
-  /** Creates the change log on first use, because only servers that keep an endpoint index need the log. */
+  /** Creates the change log on first use, so that only servers that keep an index pay the cost of the log. */
   #changeLog(): ChangeLog {
     if (this.#log === undefined) {
       this.#log = new ChangeLog(this.#discovery.version);

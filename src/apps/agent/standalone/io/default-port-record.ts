@@ -14,7 +14,10 @@ export function hasYieldedDefaultPort({ path }: CacheDirectory): boolean {
   return existsSync(join(path, YIELDED));
 }
 
-/** Records whether the agent got the default port at its first start, so that the same agent gets it after a reboot. */
+/**
+ * Records whether the agent got the default port at its first start, so that the boot order cannot change which
+ * identity the port uses.
+ */
 export function recordDefaultPort(cache: CacheDirectory, isOwned: boolean, log: Log): void {
   if (!cache.mayWrite() || [OWNED, YIELDED].some((name) => existsSync(join(cache.path, name))))
     return;

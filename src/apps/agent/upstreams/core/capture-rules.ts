@@ -16,7 +16,10 @@ export interface CaptureRules {
   readonly table: string;
   /** The script for `nft -f`, which applies it atomically. */
   readonly script: string;
-  /** The address for verifying the rules. They redirect its `RULES_CHECK_PORT` to its `CAPTURE_PORT`. */
+  /**
+   * The address for verifying the rules. A connection to its `RULES_CHECK_PORT` arrives at its `CAPTURE_PORT` exactly
+   * when these rules are in force.
+   */
   readonly proofAddress: string;
 }
 

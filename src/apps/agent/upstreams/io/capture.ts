@@ -131,7 +131,8 @@ export class CaptureRuleManager {
 
 /**
  * Installs the rules, unless `weir capture` has already installed them for an unprivileged agent.
- * @returns a function that removes the rules unless a newer agent replaced them; `undefined` if none were installed
+ * @returns a function that removes the rules unless a newer agent replaced them; `undefined` if this process installed
+ * none
  * @throws MeshError
  */
 export async function applyCaptureRules(rules: CaptureRules): Promise<(() => void) | undefined> {

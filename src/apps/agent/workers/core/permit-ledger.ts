@@ -67,7 +67,10 @@ export class PermitLedger {
   }
 }
 
-/** Tells each process how many connections it may keep. If that number is 0, the processes take turns. */
+/**
+ * Tells each process how many connections it may keep. With fewer connections than processes, that number is 0 and the
+ * processes take turns.
+ */
 function tellShares(key: string, { limit, accounts, waiting }: PoolAccounts): void {
   for (const [process, account] of accounts) {
     const othersWait = waiting.size > (waiting.has(process) ? 1 : 0);

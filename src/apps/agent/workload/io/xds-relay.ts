@@ -11,7 +11,7 @@ import type { WorkloadIdentity } from "./workload-identity.ts";
 /** A timeout is needed because a frozen replica accepts connections, but never finishes the handshake. */
 const CONNECT_TIMEOUT_MS = 5_000;
 
-/** The limit is high because some xDS clients open one connection for each service that they call. */
+/** The limit is high because the xDS clients of three languages open one connection for each service that they call. */
 const MAX_CONNECTIONS = 1_000;
 
 /** After a certificate renewal, each connection is replaced at a random time within this window. */
@@ -130,7 +130,10 @@ export class XdsRelay {
     });
   }
 
-  /** Ends the connection with a TCP reset. A clean close means that the client exited, so drains would not wait. */
+  /**
+   * Ends the connection with a TCP reset. After a clean close, the replica would assume that the client exited, and
+   * drains would not wait.
+   */
   #cut(client: Socket): void {
     const socket = this.#links.get(client);
     if (socket?.readyState === "open") socket.resetAndDestroy();

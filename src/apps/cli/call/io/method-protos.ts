@@ -92,7 +92,10 @@ function addImport(file: FileDescriptorProto, used: FileDescriptorProto | undefi
   file.dependency.push(used.name);
 }
 
-/** Appends `Entry` to the names of map entry types. proto-loader's own names can clash with the map's value type. */
+/**
+ * Appends `Entry` to the names of map entry types, because proto-loader's names can be ambiguous. For `map<string,
+ * Order> order`, it also names the entry type `Order`.
+ */
 function nameMapEntries({ field: fields, nestedType }: DescriptorProto): void {
   for (const entry of nestedType) {
     if (entry.options?.mapEntry !== true) continue;

@@ -19,8 +19,8 @@ export function identityFolderOf(settings: ControlPlaneAccessSettings): string |
 }
 
 /**
- * Returns the control plane addresses that `weir join` stored with the identity, starting with those used to join. Does
- * not validate the file, because every command loads this module; `withIdentity` validates the file later.
+ * Returns the addresses at which the identity joined, then its known replicas. Empty unless `weir join` created the
+ * identity. Every command loads this module, so schema validation and corruption errors are left to `withIdentity`.
  */
 export function joinedServers(settings: ControlPlaneAccessSettings): readonly string[] {
   const folder = identityFolderOf(settings);
