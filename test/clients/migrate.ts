@@ -76,7 +76,8 @@ async function runConsul(stage: Stage): Promise<void> {
 /** Starts a real Eureka server for the client, with `weir migrate` between that server and Weir. */
 async function startEurekaMigration(stage: Stage): Promise<ClientRegistry> {
   const url = await startEureka(stage);
-  // Raise Eureka's delta version above 1, or the client would mistake a delta for the full list it already has.
+  // Raise Eureka's delta version above 1. The client ignores a delta that has the same version (always 1) and hash as
+  // its full list.
   await fetch(`${url}/apps/delta`);
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });
   const api = connectApi(address);

@@ -209,7 +209,8 @@ describe("files with a newer format version", () => {
   });
 });
 
-// Release 0.1 treats newer file versions as corrupt. So write a newer version only when a feature needs it.
+// Release 0.1 treats other file versions as corrupt. So write a newer version only if its feature is used, and add a
+// test for that case.
 test("state files stay readable by release 0.1 unless a newer feature is used", async () => {
   const folder = copyFixturesToFolder(...SERVER_FILES, "83cab3b/last-known-good");
   const store = openRegistryStore(folder);

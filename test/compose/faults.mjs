@@ -140,7 +140,8 @@ async function natsRecovers(project, report, what) {
 export async function waitForConvergence(project) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {
-    // A busy machine makes this check slow, so give up only after a check that started past the deadline.
+    // On a busy machine, one check can take most of the time limit. So give up only after a check that started past the
+    // deadline.
     const isLast = performance.now() > endAtMs;
     const difference = await differenceNow(project).catch((error) => error.message);
     if (difference === "" || isLast) return difference;
@@ -251,7 +252,8 @@ export async function testPolicyChanges(project, report) {
   report(total.failed === 0, "with all NATS servers down no GET fails", counts);
   report(after === "", "all agree after it", after || "yes");
   await natsRecovers(project, report, "all NATS servers are killed");
-  // Either policy is valid: if nats-3 was the leader, the new quorum may commit its unconfirmed write.
+  // Either policy is valid: if nats-3 was still the stream's leader, the new quorum may commit the unconfirmed write in
+  // nats-3's log.
   report(
     await isInEffect(project, "peak_ewma", "random"),
     "policies survive the restart of all NATS servers",

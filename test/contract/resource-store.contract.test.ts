@@ -130,7 +130,7 @@ for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
       expect(history[0]?.revision).toBe(store.history.lastRevision);
     });
 
-    test("a resource store notifies its watchers of each change until they unsubscribe", async () => {
+    test("a resource store notifies its watchers after each change is applied, until they unsubscribe", async () => {
       const seen: string[] = [];
       const stop = store.watch((key) => seen.push(`${key} ${store.history.get(key)?.spec}`));
       await write("random");

@@ -18,7 +18,10 @@ const FILES = ["envoy", "xds"].flatMap((folder) =>
     .map((name) => `${folder}/${name}`),
 );
 
-/** Fields that gRPC's copy of Envoy's protos lacks. test/e2e/xds/envoy-policies.full.test.ts covers them. */
+/**
+ * Fields that are newer than gRPC's copy of Envoy's protos. test/e2e/xds/envoy-policies.full.test.ts tests them against
+ * Envoy.
+ */
 const NEWER = [
   "envoy.extensions.upstreams.http.v3.HttpProtocolOptions: hash_policy = 10 LABEL_REPEATED TYPE_MESSAGE HashPolicy",
 ];

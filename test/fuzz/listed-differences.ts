@@ -40,7 +40,10 @@ export const RESPONSES_REFUSED_BY_NODE: readonly ListedDifference[] = [
   { rule: "an answer before the answer ends no connection", fault: /Data after/ },
 ];
 
-/** The rule for a 1xx response with a length, whose following bytes Node parses as a body. Source: RFC 9112, 6.3. */
+/**
+ * The rule for a 1xx response with a length. Node's parser reports no error here: it treats the following bytes as the
+ * response's body. Source: RFC 9112, 6.3.
+ */
 export const INTERIM_BODY_RULE = "an interim response has no body, whatever length it names";
 
 /** @returns the rule that explains a parser error, or `undefined`. */

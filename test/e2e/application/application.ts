@@ -18,7 +18,10 @@ const SERVICE_NAMES = Object.keys(APP_SERVICES) as AppServiceName[];
 /** The number of callers that start at once. More would starve the running programs of CPU time. */
 const GROUP = 3;
 
-/** An unreachable corporate proxy. The agent leaves these variables alone, so clients depend on traffic capture. */
+/**
+ * Simulates a corporate proxy, at a closed port. The agent then sets no proxy variables, so clients depend on traffic
+ * capture.
+ */
 const COMPANY_PROXY = ["http_proxy=http://127.0.0.1:9", "https_proxy=http://127.0.0.1:9"];
 
 interface Instance {

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runSessionCookieTest } from "./session-cookies.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "clients with a session cookie change instance only when their instance is drained",
+  "clients with a session cookie keep their instance during scale-up, and leave a drained instance without a failed request",
   async () => {
     const { result, shortfalls } = await runSessionCookieTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -67,7 +67,7 @@ export class CookieClients {
     await Promise.all(this.#pools.map((pool) => pool.destroy()));
   }
 
-  /** Sends a POST, because agents must not retry a POST that has reached an instance. */
+  /** Sends a POST, because an agent must not retry a POST once it was sent. */
   async #ask(visitor: Visitor): Promise<void> {
     const pool = this.#pools[Math.floor(this.#random() * this.#pools.length)];
     if (pool === undefined) return;

@@ -51,8 +51,8 @@ export class FaultTestCluster {
   }
 
   /**
-   * Returns a relay address for each replica. To make a client start at `first`, the other relays close all connections
-   * until the client has tried that replica.
+   * Returns a relay address for each replica. Clients choose their replica at random, so the other relays close all
+   * connections until the client has tried `first`.
    */
   addressesStartingAt(first: Replica): Promise<string[]> {
     let hasTried = false;

@@ -98,7 +98,10 @@ export class SimulatedNetwork {
     run([...to.within, "iptables", "-A", "INPUT", "-s", from.ip, "-j", "DROP"]);
   }
 
-  /** Drops packets from several machines, at both of their addresses. @returns a function that undoes this call */
+  /**
+   * Like `cut`, but for several senders, even if they change addresses.
+   * @returns a function that undoes only this block
+   */
   block(from: readonly Pick<SimulatedMachine, "ip">[], to: SimulatedMachine): () => void {
     const rule = [
       "INPUT",

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { SimulatedNetwork } from "./network.ts";
 import { runPartitionTest } from "./partition.ts";
 
-test("both sides of a network partition keep working, and converge after it heals", async (context) => {
+test("both sides of a network partition keep working, and converge after it heals despite conflicting registrations", async (context) => {
   const whyNot =
     findNatsServer() === undefined ? "nats-server is not installed" : SimulatedNetwork.whyNot();
   context.skip(whyNot !== undefined, whyNot);

@@ -12,7 +12,10 @@ import { ClientPlacements, startLibraryClient, startXdsClient } from "./rebalanc
 const WITHIN_MS = 30_000;
 const MIN_SHARE = 0.8;
 
-/** The limit on reconnections relative to the minimum. Small runs skip it, as their count depends on timing. */
+/**
+ * The limit on reconnections relative to the minimum. Small runs skip this check, because with few agents the count
+ * depends on when replicas stop.
+ */
 const MAX_MOVED_RATIO = 1.5;
 
 /**

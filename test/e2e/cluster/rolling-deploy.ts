@@ -44,7 +44,7 @@ export class RollingDeploy {
     this.#running = this.#run();
   }
 
-  /** Resolves when the current instance replacement has finished or was abandoned. */
+  /** Resolves when the current instance replacement has finished, or was abandoned along with its drain. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#running;

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runDeployTest } from "./deploy.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "a rolling deploy fails no request, even without retries, if each instance is drained first",
+  "a rolling deploy fails no request, even without retries, if each instance is killed after its drain reports SAFE",
   async () => {
     const { result, shortfalls } = await runDeployTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -33,7 +33,10 @@ import {
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
 
-/** The deadline of a drain that must stay blocked. All responsive agents acknowledge within this time. */
+/**
+ * The deadline of a drain that must stay blocked. All responsive agents acknowledge within this time, so only blocking
+ * agents remain pending.
+ */
 const HELD_SECONDS = 3n;
 
 /** A drain deadline that outlasts the drain's wait for the agents of a dead replica. */

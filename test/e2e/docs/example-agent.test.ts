@@ -8,7 +8,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-test("the documentation's example agent makes a drain wait for its in-flight request", async () => {
+test("the documentation's example agent delays a drain, and keeps its endpoints when a replica has lost them", async () => {
   const [address, port, cwd] = [`127.0.0.1:${await freePort()}`, await freePort(), scratchFolder()];
   const startServer = async (...flags: string[]) => {
     const server = new WeirProcess(

@@ -71,7 +71,10 @@ export class FaultableInstance {
     else setTimeout(respond, delayMs, false);
   }
 
-  /** Keeps a socket open after the peer closes. Not for gRPC: node:http2 owns the socket, and clients cancel streams. */
+  /**
+   * Keeps a socket open after the peer closes. Skipped for gRPC, because node:http2 owns the socket, and clients cancel
+   * single streams.
+   */
   #freeze(socket: Socket | undefined): void {
     if (socket === undefined || this.spec.protocol === "grpc") return;
     socket.allowHalfOpen = true;

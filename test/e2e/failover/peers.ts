@@ -11,7 +11,10 @@ import { createProxySender } from "./clients.ts";
 export const COMPARED_PROXIES = ["envoy", "haproxy"] as const;
 export type ComparedProxy = (typeof COMPARED_PROXIES)[number];
 
-/** The proxies' request timeout. It is below the client's, because they do not count cancellations as failures. */
+/**
+ * The request timeout of Envoy and HAProxy. It is shorter than the client timeout, because these proxies do not count
+ * cancelled requests as failures.
+ */
 const TIMEOUT_MS = 1_500;
 
 /** Weir's default request timeout, which the other proxies use for slow services. */

@@ -5,7 +5,10 @@ import type { SendRequest } from "./clients.ts";
 import type { FaultableInstance } from "./instance.ts";
 import { type FailoverScenario, INSTANCE_LAYOUTS } from "./scenarios.ts";
 
-/** The client timeout, which also detects hangs. As in many real clients, it is far below Weir's request timeout. */
+/**
+ * The client timeout, which also detects hangs. As in many real clients, it is far below Weir's default request
+ * timeout.
+ */
 const PATIENCE_MS = 2_000;
 
 const WARM_UP_MS = 2_000;

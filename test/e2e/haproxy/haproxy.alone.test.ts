@@ -5,7 +5,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runHaproxyTest } from "./haproxy.ts";
 
 test.skipIf(findHaproxy() === undefined || findNginx() === undefined)(
-  "a rolling deploy behind HAProxy fails no request if each instance is drained first",
+  "a rolling deploy behind HAProxy fails no request if each instance is killed after its drain reports SAFE",
   async () => {
     const { result, shortfalls } = await runHaproxyTest(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -20,7 +20,10 @@ export interface DrainStats {
 /** The drain deadline. It outlasts the drain's wait for the agents of a dead replica. */
 const DEADLINE = "60s";
 
-/** Runs `weir drain`, and kills the instance as soon as the command prints SAFE. */
+/**
+ * Runs `weir drain`, and kills the instance as soon as the command prints SAFE. No script could kill the instance
+ * earlier.
+ */
 export async function drainAndKill(
   stage: Stage,
   plane: Pick<ControlPlane, "address">,

@@ -1,6 +1,7 @@
 /**
  * Runs a task at an interval, and skips a turn while the previous run is in progress.
- * @returns a stop function, which waits for the current run, and rejects if any run has failed
+ * @returns a stop function. It waits for the current run, so that the caller can then stop the servers that the task
+ * uses. It rejects if a run has failed.
  */
 export function startPeriodicTask(
   intervalMs: number,

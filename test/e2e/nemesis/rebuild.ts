@@ -2,7 +2,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { NemesisMesh } from "./mesh.ts";
 import type { ZoneReplica } from "./zones.ts";
 
-/** How long to wait for a revoked replica to exit. Long enough for two revoked NATS servers to elect a leader. */
+/**
+ * How long to wait for a revoked replica to exit. Long enough for the two returning NATS servers to elect a leader, if
+ * their replicas keep running.
+ */
 const EXIT_TIMEOUT_MS = 30_000;
 
 /**

@@ -115,7 +115,7 @@ const MEMBER_LOSSES: Partial<Record<FaultKind, FaultKind>> = {
   "rebuild-cluster": "kill-all-replicas",
 };
 
-/** The time that a schedule allows for a cluster rebuild, which takes the place of the longest network fault. */
+/** The usual duration of a cluster rebuild. In a schedule, the rebuild takes the place of the longest fault episode. */
 const REBUILD_MS = 50_000;
 
 /**
@@ -208,7 +208,8 @@ function longPartition(random: Random): PlannedFault[] {
     atMs: 0,
     forMs: LONG_MS,
   };
-  // Fail a replica on the majority side, because restarting the isolated replica would reset its five-minute timer.
+  // Fail a replica early and on the majority side, because restarting the isolated replica would reset its five-minute
+  // timer.
   const early = { ...outer, forMs: 50_000 };
   const zone = (outer.zone + pick(random, [1, 2])) % ZONES.length;
   const ofReplica = ["kill-replica", "pause-replica", "restore-replica"] as const;

@@ -126,7 +126,10 @@ export interface Zone {
   readonly replica: ZoneReplica;
   readonly nats: Pick<NatsServerProcess, "kill" | "start" | "wipe" | "signal">;
   readonly natsMachine: SimulatedMachine;
-  /** A machine for a clone of the replica. Most partitions leave this machine on the replica's side. */
+  /**
+   * A machine for a clone of the replica. The replica's ports are free on this machine, and most partitions leave it on
+   * the replica's side.
+   */
   readonly spareMachine: SimulatedMachine;
   readonly callerMachine: SimulatedMachine;
 }

@@ -18,7 +18,10 @@ const PYTHON_PACKAGES = [
   ...["gunicorn==27.0.1", "uvicorn==0.58.0", "h11==0.16.0"],
 ];
 
-/** The keep-alive time. It outlasts the run, because closing an idle connection could fail a request. */
+/**
+ * The keep-alive time, which outlasts the run. Without retries, a request that races the close of an idle connection
+ * fails, regardless of any shutdown.
+ */
 const KEEP_ALIVE_SECONDS = "600";
 
 /** Caches downloads between runs. */

@@ -14,7 +14,7 @@ export const CALLED_SERVICE_PROTOCOLS = {
 } as const;
 export type CalledServiceName = keyof typeof CALLED_SERVICE_PROTOCOLS;
 
-/** The services whose identity the agent under test can have. A machine agent runs one program for each. */
+/** The services that the agent under test registers or calls as. A machine agent has one program entry for each. */
 export const OWN_SERVICES = ["web", "cart", "jobs"] as const;
 export type OwnServiceName = (typeof OWN_SERVICES)[number];
 

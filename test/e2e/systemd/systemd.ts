@@ -240,7 +240,10 @@ async function handleTheft({ spares, operator, load }: Site): Promise<void> {
   await operator.verify(spares);
 }
 
-/** Uninstalls and reinstalls Weir, and tests a standalone server and an agent without a control plane. */
+/**
+ * Uninstalls and reinstalls Weir. Also tests the systemd units that the cluster does not use: a standalone server, and
+ * an agent without a control plane.
+ */
 async function uninstall({ machines: [, b], operator }: Site): Promise<void> {
   await operator.follow("uninstall", [b]);
   await operator.run(

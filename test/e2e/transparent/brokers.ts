@@ -139,7 +139,8 @@ const socketIo = (): ServerUnderTest => ({
   install: appendToFileScript("chat.cjs", CHAT),
   servers: ["127.0.0.1", "10.0.0.7"].map((ip) => `node chat.cjs ${ip}`),
   prelude: "",
-  // An HTTP upstream's port stays open while the server is down, so readiness is checked with a real client.
+  // An HTTP service's port stays open and returns 503 while the server is down, so readiness is checked with a real
+  // client.
   isUp: chatClient(""),
   query: chatClient('console.log(await echo("42"))'),
   hold: chatClient(HOLD),

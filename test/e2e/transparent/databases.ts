@@ -10,7 +10,10 @@ import {
 
 const AS_POSTGRES = "setpriv --reuid postgres --regid postgres --clear-groups";
 
-/** Describes a PostgreSQL server. @param prepare a script that runs in the data directory after initdb */
+/**
+ * Describes a PostgreSQL server.
+ * @param prepare a script that runs in the data directory, which has the default rules of initdb
+ */
 function postgres(
   service: string,
   host: string,

@@ -18,7 +18,7 @@ const MAX_REQUESTS_PER_SECOND = 400;
 
 interface Losses {
   readonly lost: ReadonlyMap<string, string>;
-  /** The number of confirmed changes that were checked for loss. */
+  /** The number of facts, such as registrations, drains and policies, that were checked for loss. */
   readonly size: number;
 }
 

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { runUpgradeScenarios } from "./upgrade.ts";
 
 test.for(["plain", "secured"])(
-  "a %s cluster loses no request or state when some of its processes are upgraded and then downgraded",
+  "upgrading part of a %s cluster from an earlier release and rolling it back fails no request and loses no state",
   async (only, context) => {
     context.skip(findNatsServer() === undefined, "nats-server is not installed");
     // Prints the progress notes, which name the earlier release.

@@ -28,7 +28,10 @@ const CHANGES = [
   { args: ["a", "--reset"], weights: { a: 100, b: 0, c: 600 } },
 ];
 
-/** `requests` is per client and per weight change. With this many, grpcio's smallest share varies by about 5 %. */
+/**
+ * `requests` is per client and per weight change. grpcio picks at random; with this many requests, its smallest share
+ * varies by about 5 %.
+ */
 const FULL = { changes: CHANGES, requests: 2_500, requestsPerSecond: 1_200 };
 const SMALL = { changes: CHANGES.slice(0, 2), requests: 800, requestsPerSecond: 450 };
 const MAX_SHARE_ERROR = 0.2;

@@ -37,7 +37,7 @@ const RULES = [
   }),
 ];
 
-test("no request fails while Envoy applies a change to a service's route rules", async (context) => {
+test("Envoy follows a service's route rules, and no request fails while a rule change adds an Envoy cluster", async (context) => {
   await installProgramsOrSkip(context, installEnvoy);
   await Stage.run(() => undefined, scenario);
 });

@@ -25,7 +25,10 @@ const OUTSIDE = { orders: 18_080, web: 18_081, admin: "127.0.0.1:16000" };
 /** The outage is longer than a lease, so that registrations would expire without renewals. */
 const OUTAGE_MS = 20_000;
 
-/** The expected number of one-off calls. Each `orders` pod starts three times and stops twice, and two jobs run. */
+/**
+ * The expected number of one-off calls: one at each start (three versions) and each stop (two versions) of an `orders`
+ * pod, plus two from jobs.
+ */
 const EDGE_CALLS = 5 * shop.ORDERS_PODS + 2;
 
 interface Fixture {

@@ -19,7 +19,10 @@ const SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 const TIMEOUT_MS = 120_000;
 const MANY = 250;
 
-/** How long to wait for further writes. This exceeds the controller's delay before it retries a write. */
+/**
+ * How long to wait for further writes. This exceeds the controller's delay before it retries a write that had no
+ * visible effect.
+ */
 const QUIET_MS = 5_000;
 
 const MANIFESTS = `

@@ -64,8 +64,8 @@ function reasonsToRefuse(timeline: GuaranteeTimeline, probes: readonly ProbeReco
 
 /**
  * Finds the first rejection which proves that the probed process knew of a revocation or deletion. Errors about clocks
- * or unknown roots are ignored. An "unknown token" error counts only if the process accepted the token earlier, and has
- * not lost its disk since.
+ * or unknown roots do not prove that. A deleted token looks like an unknown token. So an "unknown token" error counts
+ * only if the process accepted the token earlier, and has not lost its disk since.
  */
 function firstRefusal(
   { history }: GuaranteeTimeline,

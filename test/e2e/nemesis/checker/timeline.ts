@@ -55,7 +55,10 @@ export class GuaranteeTimeline {
     return !this.#troubles.some((trouble) => spansOverlap(trouble, span));
   }
 
-  /** Returns the time by which every replica and caller must know of an event at `atMs`. Later faults are ignored. */
+  /**
+   * Returns the time by which every replica and caller must know of an event at `atMs`. Faults after that time do not
+   * excuse losing the event.
+   */
   knownFrom(atMs: number): number {
     let fromMs = atMs;
     for (const trouble of this.#troubles) {
@@ -65,7 +68,10 @@ export class GuaranteeTimeline {
     return fromMs + PROPAGATION_ALLOWANCE_MS;
   }
 
-  /** Whether a confirmed change may be lost, because its replica's disk was wiped before the change had to replicate. */
+  /**
+   * Whether a confirmed change may be lost, because the confirming replica lost its disk before the change was
+   * guaranteed to have replicated.
+   */
   mayBeLost({ replica, ...span }: ConfirmedCall): boolean {
     const untold = this.#untilKnown(span);
     return this.history.faults.some(

@@ -23,7 +23,10 @@ type Outcome = Pick<TrustChangeRecord, "action" | "subjects" | "generation">;
  * which replica confirmed it.
  */
 export class SecurityOperator {
-  /** The credentials to probe. A join token is added only after its deletion, as each use would issue a certificate. */
+  /**
+   * The credentials to probe. A join token is added only after its deletion, because each use would create a new
+   * certificate holder.
+   */
   readonly tried: ProbeCredential[] = [ANONYMOUS_CREDENTIAL];
   readonly backups: Backups;
   readonly #mesh: NemesisMesh;
@@ -70,7 +73,10 @@ export class SecurityOperator {
     await (credential ? this.#withdraw(replica, credential) : this.#issue(replica, grant));
   }
 
-  /** Rotates the root, or only the intermediate CAs while the previous root rotation, which takes a day, is running. */
+  /**
+   * Rotates the root the first time. Later calls rotate only the intermediate CAs, because the old root stays trusted
+   * for a day.
+   */
   async rotate(): Promise<void> {
     const replica = pick(this.#random, this.#mesh.replicas);
     await this.#record(replica, { action: "rotate", subjects: [] }, async (server) => {
