@@ -55,7 +55,7 @@ export function statusBackend(service: ServiceKey, status: number): Backend {
   return { service, subset: NO_INSTANCE, status, name, weight: 1, origin: 0, seed: hash32(name) };
 }
 
-/** Builds the backends of a Route. Equal subsets share one object. */
+/** Builds the backends of a service's Route and Rollout. Equal subsets share one object. */
 export class BackendBuilder {
   readonly #own: ServiceKey;
   readonly #rollout: RolloutTraffic | undefined;

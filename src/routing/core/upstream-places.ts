@@ -67,7 +67,10 @@ function place(upstream: Upstream, placing: UpstreamPlacementOptions): PlacedUps
   return { ...upstream, address, listen, problem };
 }
 
-/** Returns the upstream's proxy-only address if the hosts file has it, as injection arranges on a port conflict. */
+/**
+ * Returns the upstream's proxy-only address if the hosts file assigns that address. Sidecar injection marks a port
+ * conflict in a pod in this way.
+ */
 function givenProxyOnly(
   { host, names }: Upstream,
   hosts: UpstreamPlacementOptions["hosts"],

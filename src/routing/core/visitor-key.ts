@@ -27,7 +27,10 @@ export function visitorCookieField(
   return sessionCookieName(`${COOKIE}weir-split.${sticky.slice(COOKIE.length)}`, service);
 }
 
-/** Draws a random sticky key that maps to a usable backend, so that the visitor stays when other backends recover. */
+/**
+ * Draws a random sticky key. Avoids keys whose backend cannot serve, because the visitor would move when that backend
+ * recovers.
+ */
 export function drawVisitorKey(
   { backends, failsWhenEmpty }: TrafficSplit,
   facts: { readonly random: Random; canServe(backend: Backend): boolean },

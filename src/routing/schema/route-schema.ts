@@ -223,7 +223,8 @@ function* conflictsOf(spec: RuleSpec): Generator<[field: string, message: string
   }
   if (mirror !== undefined && (mirror.service ?? mirror.subset) === undefined)
     yield ["mirror", "needs a service or a subset"];
-  // Reject other regex dialects only in rules with mandatory filters. Stored Routes may use them in other rules.
+  // Reject other regex dialects only in rules with mandatory filters. Other rules get a warning, because such Routes
+  // may already be stored.
   for (const why of mandatoryFiltersOf(spec).length > 0 ? findForeignRegexSyntax(matches) : [])
     yield ["matches", why];
 }

@@ -19,7 +19,10 @@ export function textWithoutSecrets(text: string): string {
     .replace(URL_SECRET, `$1${HIDDEN}`);
 }
 
-/** Masks secrets, because users paste `weir config` output into reports, and an agent's admin port shows settings. */
+/**
+ * Masks a setting's secrets. Users paste the output of `weir config` into reports, and an agent's admin port shows the
+ * settings to every caller.
+ */
 export function withoutSecrets(value: unknown): unknown {
   if (typeof value === "string") return textWithoutSecrets(value);
   if (Array.isArray(value)) return value.map(withoutSecrets);

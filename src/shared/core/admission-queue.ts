@@ -9,7 +9,10 @@ export interface WaitingWork {
 export interface AdmissionPolicy {
   /** The maximum number of work items that start in one turn of the event loop. */
   readonly perTurn: number;
-  /** If event loop turns take longer, fewer items start per turn, so that requests still meet their deadlines. */
+  /**
+   * If event loop turns take longer, fewer items start per turn, because a request needs several turns within its
+   * deadline.
+   */
   readonly maxTurnMs?: number;
   /** Above this backlog, the newest work starts first, because its clients are the most likely to still be waiting. */
   readonly newestFirstAfterMs: number;
@@ -46,9 +49,10 @@ export interface AdmissionStats {
 const OVERLOADED_WAIT_MS = 500;
 
 /**
- * Load shedding: after a long backlog, the queue keeps only one turn's work, because queued work makes garbage
- * collection expensive. Shedding ends when the queue has been empty for `drainedMs`. It ends after `forMs` in any case,
- * because retrying clients would otherwise prolong it forever.
+ * Load shedding: after a long backlog, the queue keeps only one turn's work, because queued work survives garbage
+ * collections and makes them expensive. Shedding ends after `forMs` in any case, because clients that retry at once
+ * would prolong it forever. It also ends when the queue has drained. Each turn empties such a short queue, so the queue
+ * must stay empty for `drainedMs`.
  */
 const SHEDDING = { backlogMs: 1_000, forMs: 10_000, displaced: 3, drainedMs: 250 };
 
@@ -64,7 +68,10 @@ export class AdmissionQueue {
   #quota: number;
   #started = 0;
   #total = 0;
-  /** How many items the `yieldsTo` queue had started one and two turns ago, and when this queue last started work. */
+  /**
+   * The `yieldsTo` queue's total of started items at three moments: one turn ago, two turns ago, and at this queue's
+   * last start.
+   */
   readonly #preferred = { oneTurnAgo: 0, twoTurnsAgo: 0, atLastStart: 0, isBusy: false };
   #rejected = 0;
   #isTurnAwaited = false;

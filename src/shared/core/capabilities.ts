@@ -45,7 +45,7 @@ export const AGENT_CAPABILITIES: readonly string[] = [
   "route-guards",
 ];
 
-/** The limit on capabilities stored for a peer. It is far more than any release has. */
+/** The limit on stored capabilities, because a peer controls the list. It is far more than any release has. */
 const MAX_CAPABILITIES = 128;
 
 const NAME = /^[a-z0-9][a-z0-9.-]{0,63}$/;

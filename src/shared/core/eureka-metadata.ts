@@ -36,7 +36,10 @@ export function encodeEurekaMetadata(pairs: Pairs, kept: object): Metadata {
   return metadata;
 }
 
-/** The inverse of `encodeEurekaMetadata`. In the result, `text` is the JSON of the Eureka-only fields, or `""`. */
+/**
+ * The inverse of `encodeEurekaMetadata`. Works for any instance. In the result, `text` is the JSON of the Eureka-only
+ * fields, or `""`.
+ */
 export function decodeEurekaMetadata(metadata: Metadata): {
   readonly pairs: Pairs;
   readonly text: string;
@@ -50,7 +53,7 @@ export function decodeEurekaMetadata(metadata: Metadata): {
   return { pairs, text };
 }
 
-/** Returns the metadata key of a JSON chunk. The first key is a literal, so that all instances share that string. */
+/** Returns the metadata key of a JSON chunk. The first key is a literal, so that nearly all instances share one string. */
 function keyOfPiece(number: number): string {
   return number === 0 ? "eureka.0" : `eureka.${number}`;
 }

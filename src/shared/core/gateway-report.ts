@@ -35,7 +35,7 @@ export const GATEWAY_REPORT_LIMITS = {
   note: 262_144,
 } as const;
 
-/** Keeps the certificates that expire first. */
+/** Truncates the certificate list and its texts to `GATEWAY_REPORT_LIMITS`. Keeps the certificates that expire first. */
 export function truncateCertificateStates(all: readonly CertificateState[]): CertificateState[] {
   return all
     .toSorted((a, b) => a.expiresAtMs - b.expiresAtMs)

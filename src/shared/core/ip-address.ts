@@ -17,7 +17,11 @@ export function ipv6Groups(address: string): string[] {
   return [...front, ...Array.from({ length }, () => "0"), ...back];
 }
 
-/** Returns the /64 network of a valid IPv6 address, because one internet subscriber can use any address in it. */
+/**
+ * Identifies an internet subscriber. This is normally the /64 network, because one subscriber can use any address in
+ * it.
+ * @param address a valid IPv6 address
+ */
 export function subscriberNetwork(address: string): string {
   const groups = ipv6Groups(address).slice(0, 4);
   const network = groups.map((group) => Number.parseInt(group, 16).toString(16)).join(":");

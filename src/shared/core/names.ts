@@ -21,7 +21,7 @@ export function isName(text: string): boolean {
   return text.length <= 63 && NAME.test(text);
 }
 
-/** Also applies to registration ids. */
+/** Whether the text is a valid instance id or registration id. */
 export function isInstanceId(text: string): boolean {
   return text.length <= 128 && INSTANCE_ID.test(text);
 }

@@ -18,7 +18,7 @@ describe("probe state of an instance that is up", () => {
     { probes: "xxx.x.", healthy: false, because: "a failure resets the count of successes" },
     { probes: "xxx..", healthy: true, because: "the second success in a row restores" },
   ])(
-    "an instance's health changes only after several equal probe results in a row ($probes: $because)",
+    "once an instance has been healthy, its health changes only after several equal probe results in a row ($probes: $because)",
     ({ probes, healthy }) => {
       expect(healthAfter(probes, UP)).toBe(healthy);
     },

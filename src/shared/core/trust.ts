@@ -32,7 +32,10 @@ export interface MemberTrust extends ClusterTrust {
   readonly pin: string;
   /** The minimum certificate generation. A member immediately renews any certificate of a lower generation. */
   readonly generation: number;
-  /** The signed revocation list. Members store a copy, from which a replica restored from a backup can recover it. */
+  /**
+   * A signed record of what the cluster rejects, from which a replica can recover that state. Members store the record
+   * but do not interpret it.
+   */
   readonly receipt?: string | undefined;
 }
 

@@ -18,7 +18,11 @@ const ENDS_IN_NUMBER = /(?:^|\.)\d+\.?$/;
 const CONTROL_CHARACTER = /[\u0000-\u001f\u007f]/;
 const WILDCARD = /^(?:0\.0\.0\.0|[0:]*:[0:]*)$/;
 
-/** @param field the path of the address within its request */
+/**
+ * Adds a violation unless the address can be dialled.
+ * @param field the path of the address within its request
+ * @param isIp tests whether a text is a literal IPv4 or IPv6 address
+ */
 export function checkAddress(
   found: Violations,
   field: string,

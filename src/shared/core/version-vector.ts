@@ -6,7 +6,10 @@ export interface OriginPosition {
   readonly sequence: number;
 }
 
-/** The replica id under which a version vector tracks resources. Its epoch identifies the resource store. */
+/**
+ * The pseudo replica id under which a version vector tracks resources, such as weights. Its epoch identifies the
+ * resource store.
+ */
 export const RESOURCES_REPLICA_ID = "/resources";
 
 /** The maximum number of origins, above the size of any cluster. The oldest entry is dropped first. */

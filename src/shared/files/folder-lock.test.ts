@@ -23,7 +23,7 @@ test("a folder that another live process has locked cannot be locked", () => {
   expect(readdirSync(folder)).toEqual(["lock"]);
 });
 
-test("a stale lock is taken over even if another user's process has reused its pid", () => {
+test("a stale lock is taken over even if a hidden process of another user has reused its pid", () => {
   const folder = scratchFolder();
   writeHolder(folder, { pid: deadPid(), started: "1", token: "other" });
   const kill = vi.spyOn(process, "kill").mockImplementation(() => {

@@ -172,7 +172,8 @@ function pageFor(
     return { status: 404, body: `there is no such page; try ${Object.keys(routes).join(" ")}\n` };
   }
   const gone = new AbortController();
-  // Aborting is expensive, so it is skipped if the response has finished and no handler is waiting.
+  // Abort only if the response is unfinished. Nothing waits after a finished response, and an abort costs more than
+  // many responses.
   response.once("close", () => response.writableFinished || gone.abort(CALLER_DISCONNECTED));
   return runHttpHandler(admitted, gone, (of) => route({ ...target, ...of }));
 }

@@ -129,7 +129,8 @@ function peersOfCalls(security: ListenerSecurity) {
     }
     const known = peers.get(session) ?? withStaleTime(identifyPeer(session.socket, security));
     peers.set(session, known);
-    // Closes the connection gracefully before the client's certificate expires, so that the client reconnects.
+    // Closes the connection gracefully, so that open calls finish and the client reconnects before its certificate
+    // expires.
     if (known.staleAtMs < Date.now()) session.close();
     return known.peer;
   };

@@ -76,7 +76,7 @@ test("the server stops reading from a client until the client reads its response
   expect(answered).toBe(1_000);
 });
 
-test("a stream handler that manages backpressure itself still receives messages while its writes are blocked", async () => {
+test("a stream handler that manages backpressure itself keeps receiving messages, because acknowledgements must arrive", async () => {
   let heard = 0;
   let refused = 0;
   serve(1_000, (stream) => ({

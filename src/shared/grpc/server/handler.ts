@@ -195,7 +195,10 @@ type StreamingCall<Request, Response> =
   | ServerDuplexStream<Request, Response>
   | ServerWritableStream<Request, Response>;
 
-/** The key under which a call stores its stream, so that all calls can share event listeners instead of closures. */
+/**
+ * The key under which a call stores its stream. All calls can thus share event listeners, which saves five closures per
+ * idle watcher.
+ */
 const STREAM = Symbol("stream");
 
 interface CallWithStream {

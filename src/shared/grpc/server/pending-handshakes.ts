@@ -7,8 +7,8 @@ import type {
 import type { CountFinishedCall, FinishedCallCounter } from "./finished-calls.ts";
 
 /**
- * The limit on concurrent handshakes. Clients behind a slow network respond in bursts, and the event loop handles a
- * whole burst in one turn, at half a millisecond per handshake.
+ * The limit on concurrent handshakes. Clients behind a slow machine or network respond in bursts, and the event loop
+ * handles a whole burst in one turn, at half a millisecond per handshake.
  */
 export const MAX_PENDING_HANDSHAKES = 256;
 
@@ -71,7 +71,10 @@ type Handle = (
   finished?: CountFinishedCall,
 ) => void;
 
-/** Wraps handlers to end a connection's pending handshake at its first request, and to count calls by status. */
+/**
+ * Wraps handlers to count calls by status, and to finish a connection's pending handshake once its first request has
+ * been handled. A stream's handshake finishes after `MESSAGES_UNTIL_READY` messages.
+ */
 export function withHandshakeTracking(
   definition: ServiceDefinition,
   handlers: object,

@@ -46,7 +46,7 @@ export class SuspendedConnections {
   }
 
   #resumeSome(): void {
-    // Resumes only after the queue was empty twice, because the calls of a resumed connection take a moment to arrive.
+    // Wait for two checks that find the queue empty, because the calls of a resumed connection take a moment to arrive.
     this.#emptyChecks = this.#queue.stats.waiting === 0 ? this.#emptyChecks + 1 : 0;
     for (const [session, sinceMs] of this.#sinceMs) {
       if (this.#emptyChecks < 2 && performance.now() - sinceMs < MAX_SUSPENDED_MS) return;
