@@ -39,7 +39,10 @@ export class UnjoinedReplicaGate implements Authorizer, ValueSigner {
   }
 }
 
-/** Reads the mode unverified, since this replica has no root. Anyone who can forge it controls the cluster anyway. */
+/**
+ * Reads the mode unverified, because this replica has no root. A NATS client that can forge the mode already controls
+ * an unprotected cluster.
+ */
 function saysStrict(spec = "{}"): boolean {
   try {
     return JSON.parse(JSON.parse(spec).body).mode === "strict";

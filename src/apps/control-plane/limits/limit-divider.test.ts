@@ -47,7 +47,7 @@ test("agents at different replicas share a rate limit in proportion to their dem
   expect(a(quiet, 25)).toBe(1);
 });
 
-test("a replica that may not know all demand assigns no share of a rate limit", () => {
+test("a replica that may not know all demand assigns no share of a rate limit, so that agents keep their last share", () => {
   const { state, a } = twoReplicas();
   state.isComplete = false;
   expect(a({}, 25)).toBeUndefined();

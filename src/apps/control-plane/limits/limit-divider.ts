@@ -25,7 +25,10 @@ const OVERDUE_MS = 2.5 * SHARE_MS;
 /** The age at which a peer's demand is dropped. By then a partition has been detected. */
 const FORGET_REPLICA_MS = 2 * SUSPECT_AFTER_MS;
 
-/** The maximum number of limit keys whose demand fits in one NATS message. The busiest keys are published. */
+/**
+ * A replica publishes the demand of at most this many limit keys, so that the list fits in one NATS message. The
+ * busiest keys are chosen.
+ */
 const MAX_SUMS = 3_000;
 
 /** The cap on tracked limit keys, which agents choose freely. Further keys get no share until others expire. */

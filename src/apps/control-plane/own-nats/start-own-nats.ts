@@ -132,7 +132,7 @@ function prepareFolder(stateDir: string, { shared }: ClusterCa): string {
   return folder;
 }
 
-/** Warns if --join is ignored, so that the operator does not assume that a revoked replica has rejoined. */
+/** Warns if --join is ignored. Otherwise a revoked replica that cannot reach its peers would seem to have rejoined. */
 function warnOfUnusedToken(token = "", stateDir: string, { shared }: ClusterCa, log: Log): void {
   const { id } = parseJoinToken(token) ?? {};
   const { replicas } = shared.current.authority;

@@ -77,7 +77,8 @@ export class ResourceDelivery {
     if (view?.exists !== true) return [];
     const version = this.#versions.get(key) ?? this.#discovery.version;
     const kind = this.#kindOf(key);
-    // A Policy needs no agent capability, because it also reaches agents as service defaults and endpoint weights.
+    // A Policy needs no agent capability, because it also reaches agents of release 0.1, as service defaults and
+    // endpoint weights.
     const isNeeded = kind?.isForAgents === true && kind.name !== POLICY_KIND;
     const spec = newest?.spec;
     const capability = spec === undefined ? spec : (kind?.capabilityOf?.(spec) ?? kind?.capability);

@@ -82,7 +82,7 @@ test("only the leader erases the history of deleted policies", async () => {
   expect(policies.calls).toEqual(["Policy/default/a 1 term 9", "Policy/default/b 2 term 9"]);
 });
 
-test("the cleanup of deleted resources stops when its replica loses leadership", async () => {
+test("the cleanup of deleted resources stops when its replica loses leadership during a write", async () => {
   policies.meanwhile = () => {
     term = undefined;
   };

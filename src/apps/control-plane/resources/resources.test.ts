@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test("applying the same spec or the same request again creates no new revision", async () => {
+test("a spec with reordered keys creates no new revision, and neither does a repeated request", async () => {
   const resources = open();
   const request = { ...ANY, requestId: "one" };
   const first = await resources.apply(
@@ -116,13 +116,13 @@ test("a resource is rejected if all resources together would exceed 64 MiB", asy
   expect([page.items.length, page.nextPageToken]).toEqual([4, "Note/default/s100"]);
 });
 
-test("a new resource kind is rejected while an older replica is running", async () => {
+test("only balancing policies are accepted while an older replica is running", async () => {
   const resources = open(() => "r2 is older");
   await resources.apply([note("a", { balancing: "random" }, { kind: "Policy" })], ANY);
   await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is older");
 });
 
-test("a wait for a resource change lists the agents that have not applied the change", async () => {
+test("a wait for a resource change lists an agent that has not acknowledged the change or cannot read the resource kind", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { kinds: [...RESOURCE_KINDS, NOTE] });
   plane.replica.register(aRegisterInput({ id: "a" }));

@@ -67,7 +67,7 @@ test("a permission error names the caller, the missing right and the grant that 
   expect(verdict(plane, "reader/ci2", "drain", "shop/cart").allowed).toBe(false);
 });
 
-test("only an operator can change a Rights resource, even in permissive mode", async () => {
+test("only an operator can change a Rights resource, regardless of the mode and the grants", async () => {
   const { apply } = aSecuredControlPlane("permissive");
   await apply({ grants: [{ to: ["reader/*"], verbs: ["policy", "admin"], on: ["*"] }] });
   for (const by of ["anonymous", "reader/a", "default/orders"])

@@ -142,7 +142,10 @@ export class Rights {
       );
   }
 
-  /** Checks that the caller registered the instance, or has an `admin` right or a `drain` grant that covers it. */
+  /**
+   * Checks that the caller registered the instance. The `admin` right also covers other owners' instances, and a
+   * `drain` grant allows draining them.
+   */
   checkOwner(caller: Principal, verb: PermissionVerb, { instance, service }: InstanceRecord): void {
     const { rules } = this;
     const owner = instance.registeredBy;

@@ -65,7 +65,7 @@ test.each([true, false])(
   },
 );
 
-test("an untested version that serves during an outage is not used as the next rollout's old version", async () => {
+test("a version that serves while the old version is down does not become the next rollout's baseline", async () => {
   const service = aRolloutService("v1");
   await service.apply("Policy", AUTOMATIC);
   await service.run(3);
@@ -81,7 +81,7 @@ test("an untested version that serves during an outage is not used as the next r
   });
 });
 
-test("a new version is accepted after a timeout if the old version is gone and requests have stopped", async () => {
+test("a passing new version is accepted after a timeout if the old version is gone and requests have stopped", async () => {
   const service = aRolloutService("v1");
   const rollout = { ...AUTOMATIC.rollout, stepTime: "10s", stepTimeout: "90s" };
   await service.apply("Policy", { rollout });

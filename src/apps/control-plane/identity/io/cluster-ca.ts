@@ -140,7 +140,10 @@ export class ClusterCa {
     return this.#sharedHolders.list(this.#clock.nowMs());
   }
 
-  /** Adds a member's missing holder record. The record is missing after `weir init`, a restore or an upgrade. */
+  /**
+   * Adds a member's missing holder record. A record is missing if the member joined through `weir init` or before an
+   * upgrade, or if a restore lost the record.
+   */
   noteHolder({ name, peer, holder = "", services = [] }: Principal): void {
     if (holder.includes("."))
       this.#sharedHolders.seen(holder, machineOf(peer), this.#clock.nowMs());
@@ -286,7 +289,10 @@ export class ClusterCa {
     return { ...authority, replicas };
   }
 
-  /** Runs a job unless it is already running. A failed job is logged once, and retried at the next tick. */
+  /**
+   * Runs a job unless it is already running. A failed job is retried at the next tick. A failure is logged once, except
+   * a store error, which the store logs itself.
+   */
   #run(job: "certificate" | "store" | "guards", work: () => Promise<unknown>): void {
     if (this.#running.has(job)) return;
     this.#running.add(job);

@@ -8,7 +8,10 @@ export interface UnlistedCallerInfo {
   readonly wasRemoved: boolean;
 }
 
-/** Reports whether an unlisted caller was removed. Also checks removed NATS names, because revocations expire. */
+/**
+ * Reports whether an unlisted caller was removed. Also checks the names of removed NATS servers, because a revocation
+ * expires after about a month.
+ */
 export function describeUnlistedCaller(
   authority: Authority,
   caller: { readonly holder: string; readonly memberName: string },

@@ -81,7 +81,10 @@ function fixForRunning(replicaId: string, address: string, blocked: readonly str
     : `check whether ${replicaId} is overloaded, or whether another server uses its address`;
 }
 
-/** Suggests a fix for an unreachable replica. Suggests revoking the replica only if the cluster has a quorum. */
+/**
+ * Suggests a fix for an unreachable replica. A revocation needs a quorum, so it is suggested only if the cluster has
+ * one.
+ */
 function fixForSilent(replicaId: string, hasQuorum: boolean, needsRebuild: boolean): string {
   const start = `start ${replicaId} or repair its network`;
   if (hasQuorum)

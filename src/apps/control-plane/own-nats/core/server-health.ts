@@ -88,7 +88,10 @@ export function healthAfterRestart({ restarts }: NatsServerHealth): NatsServerHe
   return { ...INITIAL_HEALTH, restarts: restarts + 1 };
 }
 
-/** Whether the server's store must be replaced, because restarts did not help. False if the disk is full. */
+/**
+ * Whether the server's store must be replaced, because restarts did not help. False if the disk is full, because a new
+ * store would not help then.
+ */
 export function isBeyondRepair(
   { status, checks, restarts, reason }: NatsServerHealth,
   freeBytes: number,

@@ -9,7 +9,10 @@ import {
 import type { UnlockedAuthority } from "../../identity/io/state/sealed-secrets.ts";
 import type { Signer } from "../../identity/signer.ts";
 
-/** Certificates never expire in practice, so a wrong clock or downtime cannot isolate a replica. Keys are pinned. */
+/**
+ * NATS certificates never expire in practice, so a wrong clock or a long downtime cannot isolate a replica. Key pins
+ * control access instead.
+ */
 const VALIDITY = { notBeforeMs: Date.UTC(1971, 0), notAfterMs: Date.UTC(2200, 0) };
 
 export interface NatsCredentials {

@@ -64,7 +64,8 @@ export async function advanceMigration(site: NatsStepContext): Promise<void> {
 }
 
 /**
- * Whether this replica's clustered server has the migrated data. Asks the local server, so the founder may be down.
+ * Whether this replica's clustered server has the migrated data. Asks the local server, so that the check does not
+ * depend on the founder.
  * @param isExpected whether a failed query is an error; false while the cluster is too small to respond
  */
 export async function isMigrated(site: NatsStepContext, isExpected: boolean): Promise<boolean> {

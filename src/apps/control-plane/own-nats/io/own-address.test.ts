@@ -33,7 +33,7 @@ function startAt(ip: string, options: Partial<OwnAddressOptions> = {}, wasLocal 
   return { address, machine, after };
 }
 
-test("a replica keeps its stored address if no peer can reach the machine's current address", async () => {
+test("a replica whose network interface comes up late does not switch to an address that no peer can reach", async () => {
   const { address, machine, after } = startAt("192.0.2.1");
   expect(await after(60_000)).toEqual(["10.0.0.1:7400", false]);
   expect(address.fault?.description).toContain("stored address 10.0.0.1 (b timed out)");
@@ -42,7 +42,7 @@ test("a replica keeps its stored address if no peer can reach the machine's curr
   expect(address.fault).toBeUndefined();
 });
 
-test("a replica switches to its machine's new address after a grace period, and back if the stored address returns", async () => {
+test("a replica switches to its machine's new address after a grace period, and can switch back until the new address is recorded", async () => {
   const { machine, after } = startAt("10.0.0.11");
   expect(await after(9_000)).toEqual(["10.0.0.1:7400", false]);
   expect(await after(1_000)).toEqual(["10.0.0.11:7400", true]);

@@ -29,7 +29,7 @@ export interface OwnAddressOptions {
   readonly log: Log;
 }
 
-/** A replica's advertised address. It changes only after a peer has reached the replica at a new address. */
+/** A replica's advertised address. The stored address is used until a peer has reached the replica at a new address. */
 export class OwnAddress {
   readonly #options: OwnAddressOptions;
   #current: string;

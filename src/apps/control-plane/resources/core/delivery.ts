@@ -7,7 +7,10 @@ import type {
 export interface VersionsWithChange {
   readonly record: number;
   readonly endpoints: number;
-  /** The capability that agents need to apply the resource; `undefined` if the resource needs none. */
+  /**
+   * The capability that agents need to apply the resource; `undefined` if the service's defaults and endpoints carry
+   * the change.
+   */
   readonly capability: string | undefined;
 }
 

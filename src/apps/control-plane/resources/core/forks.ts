@@ -13,7 +13,10 @@ export interface KnownStoreState extends StorePosition {
 }
 
 export interface FetchedStoreState extends StorePosition {
-  /** True if an operator's repair gave the store its current identity. Replicas then accept the store's content. */
+  /**
+   * True if an operator's repair gave the store its current identity. Replicas that know an earlier identity then
+   * accept the store's content.
+   */
   readonly isRepaired: boolean;
   readonly history: ResourceHistory;
 }

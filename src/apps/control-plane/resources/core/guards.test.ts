@@ -37,7 +37,7 @@ test.each([
   },
 );
 
-test("only changes to security resources are counted, and a deletion does not reset the count", () => {
+test("only changes to security resources are counted, and an uncounted deletion does not reset the count", () => {
   const route = keyOf("Route");
   const history = new ResourceHistory([
     ...COUNTED,

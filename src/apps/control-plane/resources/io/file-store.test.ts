@@ -49,7 +49,7 @@ test.each([
 test.each([
   ["missing", () => rmSync(path)],
   ["empty", () => writeFileSync(path, "")],
-])("security resources survive when the resource file is %s", async (_, damage) => {
+])("security resources still apply when the resource file is %s, even after a second start", async (_, damage) => {
   const kept = resourceKey("Access", serviceKey("default", "orders"));
   const deleted = resourceKey("Access", serviceKey("default", "cart"));
   const first = open();

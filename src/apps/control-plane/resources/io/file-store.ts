@@ -88,7 +88,7 @@ export function lastGoodCopyAt(path: string, problem: (reason: string) => void):
 }
 
 /**
- * Does not modify the file.
+ * Reads the current resources from a server's resource file or last good copy. Does not modify the file.
  * @throws MeshError INVALID_ARGUMENT for another kind of file, STORAGE_FAILED when it cannot be read.
  */
 export function readResourceFile(path: string): readonly Revision[] {

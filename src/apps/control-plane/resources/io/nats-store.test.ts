@@ -85,7 +85,7 @@ async function openStore() {
 }
 
 test.each(["facts", "last", "publish"] as const)(
-  "when the NATS call `%s` times out, all pending writes fail within 3.5 s",
+  "when the NATS call `%s` times out, running and queued writes fail with the cause within 3.5 s",
   async (request) => {
     const { stream, timeOut, write, advance, outcomes } = await openStore();
     stream[request].mockImplementation(timeOut);
@@ -122,7 +122,7 @@ test("a write to NATS is retried and succeeds after two timeouts", async () => {
   expect(outcomes).toEqual(["stored"]);
 });
 
-test("a write to a stream without a leader fails with a no-quorum error", async () => {
+test("a write to a stream without a leader fails with a no-quorum error, and does not report JetStream as disabled", async () => {
   const { stream, write, advance, outcomes } = await openStore();
   stream.publish.mockRejectedValue(new NatsError("503", ErrorCode.NoResponders));
   write();

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { compareVersionSamples } from "./analysis.ts";
 import { DEFAULT_SETTINGS } from "./rollout-spec.ts";
 
-/** Builds samples. Each operation has a request count, a failure count and the latency bucket of its successes. */
+/** Builds samples. Each operation has a request count, a failure count and the latency half bucket of its successes. */
 function version(operations: Record<string, readonly [number, number, number?]>) {
   return new Map(
     Object.entries(operations).map(([name, [requests, failed, half = 20]]) => {

@@ -39,7 +39,7 @@ export const FALSE_ALARM_RATE = 0.001;
 /** The false alarm probability for tests of the last minute, which are repeated throughout a rollout. */
 export const RECENT_ALARM_RATE = 0.000_001;
 
-/** The log-likelihood ratio needed to pass a test. A version that is just unacceptable passes 1 time in 20. */
+/** The log-likelihood ratio needed to pass a test. A version exactly at the tolerance limit passes 1 time in 20. */
 const PASS_EVIDENCE = Math.log(20);
 
 /** The requests needed from each version before latencies are compared, because a process starts slow. */
@@ -48,13 +48,19 @@ const MIN_REQUESTS = 50;
 /** Smaller latency differences are attributed to the network and the scheduler. */
 const LATENCY_SLACK_MS = 2;
 
-/** The smallest error rate increase detected for one operation, or for client errors. Finer tests take too long. */
+/**
+ * The error rate increase that a test of one operation, or of client errors, must rule out. Ruling out a smaller
+ * increase would take too long.
+ */
 export const COARSE_ERROR_INCREASE = 0.1;
 
 /** An operation with at least this share of the requests must pass individually. */
 const FREQUENT = 0.05;
 
-/** Caps the old version's assumed error rate, so that a version that fails as often as a broken one cannot pass. */
+/**
+ * Caps the old version's assumed error rate. A fix for a broken version can then pass, but an equally broken version
+ * cannot.
+ */
 const MOST_FAILED = 0.9;
 
 /** `good` and `good + gap` are shares of slow requests just below and just above `1 - quantile`. */

@@ -78,7 +78,10 @@ export function nextRolloutUnderPolicy(
     : undefined;
 }
 
-/** Whether an untested version is serving in place of the old version, which may still return. */
+/**
+ * Whether an unproven version is serving in place of the old version, which may still return. Such a version must not
+ * become the next rollout's baseline.
+ */
 function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
   if (
     isPromotedOrAdopted(spec)

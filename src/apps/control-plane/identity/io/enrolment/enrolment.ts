@@ -289,7 +289,10 @@ function withJoined(
   });
 }
 
-/** Rejects a token, even an expired one, for an identity other than the caller's, so the mismatch is not silent. */
+/**
+ * Rejects a token for an identity other than the caller's. Expired tokens are checked too, because the caller would
+ * otherwise keep its old identity.
+ */
 function checkSameIdentity(
   { tokens, trustDomain }: Authority,
   shown: PresentedToken,

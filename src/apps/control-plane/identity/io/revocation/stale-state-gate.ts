@@ -43,7 +43,10 @@ export class StaleStateGate implements Authorizer {
     return undefined;
   }
 
-  /** Returns why access cannot be decided yet. Operators are admitted without access rules, so they can repair them. */
+  /**
+   * Returns why access cannot be decided yet. Operators do not wait for the Rights resources, so that they can repair
+   * the store.
+   */
   whyUnsure(principal?: Principal): string | undefined {
     const { mode, guards } = this.#authority();
     const shared = this.#store?.shared;

@@ -299,7 +299,10 @@ export class SharedAuthority {
     return etag;
   }
 
-  /** Merges the CA state from an untrusted store, such as a restored backup. The state's own signature is verified. */
+  /**
+   * Merges the CA state from an untrusted store, for example after a restore of another stream's backup. The state's
+   * own signature is verified.
+   */
   #readUntrusted(json: string): void {
     const state = parseVerifiedAuthority(json, activeRoot(this.#state.authority).pin);
     if (state === undefined) this.#readFormerRoot(json);
@@ -307,7 +310,10 @@ export class SharedAuthority {
     this.#read();
   }
 
-  /** Merges revocations that an old root signed. A replica that was restored from a backup writes such a state. */
+  /**
+   * Merges revocations from a state that an earlier root signed. A replica writes such a state if it was restored from
+   * a backup made before a rotation.
+   */
   #readFormerRoot(json: string): void {
     const { pin } = this.#state.authority.roots.find(({ state }) => state !== "dead") ?? {};
     const state = pin === undefined ? undefined : parseVerifiedAuthority(json, pin);

@@ -25,7 +25,11 @@ export class ExclusionRecord {
     return this.#saved !== undefined;
   }
 
-  /** Excludes this replica if the marker file exists or the CA state drops it. @returns a function that stops watching */
+  /**
+   * Excludes this replica if the marker file exists or the CA state no longer lists the replica. This includes a
+   * revocation that an agent or a command reports.
+   * @returns a function that stops watching
+   */
   follow(): () => Promise<void> {
     const shared = this.#shared;
     const check = (): void => {

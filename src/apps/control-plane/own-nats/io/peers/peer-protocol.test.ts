@@ -144,7 +144,7 @@ test("altered requests and replayed responses are rejected", async () => {
 });
 
 test.each(["a", "b"] as const)(
-  "a replica restored from an old backup gets the current CA state from a peer check started by replica %s",
+  "a founder restored from an early backup gets the current CA state from a peer check started by replica %s",
   async (caller) => {
     const { start } = aNetwork();
     const replicas = {
