@@ -16,8 +16,8 @@ const LENGTH_DELIMITED = 2;
 const FIXED_BYTES: Readonly<Record<number, number>> = { 1: 8, 5: 4 };
 
 /**
- * Limits the number of fields in large requests. A request with too many fields is decoded as a MeshError, which
- * `unary` and `duplex` send to the caller. Throwing would make grpc-js report an internal error.
+ * Counts the fields of large requests before decoding them. A request with too many fields is decoded as a MeshError,
+ * which `unaryHandler` and `duplexHandler` send to the caller. Throwing would make grpc-js report an internal error.
  */
 export function withFieldLimit(definition: ServiceDefinition): ServiceDefinition {
   const methods = Object.entries(definition).map(([name, method]) => {
