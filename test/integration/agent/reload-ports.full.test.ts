@@ -89,7 +89,7 @@ test("after a reload to a program that never starts, the agent can still drain t
   await left;
 });
 
-test("a reload can point a listener on localhost at another service", async () => {
+test("a reload can change the service of a port that is bound by host name", async () => {
   const port = await freePort();
   const tcp = (service: string) => ({ tcp: [{ listen: `localhost:${port}`, service }] });
   const { reload } = await aReloadedAgent(tcp("a"));

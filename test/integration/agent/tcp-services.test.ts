@@ -32,7 +32,7 @@ const settings = (more: object) => JSON.stringify({ timeouts: { connect: "20s" }
 const page = async ({ adminAddress }: { adminAddress: string }, path: string) =>
   (await fetch(`http://${adminAddress}${path}`)).text();
 
-test("an agent's `upstream` setting selects a service's port by number or by name", async () => {
+test("an agent's `upstream` setting selects a service's port by number or by name, even behind an inbound port", async () => {
   const mesh = await aMeshWithIdentities();
   const site = async (name: string) => ({
     name,
@@ -111,7 +111,7 @@ test.runIf(IS_LINUX).each([
   },
 );
 
-test("an agent is not ready while another program occupies the port of one of its upstreams [full]", async () => {
+test("an agent is not ready while another program occupies an upstream port that the agent must reopen [full]", async () => {
   const [mesh, port] = [await aMeshWithIdentities(), await freePort()];
   const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
   await waitUntil(async () => expect(await responseOrErrorCodeFrom(port)).toBe("ECONNREFUSED"));

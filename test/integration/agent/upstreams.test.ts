@@ -84,7 +84,7 @@ test("a client that waits for a server greeting receives it, even if the service
   expect(String(await readUntilEnd(connect(port, "127.0.0.1")))).toBe("hello");
 });
 
-test("an agent resets a TCP connection to an upstream service that has no instance [full]", async () => {
+test("a client that waits for a greeting is reset while its upstream service has no instance [full]", async () => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);

@@ -104,7 +104,7 @@ test("weir check exits with 0 for a healthy mesh with an agent", async () => {
   expect(run.ids).toEqual(["no-state-directory"]);
 });
 
-test("weir check reports each kind of misconfigured service", async () => {
+test("weir check reports services with conflicting defaults, one instance, only backups, zero weight or no endpoints", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   await api.put({ service: "mixed", id: "m-1" }, { policy: "round_robin" });

@@ -139,7 +139,8 @@ test("5,000 instances register in batches, and reach a watcher in chunks with a 
 test("subscriptions above the limit are rejected with a reason, and the stream stays open", async () => {
   const { grpcAddress } = await aServer("10m");
   const { stream, refusals, updates, ends } = watched(grpcAddress);
-  // Before it settles, a server counts named subscriptions even if all services are subscribed to.
+  // Until the server settles, a stream that subscribes to all services also keeps every named subscription. A few
+  // messages therefore reach the limit.
   stream.subscribe(true, []);
   const name = (i: number) => ({ namespace: "default", service: `s-${i}`, resume: undefined });
   for (let i = 0; i <= 10_000; i += 1_000) {

@@ -70,7 +70,7 @@ test("the API handler receives a request's parsed method, path, query, headers a
   expect(seen[0]?.query.get("tag")).toBe("x y");
 });
 
-test("when 150 clients pipeline requests at once, each client receives its own responses in order", async () => {
+test("when more clients pipeline requests than fit in one batch, each client receives its own responses in order", async () => {
   const { send } = await aPort();
   const put = (path: string, body: string) =>
     `PUT ${path} HTTP/1.1\r\nHost: weir\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
@@ -99,7 +99,7 @@ test("pipelined requests are answered in order, even after the client half-close
   expect(answers.match(/<.*?>/g)).toEqual(names.map((name) => `<${name} >`));
 });
 
-test("when 150 open connections send requests at once, each client receives its own response", async () => {
+test("when more open connections send requests than fit in one batch, each client receives its own response", async () => {
   const { send, seen } = await aPort();
   const sockets = Array.from({ length: 150 }, () => send(get("/hello")));
   await waitUntil("all connections", () => seen.length === sockets.length);

@@ -21,7 +21,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 
-/** A probe timeout that is long enough for a busy machine. */
+/** A probe timeout that is long enough for a busy machine. A test that reaches the timeout fails on its own assertion. */
 const PATIENT_MS = 20_000;
 /** The probe timeout for targets that never respond. */
 const BRIEF_MS = 50;

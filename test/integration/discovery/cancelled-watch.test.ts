@@ -28,7 +28,7 @@ test.each([
   ["cancel", AGENTS],
   ["end", 0],
 ])(
-  "drains wait only for agents whose Watch stream broke (client calls %s(), agents awaited: %i)",
+  "after grpc-js agents end their Watch streams with %s(), drains wait for %i of those agents",
   async (ending, count) => {
     const { access, watches } = aControlPlane(new FakeClock(), { encoder: updateEncoder });
     const handlers = discoveryHandlers(access.watches, access.registry);

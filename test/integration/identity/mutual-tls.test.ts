@@ -261,7 +261,7 @@ test("health probes go directly to the server, so they pass in strict mode [full
   );
 });
 
-test("an agent refuses to start with an instance of a service for which it has no certificate [full]", async () => {
+test("an agent refuses to start with an instance of a service for which it has no certificate, unless inbound is none [full]", async () => {
   const mesh = await aMeshWithIdentities();
   const identity = await ca.identity("web");
   await expect(mesh.beside(identity, 8080)).rejects.toThrow(

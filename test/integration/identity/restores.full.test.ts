@@ -55,7 +55,7 @@ test("a cluster restored from a backup recovers lost revocations from a member",
   });
 });
 
-test("a member keeps its known revocations when it renews at a replica restored from an older backup", async () => {
+test("a member keeps its known revocations when it renews at a restored replica, even if the replica's version has caught up", async () => {
   const cluster = await startSecureCluster();
   const agent = await cluster.member("service", "default/orders");
   const backup = join(cluster.folder, "backup");
@@ -93,7 +93,7 @@ test("a replica without JetStream keeps revocations learned from a member across
   ).rejects.toThrow("was revoked");
 });
 
-test("a root rotation after a compromise replaces the replica's own key, even if the rotation is interrupted", async () => {
+test("a root rotation after a compromise gives the only replica a new key, even if the rotation is interrupted", async () => {
   const cluster = await startSecureCluster();
   const [path, nextPath] = ["replica-key.pem", "replica-key.next.pem"].map((name) =>
     join(cluster.stateDir, name),

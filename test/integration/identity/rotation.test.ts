@@ -107,7 +107,7 @@ test("during a rotation, a member with the old root and a renewed member trust e
   ).rejects.toThrow(/root|not signed/);
 });
 
-test("a certificate and a join token still work after two root rotations [full]", async () => {
+test("a member can still renew, and a token can still join, after both have missed two root rotations [full]", async () => {
   const cluster = await startSecureCluster();
   const sleeper = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { trustFromWire } from "../../../src/identity/member/identity-client.ts";
 import { startReplicaIn, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
-/** Creates a member that knows of a root rotation. The first replica in its address list has missed the rotation. */
+/** Creates a member that knows of an issuer rotation. The first replica in its address list has missed the rotation. */
 async function afterRotation() {
   const cluster = await startSecureCluster();
   const [copy, folder] = [join(cluster.folder, "copy"), join(cluster.folder, "member")];
@@ -18,14 +18,14 @@ async function afterRotation() {
   return { cluster, member };
 }
 
-test("a member renews its certificate at a replica that knows of the latest root rotation", async () => {
+test("a member skips a stale replica, and renews its certificate at a replica that knows of the latest rotation", async () => {
   const { member } = await afterRotation();
   expect(member.isDue).toBe(true);
   await member.renew();
   expect(member.isDue).toBe(false);
 });
 
-test("a member renews at a replica that missed a root rotation only if its current certificate was rejected", async () => {
+test("a member renews at a replica that missed a rotation only if the member's current certificate was rejected", async () => {
   const { cluster, member } = await afterRotation();
   const [former] = member.svids();
   await cluster.stop();

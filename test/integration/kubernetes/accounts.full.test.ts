@@ -125,7 +125,7 @@ describe("a pod", () => {
     expect(await seen()).toMatchObject([{ isStrict: false, plaintextCount: 1 }]);
   });
 
-  it("a pod can renew its certificate with its current Kubernetes token until the pod is deleted", async () => {
+  it("a pod can renew its certificate with its current Kubernetes token, even after a root rotation, until the pod is deleted", async () => {
     const { pod, joinAs, cluster } = await aMesh();
     const orders = pod("shop/orders");
     const identity = await joinAs(orders);

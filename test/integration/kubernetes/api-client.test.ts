@@ -67,7 +67,7 @@ describe("following a Kubernetes resource kind", () => {
     expect(changes.slice(250)).toEqual(["shop/p1=broken", "shop/p2=undefined"]);
   });
 
-  test("after an API server outage, the Kubernetes client reports only the objects that changed", async () => {
+  test("the Kubernetes client keeps all objects during an API server outage, and reports only the changed objects after a 410", async () => {
     const { server, followed, changes, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.stop();
@@ -111,7 +111,7 @@ describe("following a Kubernetes resource kind", () => {
     expect([...followed.objects.keys()]).toEqual(["shop/a", "shop/b"]);
   });
 
-  test("the Kubernetes client lists all objects again only if the server's resource versions went backwards", async () => {
+  test("after an idle watch, the Kubernetes client lists all objects again only if the server's resource versions went backwards", async () => {
     const { server, followed, until } = await startFollowingPods(["a", "b", "c"]);
     await until(() => server.watchCount === 1, 0);
     server.endWatches();

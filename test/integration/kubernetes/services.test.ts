@@ -157,7 +157,7 @@ test("the Kubernetes controller imports pods and exports other instances, withou
   await inWeir("");
 });
 
-test("a restarted controller removes its own ended pods, but not the pods of another cluster [full]", async () => {
+test("a controller removes its pods that ended while no controller ran, but not the pods of another cluster [full]", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
   for (const name of ["shop", "cart"]) {
@@ -217,7 +217,7 @@ test("the controller keeps its pods registered while the Kubernetes API server i
   await inWeir("p2:healthy p3:healthy");
 });
 
-test("EndpointSlices are not emptied while the controller cannot get complete endpoint data [full]", async () => {
+test("EndpointSlices are kept while the control plane is down or unsettled, and while a host name does not resolve [full]", async () => {
   const { kubernetes, plane, clock, hosts, warnings, aController, inKubernetes, register } =
     await aFixture();
   kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));

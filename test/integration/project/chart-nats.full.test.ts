@@ -162,7 +162,7 @@ describe.skipIf(!helm || findNatsServer() === undefined)(
     });
 
     test.skipIf(!findProgram(OLD_NATS_SERVER))(
-      "the Helm chart refuses to add an empty NATS 2.10 server to a cluster",
+      "the Helm chart's NATS refuses to add an empty NATS 2.10 server to a cluster",
       async () => {
         const server = await new NatsPod().start(3, findProgram(OLD_NATS_SERVER));
         expect(await server.exited).toBe(1);

@@ -119,7 +119,7 @@ test("an HTTP/1.1 request that waits too long for an overloaded HTTP/2 instance 
   expect(await sendRaw(proxy.port, request)).toContain("its agent is overloaded");
 });
 
-test("a queued request survives a connect timeout while another connection to the endpoint still works", async () => {
+test("a queued request survives a connect timeout while another connection to the endpoint carries responses", async () => {
   const server = await startHttp2Server(
     ({ url }, response) => {
       if (url === "/") return void response.end("ok");

@@ -40,7 +40,7 @@ test.runIf(CAN_SHARE_PORTS)(
 );
 
 test.runIf(CAN_SHARE_PORTS)(
-  "a listener that takes over a port also receives the connections that were waiting to be accepted",
+  "a listener that takes over a port in the same process also receives the connections that were waiting to be accepted",
   async () => {
     const accepted = { former: 0, next: 0 };
     const port = {

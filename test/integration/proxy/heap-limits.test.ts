@@ -26,7 +26,7 @@ const PROGRAM = `
   console.log(JSON.stringify([usual, await churn()]));
 `;
 
-test("a proxy enlarges V8's young generation only while HTTP/2 requests are backlogged", async () => {
+test("a proxy enlarges V8's young generation beyond its usual limit only with a backlog of HTTP/2 requests", async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [
     "--input-type=module",
     "-e",

@@ -46,7 +46,7 @@ test.each([
   },
 );
 
-test("an overloaded agent blocks new streams on a busy HTTP/2 connection until its queue is empty", async () => {
+test("an HTTP/2 connection with many waiting calls may open no new streams until the queue is empty", async () => {
   const received = vi.fn((stream) => stream.respond({ ":status": 200 }, { endStream: true }));
   const server = createServer().on("stream", received).listen(0, "127.0.0.1");
   await once(server, "listening");

@@ -45,7 +45,7 @@ function drip(proxy: TestProxy, bytes: number, piece: string, everyMs: number): 
   });
 }
 
-test("a slow upload may exceed the request timeout as long as it makes progress", async () => {
+test("even a small upload may outlast the request timeout as long as it makes progress", async () => {
   const listener: Parameters<typeof startServer>[0] = (request, response) => {
     let bytes = 0;
     request.on("data", (chunk: Buffer) => {

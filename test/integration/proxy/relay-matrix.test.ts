@@ -163,7 +163,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     }
   });
 
-  test("request trailers are forwarded to HTTP servers, but not to gRPC servers", async () => {
+  test("request trailers are forwarded to HTTP servers, but not to gRPC servers, which reject them", async () => {
     const { call } = await meshOf(way, describing);
     const trailers = { "x-sum": "42" };
     const declared = { trailer: "x-sum", "content-length": "4" };

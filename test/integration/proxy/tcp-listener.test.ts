@@ -134,7 +134,7 @@ test("a TCP connection stays open after its instance is removed from the service
   await waitUntilProxyIdle(proxy);
 });
 
-test("a TCP connection is released when the instance has closed it, even if the client keeps its socket open", async () => {
+test("a TCP connection is released when the instance has closed it completely, even if the client keeps its socket open", async () => {
   const service = await startTcpService((socket) => socket.end("bye"));
   const proxy = await proxyTo([service.port]);
   const socket = (await openTestTcpListener(proxy)).open();
@@ -146,7 +146,7 @@ test("a TCP connection is released when the instance has closed it, even if the 
   await waitUntil(() => expect(proxy.service.stats).toMatchObject({ inFlight: 0, failed: 0 }));
 });
 
-test("a TCP connection beyond the per-endpoint limit is reset if a connect timeout is configured", async () => {
+test("a TCP connection beyond the per-endpoint limit is reset if the connect timeout is set explicitly", async () => {
   const service = await startTcpService(greet);
   const proxy = await proxyTo([service.port], {
     settings: { maxConnectionsPerEndpoint: 1, limitsPoolWait: true },

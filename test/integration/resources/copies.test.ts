@@ -35,7 +35,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     { what: "empty", damage: (path: string) => truncateSync(path, 0) },
     { what: "flipped in one bit", damage: flipOneBit },
   ])(
-    "a local policy file that is $what is set aside, reported, and rebuilt from NATS",
+    "a last good copy of the policies that is $what is set aside, reported, and rebuilt from NATS",
     async ({ damage }) => {
       const server = await natsWithStreamsIn(join(scratchFolder(), "streams"));
       const path = join(scratchFolder(), "policies-last-good");

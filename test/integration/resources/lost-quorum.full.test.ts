@@ -36,7 +36,7 @@ function split(servers: readonly NatsServerProcess[], name: string | undefined) 
 }
 
 describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its quorum", () => {
-  test("without a NATS quorum, repeated writes fail with a quorum error instead of a conflict", async () => {
+  test("without a NATS quorum, repeated writes to the surviving stream leader fail with a quorum error instead of a conflict", async () => {
     const servers = await startNatsCluster();
     await storeAt(split(servers, "n0").survivor);
     const { cluster } = await (await clientOf(servers)).manager.streams.info(STREAM);
