@@ -171,7 +171,7 @@ export class SimClient {
     const view = plane.instances().find((one) => one.key === key);
     if (view !== undefined) this.#world.ledger.leaves(view.registrationId);
     this.#world.say(`${this.name} deregisters ${view?.registrationId}`);
-    // Do not await this promise, because it resolves even without a response. The replica records the confirmation.
+    // This promise also resolves without a response, so the ledger records the confirmation at the replica instead.
     void plane.remove(key);
   }
 }

@@ -7,7 +7,7 @@ import { runPlan } from "./run.ts";
 /** Few enough seeds to run in seconds. `npm run simulate` runs more. */
 const SEEDS = Array.from({ length: 10 }, (_, i) => 1_001 + i);
 
-/** Seeds in which a wrong clock made a replica forget a removal. No seed in `SEEDS` simulates a wrong clock. */
+/** Regression seeds in which a wrong clock made a replica forget a removal. No seed in `SEEDS` boots with a wrong clock. */
 const WRONG_CLOCK_SEEDS = [183, 368];
 
 /** Seed 19 includes the security feature, with its keys and signatures. */

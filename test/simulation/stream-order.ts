@@ -15,7 +15,7 @@ interface Collected {
   readonly removals: EndpointRemoval[];
 }
 
-/** Checks the order of versions, deltas and chunks on a Watch stream. */
+/** Checks the order on a Watch stream: versions increase, deltas match the held version, and chunks arrive in order. */
 export class StreamOrderCheck {
   readonly #violate: (what: string) => void;
   readonly #versions = new Map<ServiceKey, number>();

@@ -242,7 +242,7 @@ test("a sticky session stays on a retired version during the sessionDrain period
   expect(await bodyOf("/beta", { headers })).toBe("v2");
 });
 
-test("the first POST reaches a fallback service when all instances of the main service are dead", async () => {
+test("the first POST reaches a fallback service even after a dozen dead instances of the main service", async () => {
   const mesh = await aRoutedMesh();
   for (let i = 0; i < 12; i++) await mesh.register(`dead-${i}`, await freePort(), {});
   await mesh.instance("spare", "fallback");

@@ -51,7 +51,8 @@ export const sharesFollowWeights: BalancingLaw = (seed, policy) => {
   const fleet = generateFleet(seed);
   const lightest = fleet.weights.indexOf(Math.min(...fleet.weights));
   const record = runFleet(fleet, policy, { requests: requestsFor(fleet, lightest, 400) });
-  // With mixed request costs, about 20 of 400 requests cause most of the load, so traffic shares vary more.
+  // With mixed request costs (`routes`), about 20 of 400 requests cause most of the load, so the traffic shares of a
+  // load-aware policy vary more.
   const tolerance = fleet.sizes === "routes" ? 1 / 3 : 0.2;
   const wrong = fleet.weights
     .map((_, instance) => relativeTrafficShare(fleet, record, instance))

@@ -28,7 +28,7 @@ async function forgotten() {
   return { cluster, one, two };
 }
 
-test("an agent keeps an instance after moving to a replica that has forgotten the instance's owner", async () => {
+test("an agent keeps an instance after moving to a replica that has forgotten the instance's owner and cannot reach it", async () => {
   const { cluster, one, two } = await forgotten();
   const agent = new TestAgent(one, "agent-1").watch();
   expect(agent.updateLines).toEqual(["snapshot>1 +a:healthy"]);

@@ -35,7 +35,8 @@ test("an agent that moves to a lagging replica keeps an instance that it receive
   const agent = new TestAgent(one, "agent-1").watch();
   one.replica.register(aRegisterInput({ id: "a", registrationId: "r-a" as never }));
   cluster.clock.advance(0.1);
-  // The registration of `b` is batched for replication, but the deregistration sends it to agents immediately.
+  // The registration of `b` follows `a` so closely that it is batched. The deregistration then sends `b` to agents
+  // immediately.
   one.replica.register(aRegisterInput({ id: "b", registrationId: "r-b" as never }));
   const lease = { service: "default/orders", instanceId: "a", registrationId: "r-a" } as never;
   await one.replica.deregister(lease);

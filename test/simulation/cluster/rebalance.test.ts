@@ -105,7 +105,7 @@ test.each(["watch", "attach"] as const)(
 );
 
 test.each([0, 4_000, 20_000])(
-  "after a rolling restart with pauses of %i ms, clients are spread evenly without many extra reconnects",
+  "a rolling restart with pauses of %i ms leaves clients spread evenly, with at most 1.5 times the minimum of 500 moves",
   async (pauseMs) => {
     const fleet = new Fleet();
     await fleet.start("a", "b", "c");

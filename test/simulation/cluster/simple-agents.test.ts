@@ -68,7 +68,7 @@ async function settledPair() {
   return { cluster, one, two };
 }
 
-test("a lagging replica rejects an agent in simple mode until the replica has caught up", async () => {
+test("a replica that lags behind a simple-mode agent's cursor rejects the agent until the replica has caught up", async () => {
   const { cluster, one, two } = await settledPair();
   const first = simpleAgent(one);
   cluster.network.partition(["one"], ["two"]);

@@ -21,7 +21,10 @@ const LARGE_SHARE = 0.03;
 
 const FLOOD = Array.from({ length: 1.2 / LARGE_SHARE }, (_, n) => `flood-${n}`);
 
-/** The time that a replica needs to recover from a JetStream fault. It frees storage only at its next check. */
+/**
+ * The time that a replica needs to recover from a JetStream fault, because it retries freeing storage at its next
+ * check.
+ */
 const CALM_AFTER_MS = 20_000;
 
 export const OPERATOR_PRINCIPAL = { name: "operator", peer: "" };

@@ -13,7 +13,7 @@ export function jetStreamOf(world: SimulatedMesh): SimJetStream {
 
 /** Simulated NATS storage: the resource stream and the leader lease. Replicas access it via `JetStreamLink`. */
 export class SimJetStream {
-  /** The storage capacity. Most seeds use less than replicas can measure, because filling more slows the run. */
+  /** The storage capacity. In most seeds it is too small for replicas to measure, because large specs slow the run. */
   capacityBytes: number;
   /** This flag and `miscountsTrimming` vary by seed, to cover streams of older releases and NATS before 2.10.4. */
   readonly allowsRemoval: boolean;

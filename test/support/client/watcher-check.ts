@@ -33,8 +33,8 @@ export class WatcherCheck {
   /** How often a watcher dropped a registration that had neither ended nor been superseded. */
   shrinks = 0;
   /**
-   * How often a watcher listed an ended registration again, or saw a draining one stop draining. Expired registrations
-   * may reappear, because a late report can show that the client was still alive.
+   * How often a watcher listed a leaving registration again after its removal, or saw that registration stop draining.
+   * Expired registrations may reappear, because a late report can show that the client was still alive.
    */
   resurrected = 0;
   readonly #shrinkLines: string[] = [];

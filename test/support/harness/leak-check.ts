@@ -138,7 +138,7 @@ function observing<Start extends typeof setTimeout | typeof setInterval>(start: 
   return Object.defineProperties(observed, Object.getOwnPropertyDescriptors(start)) as Start;
 }
 
-/** Wraps the promise-based `setTimeout`. A stopped delay never resolves, so the loop that awaits it ends. */
+/** Wraps the promise-based `setTimeout`. A stopped delay never resolves, which halts the loop that awaits the delay. */
 function observingDelays(start: typeof timers.setTimeout): typeof timers.setTimeout {
   const observed = <T>(...args: Parameters<typeof start<T>>): Promise<T> => {
     let isStopped = false;

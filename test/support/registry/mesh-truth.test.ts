@@ -108,7 +108,7 @@ describe("WatcherCheck", () => {
     expect(counts()).toEqual([0, 1]);
   });
 
-  test("WatcherCheck does not report an expired registration that reappears", () => {
+  test("WatcherCheck lets an expired registration reappear until the registration's removal is reported", () => {
     const { truth, check, see, counts } = watching();
     truth.leaving("r1");
     check.saw("w", [{ kind: "removed", isDraining: false, isExpired: true, ...one("r1") }]);

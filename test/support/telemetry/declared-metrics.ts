@@ -35,7 +35,10 @@ function declarationOf(use: ts.Identifier): ts.Node | undefined {
   return undefined;
 }
 
-/** Returns the `start` nodes, all declarations that they depend on, and `push` calls on the declared arrays. */
+/**
+ * Returns the `start` nodes, the declarations in the same file that they use directly or indirectly, and `push` calls
+ * on the declared arrays.
+ */
 function reachedFrom(start: readonly ts.Node[]): Set<ts.Node> {
   const nodes = new Set(start.flatMap(below));
   for (const node of nodes) {

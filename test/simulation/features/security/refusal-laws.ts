@@ -91,7 +91,10 @@ export class RevocationInvariants {
     look();
   }
 
-  /** Called when a member connects. Once the returned callback runs, the replica must reject the same credentials. */
+  /**
+   * Called when a member starts to follow a replica. Once the returned callback runs, a replica that has the member's
+   * root must reject the credentials that the member knew to be invalid.
+   */
   greets(member: SimMember, replica: SimCaProcess): () => void {
     const { heard = [], pins = [] } = this.#members.get(member) ?? {};
     const [shown, pin] = [[...heard], pins.at(-1)];
@@ -109,7 +112,8 @@ export class RevocationInvariants {
     const { receipt = "", pin = "" } = member.identity?.trust() ?? {};
     const { heard, pins } = this.#members.get(member) ?? { heard: new Set(), pins: [pin] };
     const ended = this.#endedFor(member, receipt);
-    // A member that returns to an earlier root may forget revocations, as that root cannot verify newer receipts.
+    // A member that returns to an earlier root may forget revocations, because a replica restored from before a root
+    // rotation cannot verify a later receipt.
     const isBack = pins.includes(pin) && pin !== pins.at(-1);
     const forgotten = isBack ? undefined : [...heard].find((one) => !ended.has(one));
     if (forgotten)
