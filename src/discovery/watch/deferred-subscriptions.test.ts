@@ -44,7 +44,7 @@ test("a replica answers an agent at once if the agent has seen no changes at oth
   expect(asked).toEqual([]);
 });
 
-test("an agent that is ahead of the replica gets its first update only after the replica has caught up", async () => {
+test("an agent that is ahead of the replica waits, and gets a settled first update if the replica catches up in time", async () => {
   const agent = agentThatSaw(SEEN);
   expect(agent.updateLines).toEqual([]);
   expect(asked).toMatchObject([{ seen: SEEN, timeoutMs: CATCH_UP_TIMEOUT_MS }]);

@@ -9,7 +9,7 @@ export const DETAILS_KEY = "grpc-status-details-bin";
 /** The size limit of an encoded status: 4 KiB in base64. Proxies limit all headers together to about 8 KiB. */
 const MAX_STATUS_BYTES = 3072;
 
-/** The maximum length of `grpc-message`. Its percent-encoding triples the size of non-ASCII text. */
+/** The maximum length of `grpc-message` before percent-encoding, which triples the size of non-ASCII text. */
 const MAX_MESSAGE_CHARACTERS = 500;
 
 /** The gRPC status of each error code. `satisfies` turns a missing code into a compile error. */
