@@ -14,7 +14,10 @@ import type { Finding } from "./finding.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { ServerResources, ServerStatus } from "./registry-service.ts";
 
-/** The response bodies of the admin pages that the dashboard reads, by path. Keys with `?` are per-service pages. */
+/**
+ * Maps the path of each admin page that the dashboard reads to the type of the page's response body. A key that ends in
+ * `?` is a page about one service, which the query string names.
+ */
 export interface AdminPages {
   readonly status: ServerStatus & ServerResources;
   readonly members: { readonly members: readonly ClusterMember[] };

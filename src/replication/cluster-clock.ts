@@ -5,8 +5,9 @@ import { medianWallMs } from "./core/median-time.ts";
 const REVIEW_MS = 1_000;
 
 /**
- * Returns a clock whose wall time is the median of the replicas' clocks. Between recomputations it follows the
- * monotonic clock, so a step of the local wall clock counts only as one input.
+ * Returns a clock whose wall time is the median of the replicas' wall clocks. The median is recomputed periodically; in
+ * between, the time advances with the monotonic clock. So a jump of the local wall clock affects the result only as one
+ * of the values in the next median.
  * @param offsetsMs the offsets of the live peers' wall clocks from the local clock
  */
 export function clusterClock(own: Clock, offsetsMs: () => readonly number[]): Clock {

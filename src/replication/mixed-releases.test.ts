@@ -50,7 +50,7 @@ test("a new feature stays disabled until an older replica is upgraded", async ()
   expect(one.lines).toContain("all replicas have format-guard");
 });
 
-test("a feature is disabled only if a peer lacks the capability that the feature needs", async () => {
+test("a feature is disabled only if another replica lacks the capability that the feature needs, and unknown capabilities disable nothing", async () => {
   const pair = new ReplicaPair();
   const { plane } = start(pair, "one");
   const capabilities = [...REPLICA_CAPABILITIES.slice(1), "of-a-later-release", "not\na name"];

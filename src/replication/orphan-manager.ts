@@ -226,8 +226,9 @@ export class OrphanManager {
   }
 
   /**
-   * Whether an adopted instance's client is gone. This is so if the former owner has no clients, and the client has not
-   * renewed although it could do so at any replica.
+   * Whether the client of an instance that this replica took over from another replica is gone. True if the former
+   * owner is known to have no clients, and the client, which can renew at any replica (Eureka), has not renewed its
+   * lease.
    */
   #hasLapsed(record: InstanceRecord): boolean {
     const formerId = this.#adopted.get(record);

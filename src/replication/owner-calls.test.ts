@@ -118,7 +118,7 @@ describe("an owner", () => {
 describe("a replica that is asked for pending agents", () => {
   const asked = () => during(asking.pending("two", question));
 
-  test("a query for pending agents returns the other replica's answer", async () => {
+  test("asking another replica which of its agents have not applied a change returns that replica's answer", async () => {
     const answer = { ...noAgents, agentCount: 3, backAgentIds: ["x"] };
     answering.serve(handlers({ pending: () => answer }));
     expect(await asked()).toMatchObject(answer);

@@ -130,9 +130,12 @@ test.each<{ shapes: Shape[]; ejected: string; picked: string; because: string }>
     picked: "a",
     because: "a drain is SAFE although this agent cannot connect to the others",
   },
-])("when $ejected is unreachable, requests go to $picked, because $because", ({ shapes, ejected, picked }) => {
-  expect(candidatesOf(shapes, ejected)).toBe(picked);
-});
+])(
+  "when $ejected is unreachable, requests go to $picked, because $because",
+  ({ shapes, ejected, picked }) => {
+    expect(candidatesOf(shapes, ejected)).toBe(picked);
+  },
+);
 
 const MASTER: Shape = ["healthy", 0, 100];
 const BACKUP: Shape = ["healthy", 1, 100];
@@ -178,7 +181,7 @@ test.each<{ shapes: Shape[]; ejected?: string; picked: string; because: string }
   },
 );
 
-test("selectLevels returns sorted priority levels whose shares sum to 1 for any set of endpoints", () => {
+test("selectLevels groups endpoints into levels sorted by priority, the levels' traffic shares sum to 1, and a level is empty only if all endpoints are unhealthy", () => {
   const endpoint = fc
     .record({
       state: fc.constantFrom<EndpointState>("healthy", "unhealthy", "suspect", "draining"),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { PoolWaitQueue } from "./pool-waiters.ts";
 
-test("a call that has waited too long is sent after newer calls", () => {
+test("a call that has waited too long for a connection is sent after newer calls, and a cancelled call is never sent", () => {
   const waiters = new PoolWaitQueue<{ id: number; yieldsToNewer(): boolean }>(() => 0);
   const cancelled = { id: 0, yieldsToNewer: () => true };
   waiters.add(cancelled);

@@ -21,11 +21,12 @@ interface Tokens {
 }
 
 /**
- * Session affinity: keeps each client on the endpoint that first served it. The client sends back an opaque token that
- * only agents can create. The token identifies the instance, not the process, so sessions survive a restart.
+ * Session affinity: keeps each client on the endpoint that first served the client. The client receives an opaque
+ * token, which only agents can create, and sends the token with later requests. The token identifies the service
+ * instance and not its process, so a session survives a restart of the instance.
  *
- * With `cookie:home` the token is stored in two cookies: `home`, the only one that older agents use, and a per-service
- * cookie, which other services behind the same host do not overwrite.
+ * With the setting `cookie:home`, the token is stored in two cookies. The cookie `home` is the only one that older
+ * agents use. The second cookie is specific to the service, so other services behind the same host do not overwrite it.
  */
 export class SessionAffinity {
   readonly #sign: SessionTokenSigner;

@@ -83,7 +83,10 @@ export class TcpListener {
     });
   }
 
-  /** @param addresses `undefined` for a connection of the proxy itself. */
+  /**
+   * @param addresses the client's original source and destination. `undefined` if no client is named, as when a load
+   * balancer that sends PROXY protocol headers opens a connection for its own health check.
+   */
   #connect(socket: Socket, addresses: ProxiedAddresses | undefined): void {
     const { handler, pools } = this.#options;
     const { host, sendProxyProtocol } = this.#spec;

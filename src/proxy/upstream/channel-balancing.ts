@@ -35,7 +35,10 @@ export interface ChannelEndpoint {
    */
   track(breakOff: (why: string) => void): () => void;
 
-  /** Records that the endpoint's agent rejected the call that just ended as `refused`. */
+  /**
+   * Recounts the call that just ended as a failure instead of a client error, because the rejection came from the
+   * endpoint's agent and not from the application.
+   */
   refusedByMesh(): void;
 
   /**

@@ -273,8 +273,8 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   }
 
   /**
-   * Applies resources that were deferred for being older, once their replica's time to catch up has run out. Call it
-   * periodically.
+   * When a lagging replica sends resources that are older than the ones in use, the agent defers them. This method
+   * applies the deferred resources if the replica has not caught up within `ROLLBACK_DELAY_MS`. Call it periodically.
    */
   applyHeld(): void {
     for (const [entry, { content, epoch }] of this.#older.due(this.#options.clock.nowMs()))

@@ -31,7 +31,10 @@ export class SessionDrains {
     }
   }
 
-  /** Tracks the sessions of versions that a rollout replaces. Call when the service's rules or settings change. */
+  /**
+   * Tracks how long sticky sessions may stay on the service versions that a rollout is replacing. Call this method when
+   * the service's rules or settings change.
+   */
   followRollout(service: UpstreamService): void {
     const { sessionDrainMs = 0 } = service.settings;
     const rollout = service.rules?.rollout;

@@ -117,7 +117,7 @@ describe("expiry while a replica is unreachable", () => {
     expect(removed).toEqual([]);
   });
 
-  test("a silent client with an open session keeps its registration, which is healthy after the next renewal", () => {
+  test("an instance whose client stops renewing but stays connected is kept as suspect, and is healthy again after the next renewal", () => {
     expect(round(15_000, true)).toEqual({ silent: 0, refused: 0, replaced: 0 });
     expect([stateOf(0), registry.unowned.group.size]).toEqual(["suspect", 0]);
     for (const group of sessions.slice(0, 1)) registry.heard(group, 16_000);

@@ -166,7 +166,7 @@ test.each([
   { first: "unknown", heardAtMs: undefined },
   { first: "known", heardAtMs: 0 },
 ])(
-  "a registration whose client disconnects a second time is again kept for a full lease (last message time: $first)",
+  "after a client reconnects and disconnects again, its registration is kept for a full new lease (time of the last message before the first disconnect: $first)",
   ({ heardAtMs }) => {
     const [record] = adopted(1) as [InstanceRecord];
     if (heardAtMs !== undefined) registry.unowned.heardAtMs.set(record, heardAtMs);

@@ -8,8 +8,9 @@ import type { NatsDenials } from "./nats-denials.ts";
 const CONFIRM_EVERY_BYTES = 256 * 1024;
 
 /**
- * Publishes are refused when the NATS server has left this many bytes unread. A healthy server reads them in under a
- * second. With a frozen server, this process would otherwise buffer everything until its pings time out.
+ * This process refuses to publish while the NATS server has not yet read this many of the bytes sent to it. A healthy
+ * server reads this amount in under a second. Without the limit, this process would buffer every message for a frozen
+ * server until the connection's pings time out.
  */
 const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 

@@ -36,7 +36,7 @@ test("the accept queue is shortened during a connection flood, and restored afte
   expect(turns).toEqual([]);
 });
 
-test("the accept queue is not shortened by steady load, a short burst or a process pause", () => {
+test("the limit on connections waiting to be accepted is not lowered by steady load, a short burst or a process pause", () => {
   const { run, lengths } = aPort();
   for (let i = 0; i < 5; i++) {
     run(49, 8);

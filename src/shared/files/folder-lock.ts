@@ -124,7 +124,10 @@ function startOf(pid: number): string {
   }
 }
 
-/** Removes a stale lock file. If the file turns out to be another process's new lock, restores the file. */
+/**
+ * Removes a stale lock file. Another process may have just replaced the stale file with its own lock, so the file is
+ * first moved aside, and is put back if its holder is not `stale`.
+ */
 function removeStale(path: string, stale: Holder | undefined): void {
   const aside = `${path}.${TOKEN}`;
   try {

@@ -30,7 +30,7 @@ test("a caller is identified by its token, or by its certificate if the port use
   expect(open.authenticate(plain, undefined)).toEqual({ name: "anonymous" });
 });
 
-test("an open stream is closed once when its token is removed or given to another caller", () => {
+test("an open stream is closed exactly once if the stream's token is removed or reassigned to another caller", () => {
   const names = { a: "ann", b: "bob", c: "cid", d: "dan" };
   const tokens = tokensOf(names);
   const authenticator = new Authenticator(tokens);

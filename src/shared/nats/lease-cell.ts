@@ -15,7 +15,10 @@ import { serversToDial } from "./nats-settings.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { withNatsTimeout } from "./within-time.ts";
 
-/** The request timeout. It is far below a third of any sensible lease, so a slow response costs only one renewal. */
+/**
+ * The timeout of a NATS request for the leader lease. The timeout is far below a third of any sensible lease duration,
+ * so a slow response makes the leader miss only one renewal and not lose the lease.
+ */
 const ANSWER_WITHIN_MS = 1_500;
 
 /** The bucket's size limit, for accounts that require a limit. The bucket holds one short value. */

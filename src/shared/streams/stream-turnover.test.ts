@@ -125,7 +125,7 @@ test("a partitioned replica sends a client away even if no other replica is know
   expect(staysMs.at(-1)).toBeLessThanOrEqual(300_000);
 });
 
-test("a replica keeps its clients if its partition ends before they are asked to move", () => {
+test("a replica asks no client to move to another replica if a network partition ends before the requests to move are due", () => {
   const { clock, turnover, streams } = turning(20);
   turnover.setCutOff(true);
   turnover.setCutOff(false);

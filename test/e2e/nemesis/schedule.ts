@@ -84,7 +84,10 @@ export const SMALL_SCHEDULE: readonly PlannedFault[] = [
   { kind: "restore-replica", zone: 0, atMs: 5_000, forMs: 2_000 },
 ];
 
-/** Schedules that have found bugs. They are stored in full, because a new fault kind changes what a seed generates. */
+/**
+ * Fault schedules that have found bugs, by seed. Each schedule is written out instead of being generated from its seed,
+ * because adding a kind of fault changes the schedule that a seed generates.
+ */
 const KEPT_SCHEDULES: Readonly<Record<number, readonly PlannedFault[]>> = {
   // This schedule found that a replica stayed excluded after it started with its clock months ahead.
   4711: [

@@ -60,7 +60,7 @@ export async function startSecureCluster(
   const replica = await startReplicaIn(join(folder, "replica"), flags);
   const deps = { addresses: [replica.address], clock, log: SILENT_LOG };
   const operator = await loadIdentity({ ...deps, folder: operatorFolder });
-  /** Opens a new API connection with the operator's current certificate. */
+  /** Opens a new connection to the control plane API, authenticated with the current certificate of `operator`. */
   const api = () => connectTestApi(replica.address, { member: operator });
   /** Creates a join token. @param names the identities that it grants; a service is named like `default/orders` */
   const token = async (role: string, names: string[], more: Partial<CreateTokenRequest> = {}) => {

@@ -58,7 +58,7 @@ it("the sidecar's /drained hook responds only after the drain, even if it is cal
   expect([await hook, state.leaves]).toEqual([200, 1]);
 });
 
-it("the sidecar's /drained hook alone starts no drain, as when only the application's container restarts", async () => {
+it("a request to the sidecar's /drained hook does not itself start a drain, so restarting only the application's container drains nothing", async () => {
   const { clock, state, status } = aSidecar();
   const hook = status("/drained");
   clock.advance(5_000);

@@ -87,8 +87,8 @@ export function serviceStatsTables(
 
 export function serviceDetailTables(detail: MeshServiceDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    // Show the lower success rate. Rates per attempt miss abandoned calls, and rates per request miss failures that
-    // were retried.
+    // Show the lower of two success rates, because each rate misses some failures. The rate per attempt misses calls
+    // that the caller abandoned, and the rate per request misses failed attempts that were retried.
     const seen = withRequestRates(one);
     const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
     const { requestsPerSecond } = one;

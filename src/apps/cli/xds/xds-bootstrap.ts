@@ -25,7 +25,7 @@ export function grpcBootstrap({ servers, access, id }: XdsBootstrap): object {
       // Clients keep their resources if the control plane loses its state.
       server_features: ["xds_v3", "ignore_resource_deletion"],
     })),
-    // Node's library fails every call when the locality is missing.
+    // The gRPC library for Node.js fails every call if `locality` is missing, so an empty one is included.
     node: { id, locality: {} },
   };
 }

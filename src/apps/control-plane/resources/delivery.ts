@@ -63,7 +63,10 @@ export class ResourceDelivery {
     }
   }
 
-  /** Returns the agents that have not applied the revision yet, or this replica if it has not applied it either. */
+  /**
+   * Returns the agents that have not applied the revision yet. If this replica has not received the revision or has
+   * refused it, returns a single entry for this replica instead.
+   */
   pending(
     { key, revision }: { readonly key: ResourceKey; readonly revision: number },
     agents: readonly ServiceAgent[],

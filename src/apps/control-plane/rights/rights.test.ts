@@ -42,7 +42,7 @@ test.each([
   ["operator/a", "identity", "*", true],
   ["anonymous", "watch", "default/orders", false],
 ])(
-  "strict mode grants rights by role (caller %s, verb %s, target %s, allowed: %s)",
+  "in strict mode, the caller's identity decides whether an action is allowed (caller: %s, action: %s, target: %s, allowed: %s)",
   (name, verb, target, is) => {
     expect(verdict(aSecuredControlPlane("strict").plane, name, verb, target).allowed).toBe(is);
   },

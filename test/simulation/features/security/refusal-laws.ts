@@ -92,8 +92,9 @@ export class RevocationInvariants {
   }
 
   /**
-   * Called when a member starts to follow a replica. Once the returned callback runs, a replica that has the member's
-   * root must reject the credentials that the member knew to be invalid.
+   * Notes which credentials a member knows to be invalid at the moment when the member connects to a replica.
+   * @returns a callback that from then on requires the replica to reject those credentials, provided that the replica
+   * has the member's root certificate
    */
   greets(member: SimMember, replica: SimCaProcess): () => void {
     const { heard = [], pins = [] } = this.#members.get(member) ?? {};

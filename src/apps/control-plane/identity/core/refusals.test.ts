@@ -89,7 +89,7 @@ test.each([
   },
 );
 
-test("a clock that is behind does not make expired credentials valid again", () => {
+test("a replica whose clock is behind still treats as expired both an expired token and a certificate whose revocation entry has been removed", () => {
   const token = aToken({}, "kept");
   const expired = withoutExpiredEntries(LOST, token.expiresAtMs, token.expiresAtMs);
   expect([expired.tokens, expiryCheckTimeMs(expired, 0)]).toEqual([[token], token.expiresAtMs]);

@@ -20,7 +20,7 @@ export interface RevocationPlan {
   readonly tokens: readonly TokenRecord[];
   /** The holders that joined with a token created by a revocation target. */
   readonly holders: readonly Holder[];
-  /** The ids of the used tokens that the targets created. */
+  /** The ids of the join tokens that a revocation target created and that someone has already used to join. */
   readonly issued: readonly string[];
 }
 

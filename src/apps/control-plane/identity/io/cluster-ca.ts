@@ -46,7 +46,10 @@ const MAX_UNRENEWED = 100;
 /** The limit on holder records queued for writing. Further holders are queued at a later poll. */
 const MAX_UNRECORDED = 100;
 
-/** The wait before a replica renames its CA entry: long enough to receive the other replicas' heartbeats. */
+/**
+ * How long a replica waits before it replaces the old replica id in its CA entry with its own id. The wait is long
+ * enough to receive the other replicas' heartbeats, which show whether the old id is still in use.
+ */
 const RENAME_AFTER_MS = 5_000;
 
 export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaCertNames {

@@ -53,7 +53,10 @@ export function totalSecurityChanges(
 
 export interface IncomingRevision {
   readonly revision: Revision;
-  /** Can be false only for a deletion. An unsigned revision with a spec is rejected before this check. */
+  /**
+   * Whether the revision is signed. Only a revision that deletes a resource can be unsigned here, because all other
+   * unsigned revisions are rejected earlier.
+   */
   readonly isSigned: boolean;
   /** The known revisions of the same resource in the same store. */
   readonly known: readonly Revision[];

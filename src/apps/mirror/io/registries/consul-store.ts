@@ -24,7 +24,10 @@ const PAUSE_MS = 200;
 const OLD_ANSWERS_MS = 1_000;
 
 const WAIT = "60s";
-/** How long a blocking query waits if there are more services than connections, so that the queries take turns. */
+/**
+ * How long Consul may hold a blocking query (a long poll) open when there are too many services for each to have its
+ * own connection. The wait is short so that the services' queries can take turns on the connections.
+ */
 const SHORT_WAIT = "2s";
 
 /** The service under which Consul lists its own servers. */

@@ -35,7 +35,7 @@ const response = z.object({
   ...common,
   /** Ties the response to one request, so that it cannot be replayed. */
   requestDigest: z.string(),
-  /** The responder's status report, which is sent only to current replicas. */
+  /** The status of the responding replica. Omitted unless that replica knows the requester as a current replica. */
   report: z
     .object({
       openPorts: z.array(z.string()).readonly(),
