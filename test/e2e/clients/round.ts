@@ -51,20 +51,12 @@ export class FaultTestCluster {
   }
 
   /**
-   * Returns a relay address for each replica. Clients choose their replica at random, so the other relays close all
-   * connections until the client has tried `first`.
+   * Returns a relay address for each replica. Clients choose an address at random, so a relay gets its replica at its
+   * first connection, and the first relay that the client tries leads to `first`.
    */
   addressesStartingAt(first: Replica): Promise<string[]> {
-    let hasTried = false;
-    const replicas = [this.victim, ...this.others];
-    return Promise.all(
-      replicas.map((replica) =>
-        this.#relay(replica, () => {
-          hasTried ||= replica === first;
-          return hasTried;
-        }),
-      ),
-    );
+    const unassigned = [first, ...[this.victim, ...this.others].filter((one) => one !== first)];
+    return Promise.all(unassigned.map(() => this.#relay(() => unassigned.shift() ?? first)));
   }
 
   /** Registers an instance that needs no renewal during the round. */
@@ -117,10 +109,11 @@ export class FaultTestCluster {
     return instances.find(({ instance }) => instance?.id === id);
   }
 
-  async #relay({ address }: Replica, admits: () => boolean): Promise<string> {
+  async #relay(assign: () => Replica): Promise<string> {
+    let address: string | undefined;
     const sockets = new Set<Socket>();
     const server = createServer((client) => {
-      if (!admits()) return void client.destroy();
+      address ??= assign().address;
       const replica = connect(Number(address.split(":")[1]), "127.0.0.1");
       for (const [from, to] of [
         [client, replica],
