@@ -42,13 +42,16 @@ test.each<[MeshErrorCode, boolean]>([
   ["INSTANCE_NOT_FOUND", false],
   ["DRAINING", true],
   ["NOT_SYNCED", true],
-])("whether a write that fails with %s is retried on another replica: %s", async (code, isRepeated) => {
-  const { one, two, api } = twoReplicas();
-  one.admin.evict = () => Promise.reject(new MeshError(code, "no"));
-  const outcome = await api.admin.evict({ lease: LEASE }).catch((error: MeshError) => error.code);
-  expect(outcome).toEqual(isRepeated ? { registrationId: "r1" } : code);
-  expect(two.calls.includes("evict a")).toBe(isRepeated);
-});
+])(
+  "whether a write that fails with %s is retried on another replica: %s",
+  async (code, isRepeated) => {
+    const { one, two, api } = twoReplicas();
+    one.admin.evict = () => Promise.reject(new MeshError(code, "no"));
+    const outcome = await api.admin.evict({ lease: LEASE }).catch((error: MeshError) => error.code);
+    expect(outcome).toEqual(isRepeated ? { registrationId: "r1" } : code);
+    expect(two.calls.includes("evict a")).toBe(isRepeated);
+  },
+);
 
 test("when all replicas fail, the error lists each replica's failure", async () => {
   const { one, two, api } = twoReplicas();

@@ -361,11 +361,14 @@ test.each([
     "ports: [{ name: a, port: 1 }, { name: b, port: 2 }], inbound: '10.0.0.7:1'",
     "register each port as an instance",
   ],
-])("the invalid inbound setting { %s } is rejected with advice on how to fix it", (entry, advice) => {
-  const problems = problemsOf(`instances: [{ service: orders, id: o-1, ${entry} }]`);
-  expect(problems).toContain("agent.yaml:1: instances[0].inbound: ");
-  expect(problems).toContain(advice);
-});
+])(
+  "the invalid inbound setting { %s } is rejected with advice on how to fix it",
+  (entry, advice) => {
+    const problems = problemsOf(`instances: [{ service: orders, id: o-1, ${entry} }]`);
+    expect(problems).toContain("agent.yaml:1: instances[0].inbound: ");
+    expect(problems).toContain(advice);
+  },
+);
 
 test("--metadata labels the instance, and rejects malformed or conflicting labels", () => {
   const labelled = (...metadata: string[]) =>

@@ -27,14 +27,17 @@ test.each([
   { pairs: ["version=v2", "zone=b"], matches: false, because: "every pair must match" },
   { pairs: ["version=v1"], matches: false, because: "the value differs" },
   { pairs: ["tier="], matches: false, because: "an empty value is not an absent one" },
-])("a label filter matches only metadata that has all of its pairs (filter $pairs: $because)", ({ pairs, matches }) => {
-  const metadata = new Map(Object.entries({ version: "v2", zone: "a" }));
-  const wanted = pairs.reduce(
-    (found, pair) => collectPair(pair, found),
-    new Map() as ReadonlyMap<string, string>,
-  );
-  expect(hasAllLabels(metadata, wanted)).toBe(matches);
-});
+])(
+  "a label filter matches only metadata that has all of its pairs (filter $pairs: $because)",
+  ({ pairs, matches }) => {
+    const metadata = new Map(Object.entries({ version: "v2", zone: "a" }));
+    const wanted = pairs.reduce(
+      (found, pair) => collectPair(pair, found),
+      new Map() as ReadonlyMap<string, string>,
+    );
+    expect(hasAllLabels(metadata, wanted)).toBe(matches);
+  },
+);
 
 test("formatPairs sorts labels by key", () => {
   expect(formatPairs(new Map(Object.entries({ zone: "a", version: "v2" })))).toBe(

@@ -95,17 +95,20 @@ describe("register", () => {
   test.each([
     ["superseded", /--id \(SUPERSEDED\)/],
     ["evicted", /by an operator \(EVICTED\)/],
-  ] as const)("`weir register` exits when the control plane reports the instance as %s", async (kind, says) => {
-    const { ended, session } = await registered();
-    const lease = { namespace: "default", service: "orders", instanceId: "orders-1" };
-    session.listener.notice({
-      lease: { ...lease, registrationId: "process-1" },
-      kind,
-      detail: "by an operator",
-    });
-    expect(await ended).toBe(6);
-    expect(cli.said).toMatch(says);
-  });
+  ] as const)(
+    "`weir register` exits when the control plane reports the instance as %s",
+    async (kind, says) => {
+      const { ended, session } = await registered();
+      const lease = { namespace: "default", service: "orders", instanceId: "orders-1" };
+      session.listener.notice({
+        lease: { ...lease, registrationId: "process-1" },
+        kind,
+        detail: "by an operator",
+      });
+      expect(await ended).toBe(6);
+      expect(cli.said).toMatch(says);
+    },
+  );
 
   test.each([
     { code: 3, reason: "INVALID_ARGUMENT", exit: 2 },

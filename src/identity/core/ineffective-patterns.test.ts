@@ -7,11 +7,14 @@ test.each([
   ["/users/.*", 1],
   ["/users/*", 0],
   ["/v1/users:search", 0],
-])("the access rule path %s causes %i warnings about unsupported template syntax", (path, count) => {
-  expect(
-    ineffectivePatternWarnings({ allow: [{ anonymous: true, paths: [path] }] }, "weir"),
-  ).toHaveLength(count);
-});
+])(
+  "the access rule path %s causes %i warnings about unsupported template syntax",
+  (path, count) => {
+    expect(
+      ineffectivePatternWarnings({ allow: [{ anonymous: true, paths: [path] }] }, "weir"),
+    ).toHaveLength(count);
+  },
+);
 
 test("an access rule that names a caller from another trust domain causes a warning if the mesh's trust domain is known", () => {
   const callers = ["web", "spiffe://weir/reader/ann", "spiffe://prod/ns/shop/svc/cart"];

@@ -66,12 +66,15 @@ test.each([
   { lines: ["Connection: Upgrade", "Upgrade: TLS/1.2,"], arrives: "" },
   { lines: ["Upgrade: websocket"], arrives: "" },
   { lines: ["Connection: Upgrade", "Upgrade: x", "Content-Length: 1"], arrives: "" },
-])("a request with the headers $lines is forwarded with the upgrade header '$arrives'", ({ lines, arrives }) => {
-  const all = passedOn(["GET /x HTTP/1.1", "Host: a.weir", ...lines]);
-  const upgradeHeaders = all.filter((line) => /^(?:upgrade|http2-settings):/i.test(line));
-  expect(upgradeHeaders).toEqual(arrives === "" ? [] : [arrives]);
-  expect(all.includes("connection: upgrade")).toBe(arrives !== "");
-});
+])(
+  "a request with the headers $lines is forwarded with the upgrade header '$arrives'",
+  ({ lines, arrives }) => {
+    const all = passedOn(["GET /x HTTP/1.1", "Host: a.weir", ...lines]);
+    const upgradeHeaders = all.filter((line) => /^(?:upgrade|http2-settings):/i.test(line));
+    expect(upgradeHeaders).toEqual(arrives === "" ? [] : [arrives]);
+    expect(all.includes("connection: upgrade")).toBe(arrives !== "");
+  },
+);
 
 test("X-Forwarded-* headers from earlier proxies are kept and extended", () => {
   const lines = [

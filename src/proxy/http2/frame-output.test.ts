@@ -68,18 +68,21 @@ test.each([
   { size: MAX_FRAME_BYTES + 1, types: [HEADERS, CONTINUATION] },
   { size: 2 * MAX_FRAME_BYTES, types: [HEADERS, CONTINUATION] },
   { size: 5 * MAX_FRAME_BYTES, types: [HEADERS, ...Array(4).fill(CONTINUATION)] },
-])("a header block of $size bytes is split into frames of the allowed size", async ({ size, types }) => {
-  const { socket, output } = newOutput();
-  output.headers(0, 1, Buffer.from([0x82]));
-  output.headers(END_STREAM, 3, Buffer.alloc(size, "x"));
-  await turn();
-  const [, ...frames] = socket.frames;
-  expect(frames.map(({ type }) => type)).toEqual(types);
-  expect(Buffer.concat(frames.map(({ payload }) => payload))).toEqual(Buffer.alloc(size, "x"));
-  const ends = frames.map(({ flags }) => (flags & END_HEADERS) !== 0);
-  expect(ends).toEqual(types.map((_type, index) => index === types.length - 1));
-  expect(frames[0]?.flags).toBe(END_STREAM | (types.length === 1 ? END_HEADERS : 0));
-});
+])(
+  "a header block of $size bytes is split into frames of the allowed size",
+  async ({ size, types }) => {
+    const { socket, output } = newOutput();
+    output.headers(0, 1, Buffer.from([0x82]));
+    output.headers(END_STREAM, 3, Buffer.alloc(size, "x"));
+    await turn();
+    const [, ...frames] = socket.frames;
+    expect(frames.map(({ type }) => type)).toEqual(types);
+    expect(Buffer.concat(frames.map(({ payload }) => payload))).toEqual(Buffer.alloc(size, "x"));
+    const ends = frames.map(({ flags }) => (flags & END_HEADERS) !== 0);
+    expect(ends).toEqual(types.map((_type, index) => index === types.length - 1));
+    expect(frames[0]?.flags).toBe(END_STREAM | (types.length === 1 ? END_HEADERS : 0));
+  },
+);
 
 test("nothing is written to a closed connection", async () => {
   const { socket, output } = newOutput();

@@ -185,13 +185,16 @@ test("the header reader decodes a field marked for indexing even if the dynamic 
 test.each([
   { what: "fields", reference: "be" },
   { what: "names", reference: "7e 00" },
-])("the header reader rejects a block that expands too much by repeating long indexed $what", ({ reference }) => {
-  const reader = new HeaderReader();
-  // The field's name and value are 1,000 bytes each.
-  const long = `7f e906 ${"61".repeat(1_000)}`;
-  expect(read(reader, `40 ${long} ${long}`)).toHaveLength(1);
-  expect(read(reader, reference.repeat(10)).at(-1)).not.toContain("!");
-  const fields = read(reader, reference.repeat(1_000));
-  expect(fields.at(-1)).toBe("! it repeats earlier fields too often");
-  expect(fields.length).toBeLessThan(40);
-});
+])(
+  "the header reader rejects a block that expands too much by repeating long indexed $what",
+  ({ reference }) => {
+    const reader = new HeaderReader();
+    // The field's name and value are 1,000 bytes each.
+    const long = `7f e906 ${"61".repeat(1_000)}`;
+    expect(read(reader, `40 ${long} ${long}`)).toHaveLength(1);
+    expect(read(reader, reference.repeat(10)).at(-1)).not.toContain("!");
+    const fields = read(reader, reference.repeat(1_000));
+    expect(fields.at(-1)).toBe("! it repeats earlier fields too often");
+    expect(fields.length).toBeLessThan(40);
+  },
+);

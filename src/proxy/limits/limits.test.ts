@@ -58,12 +58,15 @@ test.each([
   ["/x/../%6Cogin", false],
   ["/x/..;/login", false],
   ["/logins", true],
-])("an exhausted rate limit on /login also covers other spellings of the path: %s (allowed: %s)", (path, is) => {
-  const matches = [{ path: { prefix: "/login" } }];
-  const limits = limitsOf({ rates: [{ name: "login", perSecond: 1, matches }] });
-  passes(limits, { path: "/login" });
-  expect(passes(limits, { path })).toBe(is);
-});
+])(
+  "an exhausted rate limit on /login also covers other spellings of the path: %s (allowed: %s)",
+  (path, is) => {
+    const matches = [{ path: { prefix: "/login" } }];
+    const limits = limitsOf({ rates: [{ name: "login", perSecond: 1, matches }] });
+    passes(limits, { path: "/login" });
+    expect(passes(limits, { path })).toBe(is);
+  },
+);
 
 test("adding a rate limit does not refill the tokens of another", () => {
   const all = { name: "all", perSecond: 1 };

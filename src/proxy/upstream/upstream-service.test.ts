@@ -139,13 +139,16 @@ describe("endpoint load state across updates", () => {
 test.each<{ policy: PolicyName; used: number }>([
   { policy: "adaptive", used: 12 },
   { policy: "source_hash", used: 30 },
-])("with a subset size of 12, the policy $policy uses $used of 30 endpoints", ({ policy, used }) => {
-  const subset = { size: 12, seed: 5 };
-  const settings = { ...SETTINGS, policy, subset };
-  const service = new UpstreamService(serviceKey("default", "orders"), settings);
-  service.update(Array.from({ length: 30 }, (_, i) => endpointNamed(`e${i}`)));
-  expect(service.candidates).toHaveLength(used);
-});
+])(
+  "with a subset size of 12, the policy $policy uses $used of 30 endpoints",
+  ({ policy, used }) => {
+    const subset = { size: 12, seed: 5 };
+    const settings = { ...SETTINGS, policy, subset };
+    const service = new UpstreamService(serviceKey("default", "orders"), settings);
+    service.update(Array.from({ length: 30 }, (_, i) => endpointNamed(`e${i}`)));
+    expect(service.candidates).toHaveLength(used);
+  },
+);
 
 describe("idle notifications", () => {
   function idleReports(service: UpstreamService): string[] {

@@ -60,13 +60,16 @@ function at(second: number) {
 test.each([
   ["a lease token", { firstRegisteredHlc: 1_024 * at(1).wallMs }],
   ["the age of its first attempt", { unansweredMs: 2_000 }],
-])("a process that moves to another replica and presents %s does not displace a newer process", (_, claim) => {
-  const [one, two] = [new Replica("one"), new Replica("two")];
-  two.register(2, 2);
-  one.register(1, 3, claim);
-  two.hear(one);
-  expect(two.version).toBe(2);
-});
+])(
+  "a process that moves to another replica and presents %s does not displace a newer process",
+  (_, claim) => {
+    const [one, two] = [new Replica("one"), new Replica("two")];
+    two.register(2, 2);
+    one.register(1, 3, claim);
+    two.hear(one);
+    expect(two.version).toBe(2);
+  },
+);
 
 test("a replaced process that registers again does not displace a process that started later", () => {
   const [one, two] = [new Replica("one"), new Replica("two")];

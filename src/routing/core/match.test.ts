@@ -68,22 +68,25 @@ test.each([
   { host: "localhost.evil.example", answers: false },
   { host: "x.shop.example.com", answers: false },
   { host: "agent", answers: false },
-])("path routes accept only the agent's own hosts (host $host, accepted: $answers)", ({ host, answers }) => {
-  const table = routeTable(
-    "default",
-    TABLE.paths.matches.map(({ target }) => target),
-    ["shop.Example.com"],
-  );
-  expect(matchRoute(table, host, "/orders/7") !== undefined).toBe(answers);
-  expect(isRefusedHost(table, host, "/orders/7")).toBe(!answers);
-  expect(isRefusedHost(table, host, "/other")).toBe(false);
-  const open = routeTable(
-    "default",
-    TABLE.paths.matches.map(({ target }) => target),
-    [ANY_HOST],
-  );
-  expect(matchRoute(open, host, "/orders/7")).toBeDefined();
-});
+])(
+  "path routes accept only the agent's own hosts (host $host, accepted: $answers)",
+  ({ host, answers }) => {
+    const table = routeTable(
+      "default",
+      TABLE.paths.matches.map(({ target }) => target),
+      ["shop.Example.com"],
+    );
+    expect(matchRoute(table, host, "/orders/7") !== undefined).toBe(answers);
+    expect(isRefusedHost(table, host, "/orders/7")).toBe(!answers);
+    expect(isRefusedHost(table, host, "/other")).toBe(false);
+    const open = routeTable(
+      "default",
+      TABLE.paths.matches.map(({ target }) => target),
+      [ANY_HOST],
+    );
+    expect(matchRoute(open, host, "/orders/7")).toBeDefined();
+  },
+);
 
 test("a match reports the stripped prefix", () => {
   expect(matchRoute(TABLE, "localhost", "/orders/7")?.strippedPrefix).toBe("/orders");

@@ -18,9 +18,12 @@ test.each([
   { traffic: "grpc", ports: "api metrics", to: "api" },
   { traffic: "tcp", ports: "api metrics", to: "metrics" },
   { traffic: "tcp", ports: "api calls", to: "api" },
-] as const)("for $traffic traffic, the port $to is chosen among the ports $ports", ({ traffic, ports, to }) => {
-  expect(choosePort(portsOf(ports), traffic, undefined)?.name).toBe(to);
-});
+] as const)(
+  "for $traffic traffic, the port $to is chosen among the ports $ports",
+  ({ traffic, ports, to }) => {
+    expect(choosePort(portsOf(ports), traffic, undefined)?.name).toBe(to);
+  },
+);
 
 test("a named port is used whatever its protocol", () => {
   const ports = portsOf("api calls");

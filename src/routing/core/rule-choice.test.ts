@@ -47,9 +47,12 @@ test.each([
   ["/(a)/(b)?(c)", "/$3$2/$1/$4", "/a/c", "/c/a/$4"],
   ["/api/(.*)", "/$1", "/api//other.example/x", "/other.example/x"],
   ["/img(.*)", "/files/$1/a", "/img..", "ambiguous"],
-])("the capture groups of the regex %s are substituted into the rewritten path %s", (regex, path, target, expected) => {
-  expect(sent({ regex }, target, { rewrite: { path } })).toBe(expected);
-});
+])(
+  "the capture groups of the regex %s are substituted into the rewritten path %s",
+  (regex, path, target, expected) => {
+    expect(sent({ regex }, target, { rewrite: { path } })).toBe(expected);
+  },
+);
 
 test.each([
   ["/[[:digit:]]+", "[:digit:]"],

@@ -73,10 +73,13 @@ test.each([
   ["127.0.0.1:9000", "evil.example.com:9000", undefined],
   ["orders.weir:80", "orders:9090", "orders"],
   ["orders.weir:80", "web.weir", "web"],
-])("on a connection opened for %s, a request with the Host header %s is routed to %s", (via, host, service) => {
-  const table = routeTable("shop", [], [], read("orders:8080", "cart=127.0.0.1:9000").upstreams);
-  expect(matchViaConnection(table, via, host, "/")?.service).toBe(service);
-});
+])(
+  "on a connection opened for %s, a request with the Host header %s is routed to %s",
+  (via, host, service) => {
+    const table = routeTable("shop", [], [], read("orders:8080", "cart=127.0.0.1:9000").upstreams);
+    expect(matchViaConnection(table, via, host, "/")?.service).toBe(service);
+  },
+);
 
 test("an upstream's address does not change when other upstreams are added", () => {
   const [alone] = placed(["orders:8080"]);

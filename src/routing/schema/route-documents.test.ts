@@ -204,7 +204,7 @@ describe("a new visitor in a cookie-sticky split", () => {
     }
   });
 
-  test("a sticky split sets a cookie only for a new visitor who could get different backends", () => {
+  test("a sticky split sets a cookie only for a new visitor that could get different backends", () => {
     expect(percents(at(10))).toEqual({ "version=v2": 10, "not version=v2": 90 });
     expect(visit(at(10)).cookie).toMatch(/^weir-split\.user\.default\.orders=\w+$/);
     expect(visit(at(100)).cookie).toBeUndefined();

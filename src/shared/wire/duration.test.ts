@@ -9,9 +9,12 @@ test.each([
   { ms: 0.25, seconds: 0n, nanos: 250_000 },
   { ms: -1_500, seconds: -1n, nanos: -500_000_000 },
   { ms: 999.999_999_9, seconds: 1n, nanos: 0 },
-])("$ms ms converts to a protobuf Duration of $seconds s and $nanos ns", ({ ms, seconds, nanos }) => {
-  expect(msToDuration(ms)).toEqual({ seconds, nanos });
-});
+])(
+  "$ms ms converts to a protobuf Duration of $seconds s and $nanos ns",
+  ({ ms, seconds, nanos }) => {
+    expect(msToDuration(ms)).toEqual({ seconds, nanos });
+  },
+);
 
 test("an unset duration converts to undefined", () => {
   expect(durationToMs(undefined)).toBeUndefined();

@@ -42,9 +42,12 @@ test.each([
   ["ask client answer instance", 5, "client"],
   ["client", 5, "client"],
   ["ask mesh reset", 5, "mesh"],
-])("a TCP connection with the events '%s' that closes after %i ms gets the close reason %s", (steps, ms, reason) => {
-  expect(reasonAfter(new ConnectionMeter(), steps, ms)).toBe(reason);
-});
+])(
+  "a TCP connection with the events '%s' that closes after %i ms gets the close reason %s",
+  (steps, ms, reason) => {
+    expect(reasonAfter(new ConnectionMeter(), steps, ms)).toBe(reason);
+  },
+);
 
 test.each([
   ["client-close close-1000 instance", 5, "client"],
@@ -54,15 +57,21 @@ test.each([
   ["ask close-1011 client-close instance", 5, "dropped"],
   ["ask close-1000 instance", 5, "instance"],
   ["idle", 60_000, "idle"],
-])("a WebSocket with the events '%s' that closes after %i ms gets the close reason %s", (steps, ms, reason) => {
-  expect(reasonAfter(new WebSocketMeter(), steps, ms)).toBe(reason);
-});
+])(
+  "a WebSocket with the events '%s' that closes after %i ms gets the close reason %s",
+  (steps, ms, reason) => {
+    expect(reasonAfter(new WebSocketMeter(), steps, ms)).toBe(reason);
+  },
+);
 
 test.each([
   ["CancelRequest", "0000001004d2162e0000000100000002", "instance"],
   ["SSLRequest", "0000000804d2162f", "dropped"],
-])("if an instance closes without replying to a PostgreSQL %s (bytes %s), the close reason is %s", (_, hex, reason) => {
-  const meter = new ConnectionMeter();
-  meter.sent(Buffer.from(hex, "hex"));
-  expect(reasonAfter(meter, "instance", 5)).toBe(reason);
-});
+])(
+  "if an instance closes without replying to a PostgreSQL %s (bytes %s), the close reason is %s",
+  (_, hex, reason) => {
+    const meter = new ConnectionMeter();
+    meter.sent(Buffer.from(hex, "hex"));
+    expect(reasonAfter(meter, "instance", 5)).toBe(reason);
+  },
+);

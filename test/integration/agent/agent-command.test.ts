@@ -49,11 +49,14 @@ test.each([
     command: (server: string) => `sh -c "${server} | cat"; true`,
   },
   { between: "a daemon's way of starting", command: (server: string) => `${server} 600000; true` },
-])("stopping an agent also stops a program that was started through $between", async ({ command }) => {
-  const { agent, port } = await startAgentWithCommand(command);
-  await agent.end("SIGTERM");
-  expect(await isListening(port)).toBe(false);
-});
+])(
+  "stopping an agent also stops a program that was started through $between",
+  async ({ command }) => {
+    const { agent, port } = await startAgentWithCommand(command);
+    await agent.end("SIGTERM");
+    expect(await isListening(port)).toBe(false);
+  },
+);
 
 test("repeated SIGINT immediately terminates the agent's whole process tree [full]", async () => {
   const { agent, port } = await startAgentWithCommand(

@@ -49,23 +49,20 @@ describe.skipIf(!hasPython)("an agent that runs a program", () => {
   );
 });
 
-test.each(["server", "agent"])(
-  "weir %s opens no debugger on SIGUSR1",
-  async (program) => {
-    const env = {
-      NODE_OPTIONS: "--inspect-port=0",
-      WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}`,
-    };
-    const weir = new WeirProcess([program, ...FREE_PORT_FLAGS], { cwd: scratchFolder(), env });
-    await weir.line(/Try next/);
-    weir.child.kill("SIGUSR1");
-    weir.child.kill("SIGHUP");
-    await weir.line(/SIGHUP: reloaded/);
-    weir.child.kill("SIGQUIT");
-    expect(await weir.exited).toBe(0);
-    expect(weir.stderr).not.toContain("Debugger");
-  },
-);
+test.each(["server", "agent"])("weir %s opens no debugger on SIGUSR1", async (program) => {
+  const env = {
+    NODE_OPTIONS: "--inspect-port=0",
+    WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}`,
+  };
+  const weir = new WeirProcess([program, ...FREE_PORT_FLAGS], { cwd: scratchFolder(), env });
+  await weir.line(/Try next/);
+  weir.child.kill("SIGUSR1");
+  weir.child.kill("SIGHUP");
+  await weir.line(/SIGHUP: reloaded/);
+  weir.child.kill("SIGQUIT");
+  expect(await weir.exited).toBe(0);
+  expect(weir.stderr).not.toContain("Debugger");
+});
 
 test("an agent that is stopped before it is ready does not start its command", async () => {
   const env = { WEIR_SUBSCRIBE: "orders", WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
@@ -84,16 +81,19 @@ test.each([
     between: "a shell that started it with SIGINT ignored",
     line: "sh -c 'echo up; exec sleep 600' & wait",
   },
-])("SIGINT to an agent stops its program without SIGKILL, even if the program runs under $between", async ({ line }) => {
-  const env = { WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
-  const agent = new WeirProcess(["agent", ...FREE_PORT_FLAGS, "--", "sh", "-c", line], {
-    cwd: scratchFolder(),
-    env,
-  });
-  await agent.line(/^up$/m);
-  expect(await agent.end("SIGINT")).toBe(exitCodeOfSignal("SIGINT"));
-  expect(agent.stderr).not.toContain("killed");
-});
+])(
+  "SIGINT to an agent stops its program without SIGKILL, even if the program runs under $between",
+  async ({ line }) => {
+    const env = { WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
+    const agent = new WeirProcess(["agent", ...FREE_PORT_FLAGS, "--", "sh", "-c", line], {
+      cwd: scratchFolder(),
+      env,
+    });
+    await agent.line(/^up$/m);
+    expect(await agent.end("SIGINT")).toBe(exitCodeOfSignal("SIGINT"));
+    expect(agent.stderr).not.toContain("killed");
+  },
+);
 
 const AS_PROCESS_1 = ["--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"];
 const canUnshare = spawnSync("unshare", [...AS_PROCESS_1, "true"]).status === 0;

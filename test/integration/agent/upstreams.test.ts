@@ -193,22 +193,25 @@ const canBeUser = spawnSync("unshare", [...AS_USER, "ip", "link", "set", "lo", "
 test.skipIf(!canBeUser).each([
   [8080, /^listens; db is 127\./m],
   [80, /could not listen on port 80.*extra_hosts.*^listens$/ms],
-])("an agent without root rights lets its program listen on port %i despite having upstreams [full]", (port, output) => {
-  const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
-  const program = `net.createServer().listen(${port}, () => {
+])(
+  "an agent without root rights lets its program listen on port %i despite having upstreams [full]",
+  (port, output) => {
+    const weir = `${process.execPath} ${WEIR_BUNDLE_PATH}`;
+    const program = `net.createServer().listen(${port}, () => {
     const [, address] = /^(\\S+) .* db$/m.exec(fs.readFileSync("/etc/hosts", "utf8")) ?? [];
     console.log(address ? "listens; db is " + address : "listens");
     process.exit();
   })`;
-  const script = `ip link set lo up
+    const script = `ip link set lo up
     ${weir} server --settle-after 0s >/dev/null 2>&1 &
     ${weir} agent --service web --port ${port} --upstream db:5432 -- ${process.execPath} -e "$0" 2>&1
     kill $!; wait`;
-  const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
-  expect(spawnSync("unshare", [...AS_USER, "sh", "-c", script, program], options).stdout).toMatch(
-    output,
-  );
-});
+    const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+    expect(spawnSync("unshare", [...AS_USER, "sh", "-c", script, program], options).stdout).toMatch(
+      output,
+    );
+  },
+);
 
 const hasNftables = spawnSync("unshare", ["-rn", "nft", "add", "table", "inet", "t"]).status === 0;
 

@@ -249,9 +249,12 @@ describe("a kubeconfig", () => {
     ["https://10.1.2.3:6443", "10.0.0.0/8", undefined],
     ["https://10.1.2.3:6443", "10.2.0.0/16", "http://proxy:3128"],
     ["https://127.0.0.1:6443", "", undefined],
-  ])("the Kubernetes client picks a proxy from the environment (server %s, NO_PROXY=%s, proxy: %s)", (server, NO_PROXY, proxy) => {
-    expect(proxyFromEnvironment(server, { HTTPS_PROXY: "proxy:3128", NO_PROXY })).toBe(proxy);
-  });
+  ])(
+    "the Kubernetes client picks a proxy from the environment (server %s, NO_PROXY=%s, proxy: %s)",
+    (server, NO_PROXY, proxy) => {
+      expect(proxyFromEnvironment(server, { HTTPS_PROXY: "proxy:3128", NO_PROXY })).toBe(proxy);
+    },
+  );
 
   test("a kubeconfig supplies the client certificate, the server's CA and a proxy", async () => {
     const folder = scratchFolder();

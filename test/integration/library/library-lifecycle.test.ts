@@ -118,14 +118,17 @@ test.each([
   { options: { service: "orders" }, says: "port" },
   { options: { service: "orders", port: 1, metadata: { "bad key!": "x" } }, says: "metadata" },
   { options: { service: "orders", port: 1, wieght: 3 }, says: "did you mean weight?" },
-])("mesh.register names the invalid option in its error: $says [full]", async ({ options, says }) => {
-  const { address } = await aControlPlaneServer();
-  const mesh = await aMesh(address);
-  await expect(mesh.register(options)).rejects.toMatchObject({
-    code: "INVALID_ARGUMENT",
-    message: expect.stringContaining(says),
-  });
-});
+])(
+  "mesh.register names the invalid option in its error: $says [full]",
+  async ({ options, says }) => {
+    const { address } = await aControlPlaneServer();
+    const mesh = await aMesh(address);
+    await expect(mesh.register(options)).rejects.toMatchObject({
+      code: "INVALID_ARGUMENT",
+      message: expect.stringContaining(says),
+    });
+  },
+);
 
 test.each([
   { options: { policy: "fastest" }, says: "policy" },

@@ -249,15 +249,18 @@ describe("a server that is not NATS", () => {
     ["endless words", `INFO ${"x".repeat(70_000)}`, /does not speak NATS/],
     ["a silent one", "", /accepts connections but sends nothing/],
     ["broken words", "INFO {broken\r\n", /its greeting cannot be parsed: is the port right/],
-  ])("the bus reports a server that does not speak NATS, and tries again: %s", async (_, text, pattern) => {
-    const { bus, changes, problem } = openNatsBus({
-      servers: [await answering(text)],
-      dialTimeoutMs: 100,
-    });
-    await problem(pattern);
-    await waitUntil("it is tried again", () => changes.length >= 2);
-    expect(bus.state.isConnected).toBe(false);
-  });
+  ])(
+    "the bus reports a server that does not speak NATS, and tries again: %s",
+    async (_, text, pattern) => {
+      const { bus, changes, problem } = openNatsBus({
+        servers: [await answering(text)],
+        dialTimeoutMs: 100,
+      });
+      await problem(pattern);
+      await waitUntil("it is tried again", () => changes.length >= 2);
+      expect(bus.state.isConnected).toBe(false);
+    },
+  );
 
   test("an outage of several NATS servers is logged once per server", async () => {
     const servers = [await answering("HTTP/1.1"), await answering("HTTP/1.1")];

@@ -61,9 +61,12 @@ test("test/faults.md lists a test for every fault", () => {
   expect(tested.map(({ id }) => id)).toEqual(WANTED);
 });
 
-test.each(sections)("all tests that test/faults.md lists for the fault $id exist", ({ references }) => {
-  expect(references.filter((reference) => !exists(reference))).toEqual([]);
-});
+test.each(sections)(
+  "all tests that test/faults.md lists for the fault $id exist",
+  ({ references }) => {
+    expect(references.filter((reference) => !exists(reference))).toEqual([]);
+  },
+);
 
 test("the fault table check detects a reference to a missing test", () => {
   expect(exists("`src/registry/core/no-such.test.ts`")).toBe(false);

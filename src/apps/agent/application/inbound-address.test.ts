@@ -27,13 +27,16 @@ test.each([
   [{ controlPlane: "cp:7400", address: "127.0.0.1" }, "127.0.0.1", "127.0.0.1:0"],
   [{ address: "203.0.113.7" }, "203.0.113.7", "0.0.0.0:0"],
   [{ address: "web-1" }, "web-1", "0.0.0.0:0"],
-])("with the flags %j, the instance is registered at %s and its inbound listener binds %s", async (flags, value, inbound) => {
-  expect(await instanceOf(flags)).toMatchObject({
-    inbound,
-    instance: { address: { value } },
-    probe: { target: { host: "127.0.0.1", port: 8081 } },
-  });
-});
+])(
+  "with the flags %j, the instance is registered at %s and its inbound listener binds %s",
+  async (flags, value, inbound) => {
+    expect(await instanceOf(flags)).toMatchObject({
+      inbound,
+      instance: { address: { value } },
+      probe: { target: { host: "127.0.0.1", port: 8081 } },
+    });
+  },
+);
 
 test("the setting inbound: auto affects only the instance for which it is set", async () => {
   const fileText = `controlPlane: ["cp:7400"]

@@ -30,7 +30,7 @@ describe("completion of names from the control plane", () => {
     { line: "agents", names: [] },
     { line: "nonsense", names: [] },
     { line: "", names: [] },
-  ])("shell completion offers the names $names after \"$line\"", async ({ line, names }) => {
+  ])('shell completion offers the names $names after "$line"', async ({ line, names }) => {
     const words = line === "" ? "" : ` ${line}`;
     expect(await cli.run(`__complete --${words}`)).toBe(0);
     expect(cli.out.split("\n").filter((name) => name !== "")).toEqual(names);

@@ -112,11 +112,14 @@ test.each([
   [{ http_proxy: "http://proxy:3128" }, "http_proxy is set already"],
   [{ http_proxy: "" }, undefined],
   [{ no_proxy: "myweir" }, undefined],
-])("the agent warns if proxy variables block calls to SERVICE.weir (variables: %j, warning: %s)", (env, cause) => {
-  const warnings: string[] = [];
-  commandEnvironment(env, agent, [], (text) => warnings.push(text));
-  expect(warnings.map((text) => text.split(", so calls")[0])).toEqual(cause ? [cause] : []);
-});
+])(
+  "the agent warns if proxy variables block calls to SERVICE.weir (variables: %j, warning: %s)",
+  (env, cause) => {
+    const warnings: string[] = [];
+    commandEnvironment(env, agent, [], (text) => warnings.push(text));
+    expect(warnings.map((text) => text.split(", so calls")[0])).toEqual(cause ? [cause] : []);
+  },
+);
 
 test("a wrapped command is not started if no_proxy excludes an upstream that only the agent's proxy can reach", () => {
   const placing = { salt: "", ownPorts: [8080], isCaptured: false };

@@ -94,12 +94,15 @@ describe("the address of the control plane", () => {
       address: "b:2",
       because: "the flag is stronger",
     },
-  ])("the CLI chooses the control plane address $address, because $because", async ({ line, env, address }) => {
-    Object.assign(cli.env, env);
-    expect(await cli.run(line)).toBe(0);
-    expect(cli.connected).toEqual([address]);
-    expect(cli.api.isClosed).toBe(true);
-  });
+  ])(
+    "the CLI chooses the control plane address $address, because $because",
+    async ({ line, env, address }) => {
+      Object.assign(cli.env, env);
+      expect(await cli.run(line)).toBe(0);
+      expect(cli.connected).toEqual([address]);
+      expect(cli.api.isClosed).toBe(true);
+    },
+  );
 
   test("the error for an invalid address in an environment variable names the variable", async () => {
     cli.env["WEIR_SERVER"] = "nowhere";

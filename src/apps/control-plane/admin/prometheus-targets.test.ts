@@ -42,16 +42,26 @@ test.each([
   { says: ":admin", target: undefined, path: "" },
   { says: "yes", target: undefined, path: "" },
   { says: "", target: undefined, path: "" },
-])("an instance whose `metrics` metadata is $says has the scrape target $target", async ({ says, target, path }) => {
-  const plane = aSettledPlane();
-  const metadata = new Map([["metrics", says]]);
-  const address = { kind: "ip", value: "192.0.2.7" } as const;
-  const ports = [{ name: "http", port: 8080, protocol: "http1" as const }];
-  plane.replica.register(aRegisterInput({ id: "a", service: "orders", metadata, address, ports }));
-  const labels = { job: "orders", namespace: "default", instance_id: "a", __metrics_path__: path };
-  const group = { targets: [target], labels: expect.objectContaining(labels) };
-  expect((await targetsOf(plane)).body).toEqual(target === undefined ? [] : [group]);
-});
+])(
+  "an instance whose `metrics` metadata is $says has the scrape target $target",
+  async ({ says, target, path }) => {
+    const plane = aSettledPlane();
+    const metadata = new Map([["metrics", says]]);
+    const address = { kind: "ip", value: "192.0.2.7" } as const;
+    const ports = [{ name: "http", port: 8080, protocol: "http1" as const }];
+    plane.replica.register(
+      aRegisterInput({ id: "a", service: "orders", metadata, address, ports }),
+    );
+    const labels = {
+      job: "orders",
+      namespace: "default",
+      instance_id: "a",
+      __metrics_path__: path,
+    };
+    const group = { targets: [target], labels: expect.objectContaining(labels) };
+    expect((await targetsOf(plane)).body).toEqual(target === undefined ? [] : [group]);
+  },
+);
 
 test.each([
   { bound: "127.0.0.1:15000", peer: "127.0.0.1:4000", target: "127.0.0.1:15000" },
@@ -96,20 +106,23 @@ test.each([
   { says: "/metrics", meshMode: "strict", mode: "permissive", scheme: undefined },
   { says: "/metrics", meshMode: "strict", mark: "", hasIdentity: true, scheme: undefined },
   { says: ":9100", meshMode: "strict", hasIdentity: true, scheme: undefined },
-])("a scrape target uses mutual TLS if the scraper has a mesh certificate or the service requires one: %j", async (row) => {
-  const { says, meshMode, mode, mark = "mesh", hasIdentity = false, scheme } = row;
-  const listed = {
-    view: { resources: [{ kind: "Access", spec: JSON.stringify({ mode }) }] },
-    endpoint: {
-      address: { kind: "ip", value: "192.0.2.7" },
-      ports: [{ name: "http", port: 8080 }],
-      locality: NO_LOCALITY,
-      metadata: new Map(Object.entries({ metrics: says, "weir-tls": mark })),
-    },
-  } as unknown as ServiceEndpointEntry;
-  const groups = await prometheusTargets([], [listed], { meshMode, hasIdentity });
-  expect(groups.map(({ labels }) => labels["__scheme__"])).toEqual([scheme]);
-});
+])(
+  "a scrape target uses mutual TLS if the scraper has a mesh certificate or the service requires one: %j",
+  async (row) => {
+    const { says, meshMode, mode, mark = "mesh", hasIdentity = false, scheme } = row;
+    const listed = {
+      view: { resources: [{ kind: "Access", spec: JSON.stringify({ mode }) }] },
+      endpoint: {
+        address: { kind: "ip", value: "192.0.2.7" },
+        ports: [{ name: "http", port: 8080 }],
+        locality: NO_LOCALITY,
+        metadata: new Map(Object.entries({ metrics: says, "weir-tls": mark })),
+      },
+    } as unknown as ServiceEndpointEntry;
+    const groups = await prometheusTargets([], [listed], { meshMode, hasIdentity });
+    expect(groups.map(({ labels }) => labels["__scheme__"])).toEqual([scheme]);
+  },
+);
 
 test("/prometheus/targets returns 503 until the replica is settled", async () => {
   expect((await targetsOf(aControlPlane(new FakeClock(), { settleAfterMs: 1_000 }))).status).toBe(

@@ -97,11 +97,14 @@ test.each([
   },
   { json: '{"limit": -1}', says: /Query.limit .*-1 out of range/ },
   { json: "{", says: /Query from JSON/ },
-])("`weir call` rejects the request $json with an error that names the problem", async ({ json, says }) => {
-  const registry = await registryOfFiles();
-  expect(() => registry.request(registry.method("Drop"), "{}")).not.toThrow();
-  expect(() => registry.request(registry.method("Orders/Find"), json)).toThrow(says);
-});
+])(
+  "`weir call` rejects the request $json with an error that names the problem",
+  async ({ json, says }) => {
+    const registry = await registryOfFiles();
+    expect(() => registry.request(registry.method("Drop"), "{}")).not.toThrow();
+    expect(() => registry.request(registry.method("Orders/Find"), json)).toThrow(says);
+  },
+);
 
 test("the error for a missing or invalid proto file names the file", async () => {
   const folder = scratchFolder();

@@ -108,17 +108,20 @@ test("services taken over from another replica stay passing if all of them are u
 test.each([
   ["reaches no other one fails no service that it cannot reach", true, 6],
   ["has only lost NATS still does", false, 3],
-])("when Consul health probes time out, a partitioned replica that %s", async (_, isOffline, count) => {
-  for (const n of [1, 2, 3, 4, 5, 6])
-    await register(n < 4 ? one : two, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
-  await cluster.pass(6_000, 250);
-  await cutOff();
-  if (isOffline) for (const id of ["two", "three"]) cluster.silent.add(`${id}:7400`);
-  await cluster.pass(10_000, 250);
-  one.result = SILENT;
-  await cluster.pass(60_000, 250);
-  expect(await passing(one)).toHaveLength(count);
-});
+])(
+  "when Consul health probes time out, a partitioned replica that %s",
+  async (_, isOffline, count) => {
+    for (const n of [1, 2, 3, 4, 5, 6])
+      await register(n < 4 ? one : two, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
+    await cluster.pass(6_000, 250);
+    await cutOff();
+    if (isOffline) for (const id of ["two", "three"]) cluster.silent.add(`${id}:7400`);
+    await cluster.pass(10_000, 250);
+    one.result = SILENT;
+    await cluster.pass(60_000, 250);
+    expect(await passing(one)).toHaveLength(count);
+  },
+);
 
 test("a partitioned replica applies a changed check status locally, but responds with 503", async () => {
   await register(one, 1);
@@ -178,11 +181,14 @@ test.each([
   "/v1/agent/health/service/name/stock",
   "/v1/catalog/services",
   "/v1/health/service/stock",
-])("a partitioned replica answers %s with 503 instead of a possibly incomplete result", async (path) => {
-  await cutOff();
-  await cluster.pass(2_000, 250);
-  expect((await one.get(path)).status).toBe(503);
-});
+])(
+  "a partitioned replica answers %s with 503 instead of a possibly incomplete result",
+  async (path) => {
+    await cutOff();
+    await cluster.pass(2_000, 250);
+    expect((await one.get(path)).status).toBe(503);
+  },
+);
 
 test("a partitioned replica ends a blocking query with 503, unless the query allows stale results", async () => {
   await register(one, 1, { TTL: "60s" });
@@ -203,15 +209,18 @@ test("a partitioned replica ends a blocking query with 503, unless the query all
 test.each([
   [true, { connection: "close" }],
   [false, undefined],
-])("only a partitioned replica closes the connection after a response (partitioned: %s, headers: %j)", async (isCutOff, headers) => {
-  const answer = { status: 200, body: "" };
-  const api = closeConnectionsWhileCutOff(
-    () => answer,
-    { isCutOff },
-    () => answer,
-  );
-  expect((await api({} as never)).headers).toEqual(headers);
-});
+])(
+  "only a partitioned replica closes the connection after a response (partitioned: %s, headers: %j)",
+  async (isCutOff, headers) => {
+    const answer = { status: 200, body: "" };
+    const api = closeConnectionsWhileCutOff(
+      () => answer,
+      { isCutOff },
+      () => answer,
+    );
+    expect((await api({} as never)).headers).toEqual(headers);
+  },
+);
 
 test("a newly started replica returns 503 instead of 404 for a check that its peers may have", async () => {
   const fresh = new TestConsul(cluster.replica("four"), cluster.clock);

@@ -105,20 +105,17 @@ describe("Eureka registration", () => {
     ["an id of any text", { instanceId: "host/orders (2)" }],
     ["its group", { appGroupName: "SHOP", asgName: "shop-1" }],
     ["its lease", { leaseInfo: { renewalIntervalInSecs: 5, durationInSecs: 15 } }],
-  ])(
-    "the Eureka list returns an instance as it was registered, including %s",
-    async (_, of) => {
-      await register(of);
-      const { application } = await applications();
-      const { instance: sent } = JSON.parse(anInstance(of));
-      const { overriddenStatus: _1, metadata, leaseInfo, ...rest } = sent;
-      const { "@class": _2, ...pairs } = metadata;
-      const { registrationTimestamp: _3, ...lease } = leaseInfo;
-      expect(application).toHaveLength(1);
-      expect(application[0].instance[0]).toMatchObject({ ...rest, leaseInfo: lease });
-      expect(application[0].instance[0].metadata).toEqual(pairs);
-    },
-  );
+  ])("the Eureka list returns an instance as it was registered, including %s", async (_, of) => {
+    await register(of);
+    const { application } = await applications();
+    const { instance: sent } = JSON.parse(anInstance(of));
+    const { overriddenStatus: _1, metadata, leaseInfo, ...rest } = sent;
+    const { "@class": _2, ...pairs } = metadata;
+    const { registrationTimestamp: _3, ...lease } = leaseInfo;
+    expect(application).toHaveLength(1);
+    expect(application[0].instance[0]).toMatchObject({ ...rest, leaseInfo: lease });
+    expect(application[0].instance[0].metadata).toEqual(pairs);
+  });
 
   test.each([
     ["UP", "healthy"],

@@ -259,10 +259,13 @@ test.each([
   ["InstanceRequest", ofOrders({ port: 0 }), "InstanceResponse", /port/],
   ["InstanceRequest", { ...ofOrders(), serviceName: "" }, "InstanceResponse", /^serviceName/],
   ["ServiceListRequest", { pageNo: "x" }, "ServiceListResponse", /^pageNo/],
-])("the Nacos request %s with %j is rejected with a reason", async (type, body, answer, message) => {
-  const refusal = { type: answer, resultCode: 500, message: expect.stringMatching(message) };
-  expect(await ask(type, body)).toMatchObject(refusal);
-});
+])(
+  "the Nacos request %s with %j is rejected with a reason",
+  async (type, body, answer, message) => {
+    const refusal = { type: answer, resultCode: 500, message: expect.stringMatching(message) };
+    expect(await ask(type, body)).toMatchObject(refusal);
+  },
+);
 
 test("a Nacos client that sends a request without an open stream is told to reconnect", async () => {
   expect(await ask("ServerCheckRequest", {}, { ...CALLER, peer: "x" })).toMatchObject({

@@ -40,7 +40,7 @@ export class OwnAddress {
   constructor(options: OwnAddressOptions) {
     const { configured, stored, peers } = options;
     this.#options = options;
-    // Without peers, nobody can verify the configured address, so accept it as given.
+    // Without peers, no process can verify the configured address, so accept it as given.
     this.#current = (peers().length === 0 && configured) || stored();
     this.#isVerified = this.#isUsable;
   }

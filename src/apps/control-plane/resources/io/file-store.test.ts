@@ -49,32 +49,35 @@ test.each([
 test.each([
   ["missing", () => rmSync(path)],
   ["empty", () => writeFileSync(path, "")],
-])("security resources still apply when the resource file is %s, even after a second start", async (_, damage) => {
-  const kept = resourceKey("Access", serviceKey("default", "orders"));
-  const deleted = resourceKey("Access", serviceKey("default", "cart"));
-  const first = open();
-  await write(first, "1");
-  for (const key of [kept, deleted])
+])(
+  "security resources still apply when the resource file is %s, even after a second start",
+  async (_, damage) => {
+    const kept = resourceKey("Access", serviceKey("default", "orders"));
+    const deleted = resourceKey("Access", serviceKey("default", "cart"));
+    const first = open();
+    await write(first, "1");
+    for (const key of [kept, deleted])
+      await first.write({
+        key,
+        spec: '{"allow":[]}',
+        expected: "",
+        changedBy: "ann",
+        changeId: key,
+      });
     await first.write({
-      key,
-      spec: '{"allow":[]}',
+      key: deleted,
+      spec: undefined,
       expected: "",
       changedBy: "ann",
-      changeId: key,
+      changeId: "gone",
     });
-  await first.write({
-    key: deleted,
-    spec: undefined,
-    expected: "",
-    changedBy: "ann",
-    changeId: "gone",
-  });
-  damage();
-  for (const store of [open(), open()]) {
-    expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
-    expect(store.state.problem).toContain(`Rights were read from ${path}-guards`);
-  }
-});
+    damage();
+    for (const store of [open(), open()]) {
+      expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
+      expect(store.state.problem).toContain(`Rights were read from ${path}-guards`);
+    }
+  },
+);
 
 test("an etag from before the store was recreated does not match", async () => {
   const clock = new FakeClock();
