@@ -101,6 +101,17 @@ export class EndpointScorer {
     this.#score(load);
   }
 
+  /**
+   * Reduces an endpoint's samples to the weight of one, when it is offered a trial. Samples do not age during an
+   * ejection, so the scores from the outage would keep the trial and the later requests away.
+   */
+  discountOutage(load: EndpointLoad): void {
+    load.logTimes.count = Math.min(1, load.logTimes.count);
+    load.errors.count = Math.min(1, load.errors.count);
+    load.errorsInARow = Math.min(HARMLESS_ROW, load.errorsInARow);
+    this.#score(load);
+  }
+
   #isSlow({ logTimes }: EndpointLoad, outcome: AttemptOutcome, ms: number): boolean {
     const usual = logTimes.count > 0 ? logTimes : this.#usualLogTime;
     if (usual.count === 0) return outcome === "cancelled";

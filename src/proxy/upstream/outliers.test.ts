@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
+import { LONGEST_EJECTION_MS } from "../../balancing/core/ejection-time.ts";
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { OUTLIER_FAILURE_STREAK } from "../../balancing/core/outlier-evidence.ts";
 import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
@@ -71,6 +73,33 @@ test("an endpoint that fails every request is ejected, and then gets one trial r
   expect(send(200, 11_999)).toBe(0);
   expect(send(200, 12_002)).toBe(1);
 });
+
+test.each(["adaptive", "peak_ewma", "least_request"] as const)(
+  "with the policy %s, endpoints that hung get requests again soon after their ejection",
+  (policy) => {
+    const hung = firstIds(3);
+    const returnTimes = Array.from({ length: 40 }, (_, seed) => {
+      const { service } = serviceWith(10, [], policy);
+      const random = seededRandom(seed + 1);
+      const served = hung.map(() => 0);
+      const open: { load: EndpointLoad; atMs: number }[] = [];
+      let nowMs = 0;
+      // The endpoints hang from second 3 to second 25, and clients wait 2 s for a response.
+      for (; Math.min(...served) < 5 && nowMs < 100_000; nowMs += 25) {
+        if (open[0]?.atMs === nowMs - 2_000)
+          service.end(open.shift()?.load as EndpointLoad, "failure", nowMs - 2_000, nowMs);
+        const load = service.pick(nowMs, random, 0, []) as EndpointLoad;
+        const at = hung.indexOf(load.endpoint.id);
+        service.begin(load, nowMs);
+        if (at >= 0 && nowMs > 3_000 && nowMs < 25_000) open.push({ load, atMs: nowMs });
+        else service.end(load, "success", nowMs, nowMs + 1 + 10 * random());
+        if (at >= 0 && nowMs >= 25_000) served[at] = (served[at] ?? 0) + 1;
+      }
+      return nowMs - 25_000;
+    });
+    expect(Math.max(...returnTimes)).toBeLessThan(LONGEST_EJECTION_MS + 3_000);
+  },
+);
 
 test("a recovered outlier gets its full share of requests again", () => {
   const failing = ["e0"];

@@ -197,6 +197,7 @@ export class UpstreamService {
   restore(load: EndpointLoad): void {
     if (load.ejection === undefined) return;
     load.ejection = undefined;
+    if (load.isOnTrial) this.#scores.discountOutage(load);
     this.selectAgain();
   }
 
