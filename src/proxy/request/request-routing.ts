@@ -42,6 +42,10 @@ export class RequestRouting<Request extends RouteRequest> {
     return this.#router.serviceOf(this.decision.backend.service, this.#called);
   }
 
+  get filterChanges(): MessageChanges | undefined {
+    return this.#ofFilters;
+  }
+
   applyFilterChanges(changes: MessageChanges | undefined): void {
     this.#ofFilters = changes;
     this.#take(this.decision);

@@ -10,6 +10,7 @@ import type { FilterChain } from "../filters/filter-chain.ts";
 import type { RequestOriginResolver } from "../limits/service-limits.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { TrustedProxies } from "./client-address.ts";
+import { MirrorGuards } from "./mirror-guards.ts";
 import type { ProxiedRequest } from "./proxied-request.ts";
 import { RequestRouting } from "./request-routing.ts";
 import type { RequestRouter } from "./router.ts";
@@ -52,7 +53,11 @@ export class RuleApplier {
     this.#context = context;
     this.#router = router;
     this.#filters = filters;
-    this.#copies = new RequestMirror(router, context.clock);
+    this.#copies = new RequestMirror(
+      router,
+      context.clock,
+      new MirrorGuards(router, filters, context),
+    );
   }
 
   start(asked: ServiceRequest, nowMs: number): void {
@@ -121,7 +126,7 @@ export class RuleApplier {
         `503: ${decision.backend.service} has ended while the request waited.`,
       );
     } else if (service === called || this.#enters(asked, service, decision.path, claims, nowMs)) {
-      this.#copies.offer(exchange, decision);
+      this.#copies.offer(exchange, decision, routing.filterChanges);
       request.start(service, nowMs, routing);
     }
   }

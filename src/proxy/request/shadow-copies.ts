@@ -1,10 +1,15 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { RoutingDecision } from "../../routing/core/decide.ts";
-import { combineMessageChanges, compileHeaderChanges } from "../../routing/core/message-changes.ts";
+import {
+  combineMessageChanges,
+  compileHeaderChanges,
+  type MessageChanges,
+} from "../../routing/core/message-changes.ts";
 import type { Backend } from "../../routing/core/split.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { outcomeOfAttempt } from "../core/outcome.ts";
 import type { Exchange, RequestCopy } from "../exchange.ts";
+import type { MirrorGuards } from "./mirror-guards.ts";
 import type { RequestRouter } from "./router.ts";
 
 /** The most mirrored requests in flight. A slow mirror thus holds at most 64 MB of bodies, and no client slots. */
@@ -24,24 +29,42 @@ const ignore = (): void => undefined;
 export class RequestMirror {
   readonly #router: RequestRouter<Exchange>;
   readonly #clock: Clock;
+  readonly #guards: MirrorGuards;
   #inFlight = 0;
 
-  constructor(router: RequestRouter<Exchange>, clock: Clock) {
+  constructor(router: RequestRouter<Exchange>, clock: Clock, guards: MirrorGuards) {
+    this.#guards = guards;
     this.#router = router;
     this.#clock = clock;
   }
 
   /** Mirrors the request if the rule samples it. Call before the request's first attempt. */
-  offer(exchange: Exchange, decision: RoutingDecision): void {
+  offer(
+    exchange: Exchange,
+    decision: RoutingDecision,
+    filterChanges: MessageChanges | undefined,
+  ): void {
     const { mirror } = decision.handling;
     if (mirror === undefined || this.#router.random() >= mirror.share) return;
-    exchange.copy((copy) => this.#send(copy, exchange, decision, mirror.backend));
+    exchange.copy((copy) => {
+      if (this.#inFlight >= MAX_COPIES) return;
+      // A copy that waits for a guard holds its body, so it counts towards the limit.
+      this.#inFlight += 1;
+      this.#guards.admit(
+        { exchange, decision, filterChanges },
+        mirror.backend.service,
+        (admitted) => {
+          this.#inFlight -= 1;
+          if (admitted !== undefined) this.#send(copy, exchange, admitted, mirror.backend);
+        },
+      );
+    });
   }
 
   #send(copy: RequestCopy, exchange: Exchange, decision: RoutingDecision, backend: Backend): void {
     const service = this.#router.serviceOf(backend.service);
     const choice = service?.choiceOf(this.#router.mirrorOf(backend, exchange).subset);
-    if (!service || !choice?.canServe(NOTHING_TRIED) || this.#inFlight >= MAX_COPIES) return;
+    if (!service || !choice?.canServe(NOTHING_TRIED)) return;
     const { random } = this.#router;
     const startedAtMs = this.#clock.nowMs();
     const load = service.pick(startedAtMs, random, random() * 2 ** 32, NOTHING_TRIED, choice);

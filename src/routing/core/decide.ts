@@ -1,23 +1,24 @@
 import { hash32 } from "../../shared/core/hash.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
+import {
+  checkEntry,
+  type EntryCheck,
+  guardedHandling,
+  guardsAfterRewrites,
+  refusalOf,
+} from "./guard-checks.ts";
 import { combineMessageChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
 import type { RedirectSpec } from "./route-spec.ts";
-import {
-  chooseRule,
-  type RoutedTarget,
-  type RuleChoiceContext,
-  type RuleSelection,
-} from "./rule-choice.ts";
+import { chooseRule, type RoutedTarget, type RuleChoiceContext } from "./rule-choice.ts";
 import {
   type CompiledRule,
-  type Guard,
   mergeFilterLists,
   type RequestHandling,
   type ServiceRules,
 } from "./service-rules.ts";
-import { type Backend, chooseBackend, statusBackend, type TrafficSplit } from "./split.ts";
+import { type Backend, chooseBackend, type TrafficSplit } from "./split.ts";
 import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
 export interface RoutingContext<Request> extends RuleChoiceContext<Request> {
@@ -55,6 +56,7 @@ export interface RoutingDecision extends RoutedTarget {
 /**
  * Routes a request by a service's rules. If the backend is another service, that service's rules apply too, but only
  * for one hop, so that rules cannot loop. If the backend is a subset of another service, only its rollout applies.
+ * The guards of every service on the way apply in all cases.
  * @param target `undefined` for a TCP connection, to which only the Route's top-level backends apply
  */
 export function decideRoute<Request extends RouteRequest>(
@@ -65,14 +67,24 @@ export function decideRoute<Request extends RouteRequest>(
 ): RoutingDecision {
   let decision = decideOne(rules, request, target, facts, undefined);
   for (let hop = 1; hop <= 2 && decision.redirect === undefined; hop++) {
-    const { service, subset, status } = decision.backend;
-    const isPassedOn = service !== decision.rules.service && status === undefined;
-    const theirs = isPassedOn ? facts.rulesOf(service) : undefined;
+    const { subset } = decision.backend;
+    const theirs = rulesOfOtherService(decision, facts);
+    if (theirs?.isGuarded === true && (subset !== undefined || hop === 2)) {
+      decision = withEntryCheck(decision, checkEntry(theirs, request, decision, facts));
+      if (decision.backend.status !== undefined) break;
+    }
     const next = subset === undefined ? theirs : theirs?.within(subset);
     if (next === undefined) break;
     decision = decideOne(next, request, hop === 1 ? decision : undefined, facts, decision);
   }
   return decision;
+}
+
+function rulesOfOtherService<Request>(
+  { backend: { service, status }, rules }: RoutingDecision,
+  facts: RoutingContext<Request>,
+): ServiceRules | undefined {
+  return service !== rules.service && status === undefined ? facts.rulesOf(service) : undefined;
 }
 
 /** Chooses the backend for a mirrored request. The mirror service's rollout also applies to mirrored requests. */
@@ -112,11 +124,15 @@ function decideOne<Request extends RouteRequest>(
   const given = target ?? earlier ?? NO_TARGET;
   const { path } = choice ?? given;
   const { rewrite, redirect: wanted } = rule.spec;
-  const refusal = refusalOf(rules, choice, rule, request, facts);
+  const guards =
+    choice?.guards &&
+    guardsAfterRewrites(rules, request, choice, given.path, earlier?.changes?.host, rule);
+  const refusal = refusalOf(rules, choice, guards, request, facts);
   const redirect = refusal ? undefined : redirectOf(wanted, request, given.strippedPrefix + path);
   const strippedPrefix =
     given.strippedPrefix + (rewrite?.prefix === "/" ? choice?.match?.path : "");
-  let handling = handlingOf(rule, choice?.guards, earlier);
+  const own = guardedHandling(rule, guards);
+  let handling = earlier === undefined ? own : mergeHandling(earlier.handling, own);
   let key = stickyKeyOf(rule.split, request, facts);
   const { visitorField } = rule.split;
   if (key === "" && visitorField !== undefined && facts.takesCookies?.(request)) {
@@ -141,32 +157,17 @@ function decideOne<Request extends RouteRequest>(
   };
 }
 
-function handlingOf(
-  rule: CompiledRule,
-  guards: readonly Guard[] | undefined,
-  earlier: RoutingDecision | undefined,
-): RequestHandling {
-  const own =
-    guards?.reduceRight((inner, guard) => guard.protect(inner), rule.handling) ?? rule.handling;
-  return earlier === undefined ? own : mergeHandling(earlier.handling, own);
-}
-
-/** Returns an error backend if the request must be rejected: its path is ambiguous, or its filters cannot be applied. */
-function refusalOf<Request>(
-  { service }: ServiceRules,
-  choice: RuleSelection | undefined,
-  { isGuarded, name }: CompiledRule,
-  request: Request,
-  facts: RoutingContext<Request>,
-): Backend | undefined {
-  if (choice?.isAmbiguous === true)
-    return { ...statusBackend(service, 400), why: "Servers resolve this path differently" };
-  const guard = choice?.guards?.[0];
-  if ((!isGuarded && guard === undefined) || facts.appliesFilters?.(request) === true)
-    return undefined;
-  const owner = guard === undefined ? `rule ${name}` : `guard ${guard.name}`;
-  const why = `The ${owner} of ${service} has a filter that holds only for the clients of an agent or a gateway`;
-  return { ...statusBackend(service, 503), why };
+/** Adds the requirements of the backend's service, whose rules do not route this request. */
+function withEntryCheck(decision: RoutingDecision, check: EntryCheck): RoutingDecision {
+  const changes = combineMessageChanges(decision.changes, check.changes);
+  const filters = mergeFilterLists(decision.handling.filters, check.filters);
+  return {
+    ...decision,
+    path: check.path,
+    backend: check.refusal ?? decision.backend,
+    changes,
+    handling: { ...decision.handling, changes, filters },
+  };
 }
 
 function redirectOf(

@@ -39,7 +39,7 @@ export function compileGuardScope(
   { matches = [{}], except = [] }: GuardSpec,
   service: ServiceKey,
   readers: SpecValueParsers,
-): GuardScope {
+): { readonly appliesTo: GuardScope; readonly exempts: GuardScope } {
   const testOf = (locations: readonly LocationSpec[]): LocationTest =>
     compileLocationTest(locations, service, readers);
   const isPattern = ({ path }: LocationSpec): boolean => path?.regex !== undefined;
@@ -54,7 +54,11 @@ export function compileGuardScope(
   });
   const isExempt = testOf(except.filter((one) => !isPattern(one)));
   const isExemptByPattern = testOf(except.filter(isPattern));
-  return (request, path, readings) => {
+  const exempts: LocationTest = (request, path) =>
+    isExempt(request, path) ||
+    // An exception for `.*\.css` must not let `/admin;.css` bypass the guard.
+    (isExemptByPattern(request, path) && !UNCERTAIN_SEPARATOR.test(path));
+  const appliesTo: GuardScope = (request, path, readings) => {
     const isMatched =
       matchesPattern(request, path) ||
       readings.some(
@@ -63,8 +67,7 @@ export function compileGuardScope(
           matchesPattern(request, one) ||
           matchesPattern(request, `${one}/`),
       );
-    if (!isMatched || isExempt(request, path)) return false;
-    // An exception for `.*\.css` must not let `/admin;.css` bypass the guard.
-    return !isExemptByPattern(request, path) || UNCERTAIN_SEPARATOR.test(path);
+    return isMatched && !exempts(request, path);
   };
+  return { appliesTo, exempts };
 }

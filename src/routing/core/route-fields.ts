@@ -55,7 +55,10 @@ const FILTERS: Readonly<Record<FilterField, Record<RoutingClientKind, FieldSuppo
 
 export const FILTER_FIELDS = Object.keys(FILTERS) as readonly FilterField[];
 
-const GUARD_FIELDS = FILTER_FIELDS.filter((field) => FILTERS[field].envoy === "closes");
+/** The filters that restrict access. */
+export const GUARD_FIELDS: readonly FilterField[] = FILTER_FIELDS.filter(
+  (field) => FILTERS[field].envoy === "closes",
+);
 
 /** Returns the rule's filters that are mandatory: a caller that cannot apply them must fail the request. */
 export function mandatoryFiltersOf(spec: RuleSpec): FilterField[] {

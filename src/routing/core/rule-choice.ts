@@ -38,12 +38,16 @@ export interface RuleChoiceContext<Request> {
   readonly appliesFilters?: ((request: Request) => boolean) | undefined;
 }
 
-/** Chooses a request's rule. If the Route has guards, normalises the path, so `/open/../admin` cannot bypass them. */
+/**
+ * Chooses a request's rule. If the Route has guards, normalises the path, so `/open/../admin` cannot bypass them.
+ * @param options with `keepsPath`, the rule's rewrite is not applied to the normalised path
+ */
 export function chooseRule<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
   { path: target, isPublic }: RoutedTarget,
   facts: RuleChoiceContext<Request>,
+  options?: { readonly keepsPath: boolean },
 ): RuleSelection {
   const { isGuarded, guardIndex } = rules;
   const sent = isPublic === true || isGuarded ? withoutQuery(target) : "";
@@ -62,7 +66,9 @@ export function chooseRule<Request extends RouteRequest>(
     return { match: undefined, path: target, isAmbiguous: true };
   const isMerged = kept === merged || rules.spec.mergeSlashes === true;
   const path = isMerged ? merged : mergeSlashesInMatchedPart(match ?? ANY_PATH, kept, merged);
-  const choice = applyRewrite(match, path + query, true);
+  const choice = options?.keepsPath
+    ? { match, path: path + query, isAmbiguous: false }
+    : applyRewrite(match, path + query, true);
   if (rules.guards.length === 0) return choice;
   return {
     ...choice,

@@ -67,6 +67,8 @@ export interface Guard {
   readonly name: string;
   readonly spec: GuardSpec;
   readonly appliesTo: GuardScope;
+  /** Tests whether the guard lists a request under `except`. */
+  readonly exempts: GuardScope;
   /** Adds the guard's filters to those of a rule. The result is cached. */
   protect(handling: RequestHandling): RequestHandling;
 }
@@ -86,6 +88,8 @@ export interface ServiceRules {
   readonly guards: readonly Guard[];
   /** Whether the Route has guards or guarded rules. */
   readonly isGuarded: boolean;
+  /** Removes the request headers in which the Route's filters pass a verified identity, so clients cannot forge them. */
+  readonly identityHeaderRemoval: MessageChanges | undefined;
   readonly errorPages: ErrorPageLookup | undefined;
   readonly hasFilters: boolean;
   /** The headers for responses that the caller generates itself. */
@@ -165,11 +169,17 @@ export function compileRules(
       guardOf(guardName(spec, i), spec, service, readers),
     ),
     isGuarded: hasGuards(route),
+    identityHeaderRemoval: identityHeaderRemovalOf(route),
     errorPages: route.errorPages && compileErrorPages(route.errorPages, service, readers),
     hasFilters: [fallback, ...rules].some(({ handling }) => handling.filters !== undefined),
     ownHeaders: common.response?.added,
     within: narrowing(service, route, rollout, readers),
   };
+}
+
+function identityHeaderRemovalOf({ guards, rules }: RouteSpec): MessageChanges | undefined {
+  const request = compileHeaderChanges(commonRequestHeaders({ guards, rules }));
+  return request && { host: undefined, request, response: undefined };
 }
 
 function guardOf(
@@ -187,7 +197,7 @@ function guardOf(
     cache.set(handling, guarded);
     return guarded;
   };
-  return { name, spec, appliesTo: compileGuardScope(spec, service, readers), protect };
+  return { name, spec, ...compileGuardScope(spec, service, readers), protect };
 }
 
 /** Merges two lists of filters that a request must both pass. */

@@ -10,6 +10,7 @@ import { decideRoute, type RoutingDecision, stickyKeyOf } from "../../../routing
 import { describePinnedRules } from "../../../routing/core/pinned-versions.ts";
 import { headerOrCookieValue, type RouteRequest } from "../../../routing/core/request-match.ts";
 import { withoutQuery } from "../../../routing/core/request-target.ts";
+import { GUARD_FIELDS } from "../../../routing/core/route-fields.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import { resolveServiceKey } from "../../../routing/core/split.ts";
@@ -28,6 +29,7 @@ import {
   shadowedPageWarnings,
   unservedHostWarnings,
 } from "./core/gateway-review.ts";
+import { idleSettingWarnings } from "./core/idle-settings.ts";
 import {
   type EndpointsLookup,
   emptyBackendWarnings,
@@ -42,6 +44,7 @@ import {
   weakGuardWarnings,
   xdsSupportWarnings,
 } from "./core/review.ts";
+import { xdsGuardWarnings } from "./core/xds-guards.ts";
 import { ROUTE } from "./route-kind.ts";
 import type { RouteService } from "./route-service.ts";
 
@@ -88,11 +91,18 @@ export function routeAccess(
         const hasRules = key !== service && routingResources(view?.resources).length > 0;
         return isJudged && !hasRules ? (view?.endpoints() ?? []) : undefined;
       };
+      const rulesOf = (key: ServiceKey): ServiceRules | undefined => {
+        const view = viewOf(key);
+        return view && compiledRulesOf(view).rules;
+      };
+      // Only a guarded Route needs a search of the whole mesh, for the Routes that lead to it.
+      const related = rules.isGuarded ? discovery.views().map(({ key }) => key) : rules.others;
+      const otherRoutes = related.flatMap((key) => (key === service ? [] : (rulesOf(key) ?? [])));
       const warnings = [
+        ...xdsGuardWarnings(rules, otherRoutes, (key) => xds.clientsOf(key)),
         ...xdsSupportWarnings(rules, xds.clientsOf(service)),
         ...[service, ...rules.others].flatMap((key) => {
-          const view = viewOf(key);
-          const { rollout } = (view && compiledRulesOf(view).rules) ?? {};
+          const { rollout } = rulesOf(key) ?? {};
           return rollout === undefined
             ? []
             : describePinnedRules(service, rules.spec, key, rollout);
@@ -108,10 +118,8 @@ export function routeAccess(
         ...tcpOnlyWarnings(rules, endpointsOf),
         ...emptyBackendWarnings(rules, endpointsOf),
         ...missingPortWarnings(rules, (key) => viewOf(key)?.endpoints()),
-        ...timeoutWarnings(rules, (key) => {
-          const view = viewOf(key);
-          return view && compiledRulesOf(view).rules;
-        }),
+        ...timeoutWarnings(rules, rulesOf),
+        ...idleSettingWarnings(rules, rulesOf(service)?.rollout?.percent !== undefined),
       ];
       const more =
         warnings.length > MAX_WARNINGS ? [`${warnings.length - MAX_WARNINGS} more warnings`] : [];
@@ -196,11 +204,19 @@ function stepOf(
   }));
   const servingCount = backends.filter((one) => failsWhenEmpty || one.healthyCount > 0).length;
   const isCertain = redirect === undefined && (isSticky || servingCount <= 1);
-  const guards = rules.guards
+  const own = rules.guards
     .map(({ name }) => name)
     .filter((name) =>
       handling.filters?.some((use) => use.rule === name && use.service === rules.service),
     );
+  // The guards of a backend whose own rules do not route the request have no step of their own.
+  const ofBackend = (handling.filters ?? [])
+    .filter(
+      ({ service, field }) =>
+        service === chosen.service && service !== rules.service && GUARD_FIELDS.includes(field),
+    )
+    .map((use) => `${use.rule} of ${use.service}`);
+  const guards = [...own, ...new Set(ofBackend)];
   return {
     service: rules.service,
     rule: rule.name,

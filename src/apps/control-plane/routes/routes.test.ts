@@ -226,3 +226,43 @@ test("reviewing a Route warns that its rules do not apply to a TCP-only service"
   } as never;
   expect(plane.access.routes.explain(ME, ORDERS, asked).steps).toMatchObject([{ rule: "default" }]);
 });
+
+test.each([
+  [{ sticky: "cookie:user" }, /^sticky has no effect except during a rollout.*`session`/],
+  [{ sticky: "ip", rules: [{ backends: [v("v1"), v("v2")] }] }, /^$/],
+  [{ backends: [v("v1"), v("v2")], rules: [{ sticky: "ip" }] }, /^$/],
+  [
+    { rules: [{ sticky: "ip", backends: [{ status: 500 }] }] },
+    /^sticky in rule rule-1 has no effect,/,
+  ],
+  [{ backends: [v("v2", 10)] }, /^the weight 10 in rule default has no effect/],
+  [{ rules: [{ timeout: "1s", attemptTimeout: "2s" }] }, /^attemptTimeout .* no effect/],
+  [{ rules: [{ retries: { attempts: 0, on: [503] } }] }, /^retries.on .* no effect/],
+  [{ rules: [{ fault: {} }] }, /^fault .* it is empty/],
+])(
+  "the review of the Route %j reports exactly the settings that have no effect",
+  (spec, expected) => {
+    expect(withOrders("v1", "v2").warnings(spec).join()).toMatch(expected);
+  },
+);
+
+test("guards behind another Route are explained, and both Routes warn that xDS clients skip them", async () => {
+  const { plane, warnings } = withOrders("v1");
+  const edge = "default/edge" as typeof ORDERS;
+  const guarded = { guards: [{ name: "office", networks: { allow: [] } }] };
+  const forwarding = { rules: [{ backends: [{ service: "orders", ...v("v1") }] }] };
+  await apply(plane, guarded);
+  await apply(plane, forwarding, "edge");
+  const { explain, review } = plane.access.routes;
+  const [step] = explain(ME, edge, { headers: new Map(), caller: "" } as never).steps;
+  expect(step?.spec).toContain('"guards":["office of default/orders"]');
+  const skipped = /skip the guards of default\/orders .* default\/edge forwards/;
+  expect(warnings(guarded).join()).not.toMatch(skipped);
+  new XdsTestClient(plane).ask("route", edge);
+  expect(warnings(guarded).join()).toMatch(skipped);
+  expect(review(ME, edge, JSON.stringify(forwarding)).warnings.join()).toMatch(skipped);
+  new XdsTestClient(plane).ask("route", ORDERS);
+  expect(warnings({ ...guarded, rules: [{ rewrite: { path: "/" } }] }).join()).toContain(
+    "orders rewrites",
+  );
+});
