@@ -14,8 +14,13 @@ export function defineAlarms(
     .command("test")
     .description("send a test message to each notification channel in an alarms file")
     .argument("<file>", "alarms file, as passed to `weir server --alarms`")
-    .action(async (path: string) => {
-      const results = await context.testAlarms(path);
+    .option(
+      "--cluster <name>",
+      "cluster name to show in the message (default: WEIR_CLUSTER, or weir)",
+    )
+    .action(async (path: string, options: { cluster?: string }) => {
+      const cluster = options.cluster || context.env["WEIR_CLUSTER"] || "weir";
+      const results = await context.testAlarms(path, cluster);
       if (results.size === 0) {
         context.terminal.say(`${path} names no channel, such as webhook or email`);
         verdict.exitCode = EXIT.failed;

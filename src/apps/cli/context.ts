@@ -57,7 +57,7 @@ export interface CliContext {
   joinedServers(access: ControlPlaneAccessSettings): readonly string[];
   newId(): string;
   /** Sends a test message over each channel of an alarms file, by name. @throws MeshError INVALID_ARGUMENT */
-  testAlarms(path: string): Promise<ReadonlyMap<string, SendResult>>;
+  testAlarms(path: string, cluster: string): Promise<ReadonlyMap<string, SendResult>>;
   /** @throws MeshError INVALID_ARGUMENT when the file cannot be read */
   readText(path: string, maxMib?: number): Promise<string>;
   /** Reads a file, stdin for `-`, or a folder's YAML and JSON files. @throws MeshError INVALID_ARGUMENT */

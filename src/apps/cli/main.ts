@@ -191,11 +191,14 @@ const context: CliContext = {
       { clock: systemClock, random: Math.random, log: await log() },
     ),
   network: async () => (await import("../../shared/network/local-network.ts")).systemNetwork,
-  testAlarms: async (path) =>
-    (await import("../control-plane/alarms/io/alarm-channels.ts")).sendTestAlarm({
-      path,
-      text: await readText(path),
-    }),
+  testAlarms: async (path, cluster) =>
+    (await import("../control-plane/alarms/io/alarm-channels.ts")).sendTestAlarm(
+      {
+        path,
+        text: await readText(path),
+      },
+      cluster,
+    ),
   readText,
   readDocuments: async (path, maxMib) =>
     (await import("./resources/io/source-files.ts")).readSourceFiles(path, maxMib),

@@ -3,7 +3,7 @@ import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { sendHttpRequest } from "./http-request.ts";
+import { sendHttpRequest, unusedProxyAdvice } from "./http-request.ts";
 
 const LIMITS = { timeoutMs: 30_000, maxBodyBytes: 100 };
 
@@ -110,4 +110,30 @@ test("a request follows Node's proxy variables, and its errors hide the proxy's 
     [url, new URL(url).host, `Basic ${btoa("bob:secret")}`],
     "localhost:1",
   ]);
+});
+
+test("the send timeout does not limit the wait for the response", async () => {
+  const url = await serve((_, response) => {
+    vi.advanceTimersByTime(20);
+    response.end();
+  });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const options = { ...LIMITS, sendTimeoutMs: 10 };
+  expect((await sendHttpRequest(url, options)).status).toBe(200);
+  const unsent = sendHttpRequest(url, options);
+  vi.advanceTimersByTime(20);
+  await expect(unsent).rejects.toThrow("could not be sent within 10 ms");
+});
+
+test("the advice for a proxy that is set but not enabled names the variable that enables it", () => {
+  const env = {
+    HTTPS_PROXY: "http://127.0.0.1:1",
+    NO_PROXY: "inside.example",
+    NODE_USE_ENV_PROXY: "",
+  };
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(unusedProxyAdvice(new URL("https://outside.example"))).toContain("NODE_USE_ENV_PROXY=1");
+  expect(unusedProxyAdvice(new URL("https://inside.example"))).toBe("");
 });

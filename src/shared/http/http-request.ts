@@ -11,7 +11,12 @@ import {
 import { constants, createBrotliDecompress, createUnzip } from "node:zlib";
 import { withoutBrackets } from "../core/host-port.ts";
 import { tlsServerNameOptions } from "../listener/tls-options.ts";
-import { connectThroughProxy, nodeProxyFor } from "../network/proxy-tunnel.ts";
+import {
+  connectThroughProxy,
+  nodeProxyFor,
+  proxyFromEnvironment,
+  usesEnvironmentProxy,
+} from "../network/proxy-tunnel.ts";
 import type { ClientCertificate } from "../tls/certificates.ts";
 import { request as requestInPlaintext } from "./node-http.ts";
 
@@ -21,6 +26,8 @@ export interface HttpRequest {
   readonly body?: string | undefined;
   /** The timeout for the whole request and response. */
   readonly timeoutMs: number;
+  /** A shorter timeout for connecting and sending the request. */
+  readonly sendTimeoutMs?: number;
   readonly maxBodyBytes: number;
   /** Whether a body over `maxBodyBytes` is truncated. By default, such a body fails the request. */
   readonly truncatesBody?: boolean;
@@ -63,15 +70,19 @@ export function clientSecureContext({
 
 /** Sends one request and reads its response. It follows no redirect, and rejects only if no complete response arrives. */
 export async function sendHttpRequest(url: string, options: HttpRequest): Promise<HttpResponse> {
-  const { timeoutMs, signal } = options;
+  const { timeoutMs, sendTimeoutMs, signal } = options;
   signal?.throwIfAborted();
   // Uses a plain timer: that of `AbortSignal.timeout` outlives the request, and `AbortSignal.any` leaks in Node 22.
   const ending = new AbortController();
   const timeOut = (): void => ending.abort(new Error(`no response within ${timeoutMs} ms`));
   const timer = setTimeout(timeOut, timeoutMs).unref();
+  const failToSend = (): void =>
+    ending.abort(new Error(`the request could not be sent within ${sendTimeoutMs} ms`));
+  const sendTimer = sendTimeoutMs && setTimeout(failToSend, sendTimeoutMs).unref();
+  const onSent = (): void => clearTimeout(sendTimer);
   const listener = signal && addAbortListener(signal, () => ending.abort(signal.reason));
   try {
-    const response = await startRequest(new URL(url), options, ending.signal);
+    const response = await startRequest(new URL(url), options, ending.signal, onSent);
     const body = await readBody(response, options);
     // Checks for an abort, because it looks like the normal end of a body that has no declared length.
     ending.signal.throwIfAborted();
@@ -80,14 +91,26 @@ export async function sendHttpRequest(url: string, options: HttpRequest): Promis
     throw ending.signal.aborted ? ending.signal.reason : error;
   } finally {
     clearTimeout(timer);
+    clearTimeout(sendTimer);
     listener?.[Symbol.dispose]();
   }
+}
+
+/** Returns text to append to a connection error if the environment names a proxy that is not enabled, or else `""`. */
+export function unusedProxyAdvice(url: URL): string {
+  // biome-ignore lint/style/noProcessEnv: Node's proxy variables apply to the whole process.
+  const env = process.env;
+  return usesEnvironmentProxy(env, process.execArgv) ||
+    proxyFromEnvironment(url.href, env) === undefined
+    ? ""
+    : "; to use the proxy in https_proxy or http_proxy, set NODE_USE_ENV_PROXY=1";
 }
 
 async function startRequest(
   url: URL,
   options: HttpRequest,
   signal: AbortSignal,
+  onSent: () => void,
 ): Promise<IncomingMessage> {
   const { method = "GET", body, agent = false, hostname = withoutBrackets(url.hostname) } = options;
   const tls = url.protocol === "https:" && {
@@ -127,7 +150,7 @@ async function startRequest(
       : { agent }),
   });
   // Ignores errors here: after the response headers, the response stream reports them too.
-  request.on("error", () => undefined).end(body);
+  request.on("error", () => undefined).end(body, onSent);
   request.on("upgrade", (_, socket) => {
     socket.destroy();
     request.emit("error", new Error("the server switched protocols"));

@@ -31,14 +31,19 @@ export function proxyFromEnvironment(server: string, env: Environment): string |
   return proxy.includes("://") ? proxy : `http://${proxy}`;
 }
 
+/** Whether Node was told to follow the proxy variables, which it ignores by default. */
+export function usesEnvironmentProxy(env: Environment, nodeFlags: readonly string[]): boolean {
+  const flags = [...nodeFlags, env["NODE_OPTIONS"]].join(" ");
+  return env["NODE_USE_ENV_PROXY"] === "1" || flags.includes("--use-env-proxy");
+}
+
 /** The proxy that Node's `fetch` would take from the environment for this URL. */
 export function nodeProxyFor(
   url: URL,
   env: Environment,
   nodeFlags: readonly string[],
 ): URL | undefined {
-  const flags = [...nodeFlags, env["NODE_OPTIONS"]].join(" ");
-  if (env["NODE_USE_ENV_PROXY"] !== "1" && !flags.includes("--use-env-proxy")) return undefined;
+  if (!usesEnvironmentProxy(env, nodeFlags)) return undefined;
   const forTls = url.protocol === "https:" && (env["https_proxy"] ?? env["HTTPS_PROXY"]);
   const proxy = forTls || (env["http_proxy"] ?? env["HTTP_PROXY"]);
   const names = [

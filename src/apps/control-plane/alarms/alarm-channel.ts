@@ -15,6 +15,6 @@ export interface AlarmChannel {
   fits?(notice: AlarmNotice): boolean;
   /** The minimum severity that the channel sends. */
   readonly severity: AlarmSeverity;
-  /** Makes one attempt, with a timeout. Never rejects. */
-  send(notice: AlarmNotice): Promise<SendResult>;
+  /** Makes one attempt, which ends at a timeout or when `signal` aborts. Never rejects. */
+  send(notice: AlarmNotice, signal?: AbortSignal): Promise<SendResult>;
 }

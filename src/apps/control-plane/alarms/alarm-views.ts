@@ -25,6 +25,17 @@ function alarmMetrics({ alarms, channels }: AlarmsReadModel): string {
       { labels: { channel, outcome: "failed" }, value: failedCount },
     ]),
   );
+  text.counter(
+    "weir_alarms_dropped_total",
+    "Alarms that were resolved before this replica could deliver them, by channel. Each email recipient counts separately.",
+    Array.from(
+      Map.groupBy(channels, ({ name }) => name),
+      ([channel, parts]) => ({
+        labels: { channel },
+        value: parts.reduce((sum, { droppedCount }) => sum + droppedCount, 0),
+      }),
+    ),
+  );
   return text.toString();
 }
 

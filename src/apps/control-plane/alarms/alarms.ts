@@ -75,6 +75,7 @@ export class AlarmMonitor {
     string,
     { readonly atMs: number; readonly problems: readonly AlarmProblem[] }
   >();
+  readonly #stopping = new AbortController();
   channels: readonly ChannelNotifier[] = [];
   /** The alarms sent by the previous sending replica, or by this replica before its restart. */
   #toldBefore: SharedAlarmState["told"];
@@ -108,7 +109,7 @@ export class AlarmMonitor {
     this.#tracker.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
     const deps = { cluster: name, groupWaitMs, clock, log, told: () => this.#toldMore() };
     this.channels = channels.map((channel) => {
-      const options = { ...deps, channel };
+      const options = { ...deps, channel, signal: this.#stopping.signal };
       const added = new ChannelNotifier(options);
       return this.channels.find(({ key }) => key === added.key)?.reconfigure(options) ?? added;
     });
@@ -136,7 +137,7 @@ export class AlarmMonitor {
       : this.#tracker.preview(this.#collector.facts([], []));
   }
 
-  /** @returns a function that stops polling */
+  /** @returns a function that stops polling and aborts the deliveries in progress */
   start(): () => void {
     const { clock, memory } = this.#options;
     const kept = memory?.load();
@@ -145,6 +146,7 @@ export class AlarmMonitor {
     const end = repeatEvery(clock, POLL_MS, () => this.#poll());
     return () => {
       end();
+      this.#stopping.abort();
       unsubscribe();
     };
   }

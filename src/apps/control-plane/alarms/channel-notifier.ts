@@ -6,6 +6,12 @@ import { type Alarm, type AlarmNotice, alarmKey } from "./core/alarm.ts";
 
 const RETRY = { baseMs: 5_000, capMs: 300_000 };
 
+/** An attempt may take minutes. After this long it is reported as a problem, although it continues. */
+const SLOW_AFTER_MS = 30_000;
+
+/** The most dropped alarms that one log line names. */
+const MAX_NAMED = 20;
+
 export interface ChannelNotifierOptions {
   readonly channel: AlarmChannel;
   readonly cluster: string;
@@ -13,6 +19,8 @@ export interface ChannelNotifierOptions {
   readonly groupWaitMs: number;
   readonly clock: Clock;
   readonly log: Log;
+  /** Aborts the attempt in progress when the replica stops. */
+  readonly signal?: AbortSignal;
   /** Called after each notification that was sent successfully. */
   readonly told: () => void;
 }
@@ -26,10 +34,14 @@ export class ChannelNotifier {
   #told: ReadonlyMap<string, Alarm> = new Map();
   #changedAtMs: number | undefined;
   #notBeforeMs = 0;
-  #isSending = false;
+  #sendingSinceMs: number | undefined;
+  /** The keys of the alarms that are waiting for the receiver, rather than for the grouping delay. */
+  readonly #undelivered = new Set<string>();
   readonly #backoff = new Backoff(NO_JITTER, RETRY);
   sentCount = 0;
   failedCount = 0;
+  /** The number of alarms that were resolved before they could be delivered. */
+  droppedCount = 0;
   problem = "";
 
   constructor(options: ChannelNotifierOptions) {
@@ -65,6 +77,7 @@ export class ChannelNotifier {
   /** Forgets which alarms were sent, because that record is outdated once another replica has been the sender. */
   forget(): void {
     this.#told = new Map();
+    this.#undelivered.clear();
   }
 
   /**
@@ -72,13 +85,19 @@ export class ChannelNotifier {
    * @param found the alarms whose problem still exists; only these are announced as new
    */
   update(present: readonly Alarm[], found: readonly Alarm[]): void {
-    if (this.#isSending) return;
     const { channel, clock, groupWaitMs } = this.#options;
     const nowMs = clock.nowMs();
     const ours = (alarms: readonly Alarm[]) =>
       alarms.filter(({ severity }) => isFor(channel, severity));
     const wanted = byKey(ours(present));
     const started = ours(found).filter((alarm) => !this.#told.has(alarmKey(alarm)));
+    if (this.#sendingSinceMs !== undefined || this.#backoff.failures > 0)
+      this.#noteUndelivered(started);
+    if (this.#sendingSinceMs !== undefined) {
+      if (nowMs - this.#sendingSinceMs >= SLOW_AFTER_MS) this.#reportSlowReceiver();
+      return;
+    }
+    this.#countDropped(wanted);
     const resolved = this.alarms.filter((alarm) => !wanted.has(alarmKey(alarm)));
     if (started.length + resolved.length === 0) {
       this.#changedAtMs = undefined;
@@ -90,14 +109,40 @@ export class ChannelNotifier {
     const { cluster } = this.#options;
     const whole = { cluster, wallMs: clock.wallMs(), started, resolved, ongoing };
     const notice = fittingPart(whole, channel);
+    this.#noteUndelivered(started);
     void this.#send(notice, notice === whole);
   }
 
+  #noteUndelivered(alarms: readonly Alarm[]): void {
+    for (const alarm of alarms) this.#undelivered.add(alarmKey(alarm));
+  }
+
+  #countDropped(active: ReadonlyMap<string, Alarm>): void {
+    for (const key of this.#told.keys()) this.#undelivered.delete(key);
+    const dropped = [...this.#undelivered].filter((key) => !active.has(key));
+    if (dropped.length === 0) return;
+    for (const key of dropped) this.#undelivered.delete(key);
+    this.droppedCount += dropped.length;
+    this.#options.log.warn(
+      { channel: this.key, count: dropped.length, alarms: dropped.slice(0, MAX_NAMED) },
+      "alarms were dropped, because they were resolved before they could be delivered",
+    );
+  }
+
+  #reportSlowReceiver(): void {
+    if (this.problem !== "") return;
+    this.problem = `the receiver has not confirmed a notification within ${SLOW_AFTER_MS / 1_000} s`;
+    this.#options.log.warn({ channel: this.name }, `alarms are delayed: ${this.problem}`);
+  }
+
   async #send(notice: AlarmNotice, isWhole: boolean): Promise<void> {
-    this.#isSending = true;
-    const result = await this.#options.channel.send(notice);
-    this.#isSending = false;
+    const { channel, clock, log, signal } = this.#options;
+    this.#sendingSinceMs = clock.nowMs();
+    const result = await channel.send(notice, signal);
+    this.#sendingSinceMs = undefined;
     if (result.isSent) this.#sent(notice, isWhole);
+    else if (signal?.aborted)
+      log.warn({ channel: this.name }, "the replica stopped before a notification was confirmed");
     else this.#failed(result);
   }
 

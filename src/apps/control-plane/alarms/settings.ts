@@ -58,9 +58,16 @@ export const alarmSettingsSchema = z.object({
       ca: filePathField.optional(),
       /** The name in the mail server's certificate, if it differs from the server's address. */
       serverName: z.string().optional(),
+      /** The name that Weir gives in its EHLO command. */
+      clientName: z
+        .string()
+        .regex(/^([\w.-]+|\[[\w.:]+\])$/, { error: "is not a host name, such as weir.example.com" })
+        .optional(),
       severity: severity.default("warning"),
     })
     .optional(),
+  /** An incoming webhook of Slack. */
+  slack: z.strictObject({ url, severity: severity.default("warning") }).optional(),
   dingtalk: z
     .strictObject({
       url,

@@ -4,16 +4,19 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { SMTPServer, type SMTPServerOptions } from "smtp-server";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FakeLog } from "../../../../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
+import { waitUntil } from "../../../../../test/support/harness/wait-until.ts";
 import { TestCa } from "../../../../../test/support/identity/certificates.ts";
+import { aServer } from "../../../../../test/support/mesh/mesh.ts";
 import type { SendResult } from "../alarm-channel.ts";
 import { ChannelNotifier } from "../channel-notifier.ts";
 import type { Alarm, AlarmNotice } from "../core/alarm.ts";
 import { parseAlarmSettings } from "../settings.ts";
 import { createAlarmChannels, sendTestAlarm } from "./alarm-channels.ts";
+import { defaultClientName } from "./email.ts";
 
 const ALARM: Alarm = {
   rule: "service-without-endpoints",
@@ -100,6 +103,9 @@ test("a webhook receives Alertmanager's payload format", async () => {
       { status: "firing", labels: { alertname: "service-slow" } },
     ],
   });
+  expect(firing.commonLabels).toEqual({ cluster: "weir", subject: "orders" });
+  expect(ended.commonLabels).toEqual(ended.alerts[0].labels);
+  expect(ended.commonAnnotations).toEqual(ended.alerts[0].annotations);
   const { fingerprint } = firing.alerts[0];
   expect(ended).toMatchObject({
     status: "resolved",
@@ -113,6 +119,22 @@ test.each<[string, Answer, object]>([
     "429",
     { status: 429, headers: { "retry-after": "7" } },
     { problem: "responded with 429", retryAfterMs: 7_000 },
+  ],
+  [
+    "503 with a date",
+    {
+      status: 503,
+      headers: {
+        date: "Tue, 14 Nov 2023 22:00:00 GMT",
+        "retry-after": "Tue, 14 Nov 2023 22:01:00 GMT",
+      },
+    },
+    { problem: "responded with 503", retryAfterMs: 60_000 },
+  ],
+  [
+    "400 with a reason",
+    { status: 400, body: "no_text\n" },
+    { problem: "responded with 400: no_text" },
   ],
   ["500", { status: 500 }, { problem: "responded with 500" }],
 ])(
@@ -311,7 +333,7 @@ test("each email recipient is a separate channel, so that a rejected recipient i
   expect(mails[0]?.text).toMatch(/^To: a@example.com, missing@example.com/m);
   expect(mails[0]?.text).toMatch(/^Subject: \[weir\] 1 alarm: service-without-endpoints orders/m);
   expect(mails[0]?.text).toContain("> weir endpoints orders");
-  expect(Object.fromEntries(await sendTestAlarm(file))).toEqual({ email: failure });
+  expect(Object.fromEntries(await sendTestAlarm(file, "weir"))).toEqual({ email: failure });
 });
 
 test("the email channel sends its password only over TLS", async () => {
@@ -346,4 +368,115 @@ test("the error for an invalid alarm setting names the setting and its line", ()
     "service-slow": { isOff: true },
     "service-errors": { isOff: false, limit: 1, forMs: 300_000, except: ["a"] },
   });
+});
+
+function channelsOf(settings: object) {
+  return createAlarmChannels(parseAlarmSettings({ path: "", text: JSON.stringify(settings) }));
+}
+
+test("Slack receives escaped plain text within its size limit", async () => {
+  const { url, got } = await aReceiver({ body: "ok" });
+  const notice = {
+    ...NOTICE,
+    started: [{ ...ALARM, subject: "<!channel> & co", what: "<".repeat(2_000) }],
+  };
+  expect(await send({ slack: { url } }, notice)).toEqual({ isSent: true });
+  const { text, mrkdwn } = JSON.parse(got[0]?.text ?? "");
+  expect(mrkdwn).toBe(false);
+  expect(text).toMatch(/&lt;!channel&gt; &amp; co\n(&lt;)+ \.\.\.$/);
+  expect(text.length).toBeLessThanOrEqual(4_000);
+  const [channel] = channelsOf({ slack: { url } });
+  expect([channel?.fits?.(NOTICE), channel?.fits?.(notice)]).toEqual([true, false]);
+});
+
+test("the reason for a refusal is shown without the secret in the URL", async () => {
+  const { url, host } = await aReceiver({ status: 404, body: "no_service: long-secret" });
+  expect(await send({ slack: { url: `${url}/long-secret` } })).toEqual({
+    isSent: false,
+    problem: `${host} responded with 404: no_service: ***`,
+  });
+});
+
+test("the test message names the given cluster", async () => {
+  const { url, got } = await aReceiver();
+  await sendTestAlarm({ path: "", text: JSON.stringify({ dingtalk: { url } }) }, "prod");
+  expect(got[0]?.text).toContain("[prod]");
+});
+
+test("the recipients of a notice share one SMTP transaction, and each has its own result", async () => {
+  const names: string[] = [];
+  const { server, mails } = await aMailServer({
+    disabledCommands: ["STARTTLS"],
+    onMailFrom(_, { hostNameAppearsAs }, done) {
+      names.push(hostNameAppearsAs);
+      done();
+    },
+  });
+  const to = ["a@example.com", "On Call <missing@EXAMPLE.com>", "c@example.com"];
+  const channels = channelsOf({ email: { server, ...FROM, to, clientName: "weir.example.com" } });
+  const results = await Promise.all(channels.map((channel) => channel.send(NOTICE)));
+  expect(results.map(({ isSent }) => isSent)).toEqual([true, false, true]);
+  expect(mails.map((mail) => mail.to)).toEqual([["a@example.com", "c@example.com"]]);
+  expect(names).toEqual(["weir.example.com"]);
+});
+
+test.each([
+  ["cp.example.com", "10.0.0.2", "cp.example.com"],
+  ["weir-server-0", "10.0.0.2", "[10.0.0.2]"],
+  ["localhost.localdomain", "fe80::2%eth0", "[IPv6:fe80::2]"],
+])("the machine %s with the address %s greets a mail server as %s", (machine, address, name) => {
+  expect(defaultClientName(machine, address)).toBe(name);
+});
+
+test("a stop aborts the deliveries that receivers have not confirmed", async () => {
+  let receivedCount = 0;
+  const ca = new TestCa(scratchFolder());
+  const files = ca.issue({ names: "IP:127.0.0.1" });
+  const { server } = await aMailServer({
+    cert: readFileSync(files.cert),
+    key: readFileSync(files.key),
+    onData: (stream) => void stream.resume().on("end", () => receivedCount++),
+  });
+  const { port } = await aServer(() => void receivedCount++);
+  const channels = channelsOf({
+    email: { server, ...FROM, ca: ca.path },
+    webhook: { url: `http://127.0.0.1:${port}` },
+  });
+  const stopping = new AbortController();
+  const results = Promise.all(channels.map((channel) => channel.send(NOTICE, stopping.signal)));
+  await waitUntil(() => expect(receivedCount).toBe(2));
+  stopping.abort();
+  expect((await results).map(({ isSent }) => isSent)).toEqual([false, false, false]);
+});
+
+test("a slow receiver is reported and gets no duplicate, and an alarm that it misses is counted", async () => {
+  const confirmation = Promise.withResolvers<SendResult>();
+  const channel = {
+    name: "email",
+    severity: "warning",
+    send: vi.fn(() => confirmation.promise),
+  } as const;
+  const [clock, log] = [new FakeClock(), new FakeLog()];
+  const warn = vi.spyOn(log, "warn");
+  const notifier = new ChannelNotifier({
+    cluster: "weir",
+    groupWaitMs: 0,
+    clock,
+    log,
+    channel,
+    told() {},
+  });
+  notifier.update([ALARM], [ALARM]);
+  await clock.advance(30_000);
+  notifier.update([ALARM, SLOW], [ALARM, SLOW]);
+  expect(notifier.problem).toContain("has not confirmed");
+  confirmation.resolve({ isSent: true });
+  await confirmation.promise;
+  notifier.update([ALARM], [ALARM]);
+  expect(channel.send).toHaveBeenCalledOnce();
+  expect(notifier).toMatchObject({ problem: "", sentCount: 1, droppedCount: 1 });
+  expect(warn).toHaveBeenLastCalledWith(
+    { channel: "email", count: 1, alarms: ["service-slow orders"] },
+    expect.stringContaining("dropped"),
+  );
 });

@@ -4,58 +4,69 @@ import { readSecretFile } from "../../../../shared/tls/file-error.ts";
 import type { AlarmChannel, SendResult } from "../alarm-channel.ts";
 import type { AlarmNotice, AlarmSeverity } from "../core/alarm.ts";
 import { type AlarmSettings, parseAlarmSettings } from "../settings.ts";
-import { sendMail } from "./email.ts";
+import { MailSender, type MailServer } from "./email.ts";
 import { parseChatBotError, postNotification } from "./post.ts";
 import { chatBotRequestBody, fitsChatBotMessage, signedDingtalkUrl } from "./robots.ts";
+import { fitsSlackMessage, slackBody } from "./slack.ts";
 import { fitsSms, smsBody } from "./sms.ts";
 import { alertmanagerBody } from "./webhook.ts";
 
-type Send = (notice: AlarmNotice) => Promise<SendResult>;
+type Send = AlarmChannel["send"];
 
 /**
  * Secrets are read for each message, so that they can be rotated.
  * @throws MeshError INVALID_ARGUMENT if a secret file cannot be read
  */
 export function createAlarmChannels(settings: AlarmSettings): AlarmChannel[] {
-  const { webhook, email, dingtalk, wecom, sms } = settings;
-  const mails = (email?.to ?? []).flatMap((recipient, _, all) =>
-    channelOf("email", email, ({ from, to, passwordFile, ca, ...server }) => {
-      const [password, authority] = [secretIn(passwordFile), secretIn(ca)];
-      return (notice) => {
-        const secrets = { password: password(), ca: authority() };
-        return sendMail({ ...server, ...secrets }, { from, to }, recipient, notice);
-      };
-    }).map((channel) => (all.length > 1 ? { ...channel, recipient } : channel)),
-  );
+  const { webhook, email, slack, dingtalk, wecom, sms } = settings;
   return [
     ...channelOf("webhook", webhook, ({ url, tokenFile }) => {
       const token = secretIn(tokenFile);
-      return (notice) => {
+      return (notice, signal) => {
         const secret = token();
         const authorization = secret && `Bearer ${secret}`;
         return withoutResponseText(
-          postNotification({ url, body: alertmanagerBody(notice), authorization, secret }),
+          postNotification({ url, body: alertmanagerBody(notice), authorization, secret, signal }),
         );
       };
     }),
-    ...mails,
+    ...(email === undefined ? [] : mailChannels(email)),
+    ...channelOf(
+      "slack",
+      slack,
+      ({ url }) =>
+        (notice, signal) =>
+          withoutResponseText(postNotification({ url, body: slackBody(notice), signal })),
+    ),
     ...channelOf("dingtalk", dingtalk, ({ url, secretFile }) => {
       const secret = secretIn(secretFile);
-      return (notice) => {
+      return (notice, signal) => {
         const key = secret();
         const signed = key === undefined ? url : signedDingtalkUrl(url, key, notice.wallMs);
-        return postToRobot(signed, notice);
+        return postToRobot(signed, notice, signal);
       };
     }),
     ...channelOf(
       "wecom",
       wecom,
       ({ url }) =>
-        (notice) =>
-          postToRobot(url, notice),
+        (notice, signal) =>
+          postToRobot(url, notice, signal),
     ),
     ...channelOf("sms", sms, openSms),
   ];
+}
+
+function mailChannels(email: NonNullable<AlarmSettings["email"]>): AlarmChannel[] {
+  const { from, to, passwordFile, ca, ...server } = email;
+  const [password, authority] = [secretIn(passwordFile), secretIn(ca)];
+  const serverNow = (): MailServer => ({ ...server, password: password(), ca: authority() });
+  const sender = new MailSender(serverNow, { from, to });
+  return to.flatMap((recipient) => {
+    const send: Send = (notice, signal) => sender.send(recipient, notice, signal);
+    const channels = channelOf("email", email, () => send);
+    return channels.map((channel) => (to.length > 1 ? { ...channel, recipient } : channel));
+  });
 }
 
 function openSms({
@@ -71,12 +82,13 @@ function openSms({
     response.includes(success ?? "")
       ? ""
       : `the response lacks the text of \`success\`: ${response}`;
-  return (notice) => {
+  return (notice, signal) => {
     const secret = secretNow() ?? "";
     return postNotification({
       url,
       contentType,
       secret,
+      signal,
       body: smsBody(body, contentType, notice, secret),
       authorization: authorization?.replaceAll("{secret}", () => secret),
       problemIn: success === undefined ? undefined : lacksSuccess,
@@ -85,13 +97,17 @@ function openSms({
 }
 
 const FITS: Readonly<Record<string, (notice: AlarmNotice) => boolean>> = {
+  slack: fitsSlackMessage,
   dingtalk: fitsChatBotMessage,
   wecom: fitsChatBotMessage,
   sms: fitsSms,
 };
 
 /** Sends a test message over each channel. @throws MeshError INVALID_ARGUMENT when the file cannot be used */
-export async function sendTestAlarm(file: SettingsFile): Promise<Map<string, SendResult>> {
+export async function sendTestAlarm(
+  file: SettingsFile,
+  cluster: string,
+): Promise<Map<string, SendResult>> {
   const alarm = {
     rule: "test",
     subject: "alarms",
@@ -102,7 +118,7 @@ export async function sendTestAlarm(file: SettingsFile): Promise<Map<string, Sen
     startedAtMs: Date.now(),
   };
   const notice = {
-    cluster: "weir",
+    cluster,
     wallMs: Date.now(),
     started: [alarm],
     resolved: [],
@@ -130,17 +146,17 @@ function channelOf<Settings extends { readonly severity: AlarmSeverity }>(
   const send = open(settings);
   const { severity } = settings;
   const fits = FITS[name];
-  return [
-    { name, severity, ...(fits && { fits }), send: (notice) => withoutThrowing(send, notice) },
-  ];
+  return [{ name, severity, ...(fits && { fits }), send: withoutThrowing(send) }];
 }
 
-async function withoutThrowing(send: Send, notice: AlarmNotice): Promise<SendResult> {
-  try {
-    return await send(notice);
-  } catch (error) {
-    return { isSent: false, problem: errorMessage(error) };
-  }
+function withoutThrowing(send: Send): Send {
+  return async (notice, signal) => {
+    try {
+      return await send(notice, signal);
+    } catch (error) {
+      return { isSent: false, problem: errorMessage(error) };
+    }
+  };
 }
 
 /** Returns a function that reads the secret file. Also reads the file once immediately, to fail early. */
@@ -150,9 +166,14 @@ function secretIn(path: string | undefined): () => string | undefined {
   return read;
 }
 
-function postToRobot(url: string, notice: AlarmNotice): Promise<SendResult> {
+function postToRobot(url: string, notice: AlarmNotice, signal?: AbortSignal): Promise<SendResult> {
   return withoutResponseText(
-    postNotification({ url, body: chatBotRequestBody(notice), problemIn: parseChatBotError }),
+    postNotification({
+      url,
+      body: chatBotRequestBody(notice),
+      problemIn: parseChatBotError,
+      signal,
+    }),
   );
 }
 

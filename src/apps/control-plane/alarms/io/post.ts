@@ -1,10 +1,15 @@
-import { type HttpResponse, sendHttpRequest } from "../../../../shared/http/http-request.ts";
+import { sendHttpRequest, unusedProxyAdvice } from "../../../../shared/http/http-request.ts";
+import { parseRetryAfterMs } from "../../../../shared/http/retry-after.ts";
 import { errorText } from "../../../../shared/network/error-text.ts";
 import { basicAuthFromUrl } from "../../url-login.ts";
 import type { SendResult } from "../alarm-channel.ts";
 import { sanitizeLine } from "../core/notice-text.ts";
 
-const TIMEOUT_MS = 10_000;
+/** The time to connect and send. A retry after this timeout is harmless, because the receiver has no message yet. */
+const SEND_TIMEOUT_MS = 10_000;
+
+/** Long, because a slow receiver has probably processed the message, and a retry would duplicate it. */
+const TIMEOUT_MS = 120_000;
 
 const MAX_ANSWER = 64 * 1024;
 
@@ -17,12 +22,14 @@ export interface NotificationPost {
   readonly problemIn?: ((answer: string) => string) | undefined;
   /** A secret in the request's body or header. It is masked if the receiver echoes it. */
   readonly secret?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Sends one POST request, and never rejects. The result omits secrets and the URL's path, which may hold a token. */
 export async function postNotification({
   body,
   secret,
+  signal,
   ...more
 }: NotificationPost): Promise<SendResult> {
   const { contentType = "application/json", problemIn = reportedError } = more;
@@ -47,6 +54,8 @@ export async function postNotification({
       method: "POST",
       body,
       headers: { "content-type": contentType, ...(authorization && { authorization }) },
+      ...(signal && { signal }),
+      sendTimeoutMs: SEND_TIMEOUT_MS,
       timeoutMs: TIMEOUT_MS,
       maxBodyBytes: MAX_ANSWER,
       truncatesBody: true,
@@ -57,14 +66,16 @@ export async function postNotification({
     if (status >= 300 && status < 400) {
       return failed(`redirects (${status}); use the address that it redirects to`);
     }
-    if (status < 200 || status >= 400)
-      return failed(`responded with ${status}`, retryAfterMs(response));
+    if (status < 200 || status >= 400) {
+      const reason = answer.trim() === "" ? "" : `: ${answer}`;
+      return failed(`responded with ${status}${reason}`, parseRetryAfterMs(response.headers));
+    }
     const problem = problemIn(answer);
     return problem === ""
       ? { isSent: true, response: shown(answer) }
       : failed(`rejected the message: ${problem}`);
   } catch (error) {
-    return failed(`did not respond: ${errorText(error)}`);
+    return failed(`did not respond: ${errorText(error)}${unusedProxyAdvice(url)}`);
   }
 }
 
@@ -117,10 +128,4 @@ export function parseChatBotError(answer: string): string {
   } catch {
     return "the response is not from a DingTalk or WeCom bot";
   }
-}
-
-/** Returns the `Retry-After` delay of a 429 or 503 response, or 0 if the header is not a number of seconds. */
-function retryAfterMs({ headers }: HttpResponse): number {
-  const seconds = Number(headers["retry-after"]);
-  return Number.isFinite(seconds) ? seconds * 1_000 : 0;
 }

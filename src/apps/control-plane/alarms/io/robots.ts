@@ -1,23 +1,20 @@
 import { createHmac } from "node:crypto";
 import type { AlarmNotice } from "../core/alarm.ts";
-import { noticeText, noticeTitle } from "../core/notice-text.ts";
+import { type ChatFormat, chatText, fitsChatMessage } from "./chat-text.ts";
 
-/** Stays below WeCom's message limit of 2,048 bytes. A Chinese character needs three bytes. */
-const MAX_BYTES = 2_000;
+const BOT: ChatFormat = {
+  // Stays below WeCom's message limit of 2,048 bytes. A Chinese character needs three bytes.
+  maxBytes: 2_000,
+  // WeCom parses `<a href>` and `<@name>` even in plain text.
+  escape: (text) => text.replaceAll("<", "‹"),
+};
 
 export function fitsChatBotMessage(notice: AlarmNotice): boolean {
-  return Buffer.byteLength(robotText(notice, true)) <= MAX_BYTES;
-}
-
-/** Formats a bot message. Replaces `<`, because WeCom parses `<a href>` and `<@name>` even in plain text. */
-function robotText(notice: AlarmNotice, isBrief: boolean): string {
-  return `${noticeTitle(notice)}\n\n${noticeText(notice, isBrief)}`.replaceAll("<", "‹");
+  return fitsChatMessage(notice, BOT);
 }
 
 export function chatBotRequestBody(notice: AlarmNotice): string {
-  const full = robotText(notice, false);
-  const text = Buffer.byteLength(full) <= MAX_BYTES ? full : robotText(notice, true);
-  return JSON.stringify({ msgtype: "text", text: { content: shortened(text) } });
+  return JSON.stringify({ msgtype: "text", text: { content: chatText(notice, BOT) } });
 }
 
 /** Adds DingTalk's signature to the URL. The signature is valid for an hour around `wallMs`. */
@@ -27,14 +24,4 @@ export function signedDingtalkUrl(url: string, secret: string, wallMs: number): 
   signed.searchParams.set("timestamp", String(wallMs));
   signed.searchParams.set("sign", sign);
   return signed.href;
-}
-
-function shortened(text: string): string {
-  const bytes = Buffer.from(text);
-  if (bytes.length <= MAX_BYTES) return text;
-  // Removes the replacement character that results from cutting a multi-byte character.
-  return `${bytes
-    .subarray(0, MAX_BYTES)
-    .toString("utf8")
-    .replace(/\uFFFD$/, "")} ...`;
 }

@@ -20,6 +20,7 @@ export function alertmanagerBody({ cluster, wallMs, ...notice }: AlarmNotice): s
       .padStart(16, "0"),
   });
   const firing = [...started, ...ongoing].map((alarm) => alertOf(alarm));
+  const alerts = [...firing, ...resolved.map((alarm) => alertOf(alarm, wallMs))];
   return JSON.stringify({
     version: "4",
     groupKey: `{}:{cluster="${cluster}"}`,
@@ -27,13 +28,21 @@ export function alertmanagerBody({ cluster, wallMs, ...notice }: AlarmNotice): s
     status: firing.length > 0 ? "firing" : "resolved",
     receiver: "weir",
     groupLabels: { cluster },
-    commonLabels: { cluster },
-    commonAnnotations: {},
+    commonLabels: commonEntries(alerts.map(({ labels }) => labels)),
+    commonAnnotations: commonEntries(alerts.map(({ annotations }) => annotations)),
     externalURL: "",
-    alerts: [...firing, ...resolved.map((alarm) => alertOf(alarm, wallMs))],
+    alerts,
   });
 }
 
 function labelsOf({ rule, severity, subject }: Alarm, cluster: string) {
   return { alertname: rule, severity, subject, cluster };
+}
+
+/** Returns the entries that have the same value in all records. */
+function commonEntries(records: readonly Record<string, string>[]): Record<string, string> {
+  const entries = Object.entries(records[0] ?? {});
+  return Object.fromEntries(
+    entries.filter(([name, value]) => records.every((one) => one[name] === value)),
+  );
 }

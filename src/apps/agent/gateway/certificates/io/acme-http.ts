@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
 import { printableAscii } from "../../../../../shared/core/text.ts";
 import { clientSecureContext, sendHttpRequest } from "../../../../../shared/http/http-request.ts";
+import { parseRetryAfterMs } from "../../../../../shared/http/retry-after.ts";
 import type { AuthorityFailure } from "../acme.ts";
 
 /** The timeout of one ACME request. It is long because a CA may issue the certificate before responding. */
@@ -102,7 +103,12 @@ export function createAcmeHttp(
     };
     const response = await sendHttpRequest(url, { method, headers, body, tls, ...limits });
     const text = response.body.toString();
-    return { ...response, text, json: jsonOf(text), retryAfterMs: retryAfterOf(response.headers) };
+    return {
+      ...response,
+      text,
+      json: jsonOf(text),
+      retryAfterMs: parseRetryAfterMs(response.headers),
+    };
   };
 }
 
@@ -112,14 +118,4 @@ function jsonOf(text: string): unknown {
   } catch {
     return undefined;
   }
-}
-
-function retryAfterOf({
-  "retry-after": after = "",
-  date = "",
-}: IncomingHttpHeaders): number | undefined {
-  const delayMs = /^\d+$/.test(after)
-    ? Number(after) * 1_000
-    : Date.parse(after) - (Date.parse(date) || Date.now());
-  return delayMs > 0 ? delayMs : undefined;
 }
