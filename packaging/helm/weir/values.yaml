@@ -22,6 +22,8 @@ server:
     limits: { memory: 1Gi }
   # Roles for service accounts that are not mesh services, such as `ci/deployer: operator` or `monitoring/viewer: reader`.
   roles: {}
+  # Host names of the admin port besides those of its Services, such as the name of an Ingress.
+  adminHosts: []
   # Further flags of `weir server`.
   args: []
   # LoadBalancer or NodePort gives machines outside the cluster a stable address.

@@ -5,6 +5,7 @@ import { DEFAULT_SETTLE_AFTER_MS } from "../../discovery/core/settling.ts";
 import { parseJoinToken } from "../../identity/core/token-text.ts";
 import { joinTokenSchema } from "../../identity/identity-fields.ts";
 import { DEFAULT_RETENTION_MS } from "../../registry/core/retention.ts";
+import { adminHostsSetting } from "../../shared/config/admin-hosts-setting.ts";
 import {
   addressField,
   boundedDuration,
@@ -47,6 +48,7 @@ export const schema = z.object({
     addressField.default("127.0.0.1:7401"),
     "<host:port> listen address for the admin port, which serves the dashboard, health checks, metrics and JSON status pages",
   ),
+  adminHosts: adminHostsSetting,
   stateDir: setting(z.string().min(1).optional(), STATE_DIR),
   join: setting(
     joinTokenSchema.optional(),

@@ -244,8 +244,9 @@ async function startServer(
   const others = [...plane.features.grpc(), resourceService(plane.access.resources)];
   const services = weirGrpcServices({ ...plane.access, health, others, alarms: alarms.report });
   const [changes, files] = [adminPostRoutes(plane.access), dashboardFiles()];
+  const { adminHosts, advertise } = config;
   const admin = await cleanup.open(
-    () => startAdminPort(config.admin, pages, { security, changes, files }),
+    () => startAdminPort(config.admin, pages, { security, changes, files, adminHosts, advertise }),
     (port) => port.stop(),
   );
   const grpc = await cleanup.open(

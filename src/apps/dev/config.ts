@@ -32,6 +32,7 @@ const VARIABLES = {
   stateDir: "WEIR_STATE_DIR",
   serverListen: "WEIR_SERVER_LISTEN",
   serverAdmin: "WEIR_SERVER_ADMIN",
+  adminHosts: "WEIR_ADMIN_HOSTS",
   settleAfter: "WEIR_SETTLE_AFTER",
   dns: "WEIR_DNS",
   consul: "WEIR_CONSUL",
@@ -69,6 +70,7 @@ export const devSchema = z.object({
     ofAgent.admin,
     "<host:port> listen address for the agent's metrics and readiness checks",
   ),
+  adminHosts: ofServer.adminHosts,
   settleAfter: setting(
     ofServer.settleAfter,
     "<duration> grace period after startup for instances to register again",
@@ -90,6 +92,7 @@ export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
       ),
       listen: given("serverListen"),
       admin: given("serverAdmin"),
+      adminHosts: given("adminHosts"),
       stateDir: `${folder}/server`,
       settleAfter: given("settleAfter") ?? SETTLE_AFTER,
       tokenFile: tokens,

@@ -5,6 +5,7 @@ import {
   identityFields,
   withTokenAddresses,
 } from "../../identity/identity-fields.ts";
+import { adminHostsSetting } from "../../shared/config/admin-hosts-setting.ts";
 import { addressesField, addressField } from "../../shared/config/fields.ts";
 import { logShape } from "../../shared/config/log-fields.ts";
 import {
@@ -42,6 +43,7 @@ export const controllerSchema = z.strictObject({
     addressField.default("127.0.0.1:15003"),
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
   ),
+  adminHosts: adminHostsSetting,
   stateDir: setting(
     z.string().min(1).default(".weir/kubernetes"),
     "<dir> directory in which the controller stores its credentials",

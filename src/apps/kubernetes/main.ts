@@ -69,7 +69,10 @@ export async function runController(
       },
     );
     stops.push(() => controller.stop());
-    const admin = await startAdminPort(config.admin, controller.pages, { security });
+    const admin = await startAdminPort(config.admin, controller.pages, {
+      security,
+      adminHosts: config.adminHosts,
+    });
     stops.push(() => admin.stop());
     const scheme = security.certificates === undefined ? "http" : "https";
     return { server: kubernetes.server, adminUrl: `${scheme}://${admin.address}`, stop };

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { checkJsonLimits } from "../core/json-limits.ts";
 import { invalidArgument } from "../core/violations.ts";
+import type { AdminHosts } from "./admin-hosts.ts";
 import type { AdminPostRequest } from "./admin-http.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 
@@ -9,9 +10,12 @@ const MAX_BODY_BYTES = 16 * 1_024;
 
 /**
  * Rejects a change request that may be cross-site (CSRF). Requiring JSON forces a CORS preflight, which this port
- * rejects. Browsers also send an Origin header, which must match the Host.
+ * rejects. Browsers also send an Origin header, which must name this port's own page.
  */
-export function rejectCrossSiteChange({ headers }: IncomingMessage): HttpAnswer | undefined {
+export function rejectCrossSiteChange(
+  { headers }: IncomingMessage,
+  hosts: AdminHosts,
+): HttpAnswer | undefined {
   const [type = ""] = (headers["content-type"] ?? "").split(";");
   if (type.trim().toLowerCase() !== "application/json") {
     return {
@@ -19,15 +23,7 @@ export function rejectCrossSiteChange({ headers }: IncomingMessage): HttpAnswer 
       body: "a change is a JSON object: send Content-Type: application/json\n",
     };
   }
-  if (headers.origin === undefined || hostOf(headers.origin) === headers.host) return undefined;
-  return {
-    status: 403,
-    body: "another web page asked for this change: use this port's own page\n",
-  };
-}
-
-function hostOf(origin: string): string | undefined {
-  return URL.canParse(origin) ? new URL(origin).host : undefined;
+  return hosts.refusalOfOrigin(headers);
 }
 
 /** @throws MeshError INVALID_ARGUMENT */

@@ -5,9 +5,9 @@ import { bearerToken, type ConnectionPeer, identifyPeer } from "../listener/cred
 import { type Listener, listen } from "../listener/listen.ts";
 import type { BindOptions } from "../listener/listener.ts";
 import type { ListenerSecurity } from "../listener/listener-security.ts";
-import { isOwnHost } from "../listener/own-host.ts";
 import { portTlsOptions } from "../listener/port-security.ts";
 import { readJsonObjectBody, rejectCrossSiteChange } from "./admin-change.ts";
+import { AdminHosts } from "./admin-hosts.ts";
 import type {
   AdminPostRoutes,
   AdminRequest,
@@ -40,23 +40,33 @@ const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready"
 
 /**
  * Serves an admin port: GET and HEAD for pages, and POST for changes. To prevent DNS rebinding, rejects a `Host` that
- * is not an IP address, `localhost` or the name in the listen address.
+ * is not an IP address, a name of this machine or a name in `adminHosts`.
  * @param options `security` configures authentication; without it the port serves anyone in plaintext.
  * @throws MeshError LISTEN_FAILED with advice on how to fix it
  */
 export async function startAdminPort(
   address: string,
   routes: AdminRoutes,
-  { security = {}, changes = {}, files, unreadMs, ...options }: AdminOptions = {},
+  {
+    security = {},
+    changes = {},
+    files,
+    unreadMs,
+    adminHosts,
+    advertise,
+    ...options
+  }: AdminOptions = {},
 ): Promise<Listener> {
   const { tokens } = security;
   const authenticator = new Authenticator(tokens, security);
+  const hosts = new AdminHosts(address, adminHosts, advertise);
   const peers = new WeakMap<Socket, ConnectionPeer>();
   const spares = new WeakSet<Socket>();
   const refusalOfConnection = (request: IncomingMessage, response: ServerResponse) => {
     // TLS connections need no Host check: DNS rebinding fails because the certificate is for another name.
-    if (!("encrypted" in request.socket) && !isOwnHost(request.headers.host ?? "", address))
-      return FOREIGN_HOST;
+    const refusal =
+      "encrypted" in request.socket ? undefined : hosts.refusalOfHost(request.headers);
+    if (refusal !== undefined) return refusal;
     if (!spares.has(request.socket)) return undefined;
     response.shouldKeepAlive = false;
     // Probes are served even when the port is full, because a failed probe would restart a healthy process.
@@ -65,7 +75,7 @@ export async function startAdminPort(
   const server = createAdminServer((request, response) => {
     const early =
       refusalOfConnection(request, response) ??
-      refusalOfMethod(request, changes) ??
+      refusalOfMethod(request, changes, hosts) ??
       fileFor(request, files);
     if (early !== undefined) return early;
     const peer = peers.get(request.socket) ?? identifyPeer(request.socket, security);
@@ -92,15 +102,13 @@ export async function startAdminPort(
   return { ...listener, stop: () => listener.stop().then(server.close) };
 }
 
-const FOREIGN_HOST: HttpAnswer = {
-  status: 403,
-  body: "use this machine's address or localhost as the host name\n",
-};
-
 export interface AdminOptions extends BindOptions {
   readonly security?: ListenerSecurity;
   /** The timeout for a client that stops reading its response. Default: 30 s. */
   readonly unreadMs?: number;
+  readonly adminHosts?: readonly string[];
+  /** The `host:port` that the program advertises. The port accepts its host name. */
+  readonly advertise?: string | undefined;
   readonly changes?: AdminPostRoutes;
   readonly files?: StaticFileHandler;
 }
@@ -108,10 +116,11 @@ export interface AdminOptions extends BindOptions {
 function refusalOfMethod(
   request: IncomingMessage,
   changes: AdminPostRoutes,
+  hosts: AdminHosts,
 ): HttpAnswer | undefined {
   if (request.method === "GET" || request.method === "HEAD") return undefined;
   if (request.method === "POST" && Object.hasOwn(changes, targetOf(request).path)) {
-    return rejectCrossSiteChange(request);
+    return rejectCrossSiteChange(request, hosts);
   }
   return { status: 405, body: "this page is for reading: use GET\n" };
 }

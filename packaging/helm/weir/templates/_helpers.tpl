@@ -123,6 +123,18 @@ weir.mesh/storage: {{ quote $wanted }}
 {{ join "," $all }}
 {{- end -}}
 
+{{/* The host names of the replicas' admin port: those of both Services, those of the pods, and `server.adminHosts`. */}}
+{{- define "weir.adminHosts" -}}
+{{- $name := include "weir.name" . -}}
+{{- $namespace := .Release.Namespace -}}
+{{- $all := list -}}
+{{- range list $name (printf "%s-server" $name) (printf "*.%s-server" $name) -}}
+{{- $qualified := printf "%s.%s" . $namespace -}}
+{{- $all = concat $all (list . $qualified (printf "%s.svc" $qualified) (printf "%s.svc.cluster.local" $qualified)) -}}
+{{- end -}}
+{{ join "," (concat $all (.Values.server.adminHosts | default list)) }}
+{{- end -}}
+
 {{/* The name of the Secret of `nats` or `webhook`. Takes context and component. */}}
 {{- define "weir.secretName" -}}
 {{ (index (first .).Values (last .)).existingSecret | default (printf "%s-%s" (include "weir.name" (first .)) (last .)) }}

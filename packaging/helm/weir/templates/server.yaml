@@ -74,6 +74,7 @@ spec:
             - --replica-id=$(POD_NAME)
             - --listen={{ include "weir.anyHost" . }}:7400
             - --admin={{ include "weir.anyHost" . }}:7401
+            - --admin-hosts={{ include "weir.adminHosts" . }}
             # An address, since machines outside the cluster cannot resolve a pod's name.
             - --advertise={{ ternary "[$(POD_IP)]" "$(POD_IP)" .Values.ipv6 }}:7400
             - --kubernetes-accounts

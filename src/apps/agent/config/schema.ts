@@ -4,6 +4,7 @@ import { controlPlaneAccessFields, identityFields } from "../../../identity/iden
 import { inboundInstanceSchema, inboundSettingSchema } from "../../../proxy/inbound-settings.ts";
 import { dataPlaneShape, probeSchema } from "../../../proxy/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../../proxy/telemetry/access-log.ts";
+import { adminHostsSetting } from "../../../shared/config/admin-hosts-setting.ts";
 import {
   addressField,
   boundedDuration,
@@ -66,6 +67,7 @@ export const proxyFields = {
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
     RELOADABLE,
   ),
+  adminHosts: adminHostsSetting,
   metrics: setting(
     inboundSettingSchema.default("auto"),
     "<auto|none|host:port> listen address for serving metrics over mutual TLS, after joining a secured cluster",

@@ -102,7 +102,7 @@ async function startGateway(
     const settings = gatewaySettings(config);
     const neededAtStart = settings.acme ? "none" : "some";
     const requests = listeners.prepare(settings, change.isStart ? neededAtStart : "new", change);
-    const admin = probesListeners(settings, opened.pages);
+    const admin = probesListeners(config, opened.pages);
     const mayMoveAdmin = movesDefaultPorts && isDefaultSetting(config, "admin");
     const subscribe = [...config.subscribe, ...settings.ports.map(({ route }) => route)];
     await opened.prepare(
@@ -158,12 +158,15 @@ export function createPublicListeners(
 }
 
 /** The port for a load balancer's health checks, which must not reveal the other admin pages. */
-function probesListeners({ probes }: GatewaySettings, pages: AdminRoutes): ListenerSpec[] {
+function probesListeners(
+  { probes, adminHosts }: GatewayConfig,
+  pages: AdminRoutes,
+): ListenerSpec[] {
   const exposed = Object.entries(pages).filter(
     ([path]) => path === "/ready" || path === "/metrics",
   );
   const open: ListenerSpec["open"] = (address, bind) =>
-    startAdminPort(address, Object.fromEntries(exposed), { ...bind, flag: "--probes" });
+    startAdminPort(address, Object.fromEntries(exposed), { ...bind, adminHosts, flag: "--probes" });
   return probes === undefined ? [] : [{ key: "probes", address: probes, open }];
 }
 

@@ -93,7 +93,7 @@ async function startMachine(
   const prepareAdmin = (config: MachineConfig, change: ConfigChange): void => {
     const mayMove = movesDefaultPorts && isDefaultSetting(config, "admin");
     admin.prepare(
-      [adminListener(config.admin, pages, { security, mayMove, isAnnounced: false })],
+      [adminListener(config, pages, { security, mayMove, isAnnounced: false })],
       change,
     );
     change.onCommit(() => {

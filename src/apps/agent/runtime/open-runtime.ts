@@ -188,7 +188,7 @@ export async function openProxy(
       const adminPort = { security, mayMove: mayMoveAdmin, isAnnounced: true };
       proxy.adminListeners.prepare(
         [
-          adminListener(plan.config.admin, pages, adminPort),
+          adminListener(plan.config, pages, adminPort),
           ...admin,
           ...metricsListeners(plan.config.metrics, pages, identity, ownHost),
         ],

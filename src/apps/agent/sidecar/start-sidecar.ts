@@ -50,7 +50,7 @@ export async function startPodAgent(
     isServing: () => proxy?.whyNotServing().length === 0 || (health.isHeldBack && isConnected()),
     leave: () => started.promise.then((agent) => agent.leave()),
   };
-  await openKubeletPort(config.sidecar, state, cleanup);
+  await openKubeletPort(config.sidecar, config.adminHosts, state, cleanup);
   const traits = { passesOutside: true, isInPod: true };
   const options = { traits, member: identity, prober: health, fixed: IN_POD_SPEC };
   const application = await openApplication(config, runtime, options, cleanup);
@@ -101,6 +101,7 @@ function followPodHealth(
 /** @throws MeshError LISTEN_FAILED */
 async function openKubeletPort(
   { host, port, leaveFile }: SidecarSettings,
+  adminHosts: readonly string[],
   agent: Pick<SidecarOptions, "isReady" | "isConnected" | "isServing" | "leave">,
   cleanup: CleanupStack,
 ): Promise<void> {
@@ -115,7 +116,7 @@ async function openKubeletPort(
   const sidecar = startKubeletPages({ ...agent, clock, steps, isAskedToLeave });
   cleanup.defer(sidecar.stop);
   await cleanup.open(
-    () => startAdminPort(joinHostPort(host, port), sidecar.pages),
+    () => startAdminPort(joinHostPort(host, port), sidecar.pages, { adminHosts }),
     (listener) => listener.stop(),
   );
 }

@@ -34,6 +34,7 @@ const PROXY: Groups = {
   ],
   Observability: [
     "admin",
+    "adminHosts",
     "metrics",
     "accessLog",
     "logFormat",
@@ -54,7 +55,7 @@ const GROUPS = {
     [COMMON_GROUP]: ["listen", "admin", "stateDir", "join", "alarms", "logFormat"],
     Cluster: ["replicaId", "advertise", "cluster", "settleAfter", "retention"],
     NATS: ["nats", "natsProgram", "policyCopies", "nats*"],
-    Security: ["requireCa", "tls.*", "tokenFile", "insecure"],
+    Security: ["requireCa", "tls.*", "tokenFile", "adminHosts", "insecure"],
     ...REGISTRIES,
     Kubernetes: ["kube*", "joinTokenFile"],
   },
@@ -118,6 +119,7 @@ const GROUPS = {
       "kubeconfig",
       "context",
       "admin",
+      "adminHosts",
       "stateDir",
       "logFormat",
     ],
@@ -129,7 +131,7 @@ const GROUPS = {
   dev: {
     [COMMON_GROUP]: ["listen", "admin", "server*", "stateDir", "settleAfter", "logFormat"],
     ...REGISTRIES,
-    Security: ["tokenFile", "insecure"],
+    Security: ["tokenFile", "adminHosts", "insecure"],
   },
 } satisfies Record<string, Groups>;
 

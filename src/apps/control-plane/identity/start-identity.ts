@@ -175,8 +175,19 @@ async function createFounderCa(stateDir: string, log: Log): Promise<ReplicaFiles
   return readReplicaFiles(stateDir);
 }
 
-function hostsOf({ listen, admin, advertise = listen, registryHosts }: ServerConfig): string[] {
-  const hosts = [hostname(), ...[listen, admin, advertise].map(hostOf), ...registryHosts];
+function hostsOf({
+  listen,
+  admin,
+  advertise = listen,
+  registryHosts,
+  adminHosts,
+}: ServerConfig): string[] {
+  const hosts = [
+    hostname(),
+    ...[listen, admin, advertise].map(hostOf),
+    ...registryHosts,
+    ...adminHosts,
+  ];
   const usable = hosts.filter(
     (host) => /^[\w.:-]+$/.test(host) && !["0.0.0.0", "::"].includes(host),
   );

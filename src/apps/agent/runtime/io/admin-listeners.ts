@@ -6,6 +6,7 @@ import { startAdminPort } from "../../../../shared/http/admin-listener.ts";
 import type { ListenerSpec } from "../../../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../../../shared/listener/listener-security.ts";
 import { announceAgent } from "../../../../shared/process/announced-agents.ts";
+import type { ProxyConfig } from "../settings.ts";
 
 export interface AdminPortOptions {
   readonly security: ListenerSecurity;
@@ -15,7 +16,7 @@ export interface AdminPortOptions {
 }
 
 export function adminListener(
-  address: string,
+  { admin: address, adminHosts }: Pick<ProxyConfig, "admin" | "adminHosts">,
   pages: AdminRoutes,
   { security, mayMove, isAnnounced }: AdminPortOptions,
 ): ListenerSpec {
@@ -24,7 +25,7 @@ export function adminListener(
     address,
     mayMove,
     async open(listen, bind) {
-      const listener = await startAdminPort(listen, pages, { ...bind, security });
+      const listener = await startAdminPort(listen, pages, { ...bind, security, adminHosts });
       const withdraw = isAnnounced ? announceAgent(listener.address) : undefined;
       const stop = (): Promise<void> => {
         withdraw?.();
