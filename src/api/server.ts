@@ -20,6 +20,7 @@ const PROCESS = message<wire.ProcessState>()({
   eventLoopLag: millis,
   heapUsedBytes: count,
   heapLimitBytes: count,
+  containerLimitBytes: count,
 });
 
 export const SERVER_STATUS_CODEC = message<wire.GetStatusResponse>()({

@@ -211,12 +211,15 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "The control plane's heap is nearly full (80 %, error: 95 %)",
     why: "When the heap is full, the replica crashes, and all its agents and clients reconnect at once.",
-    find: ofProcess(({ heapUsedBytes, heapLimitBytes }, { replicaId }) =>
+    find: ofProcess(({ heapUsedBytes, heapLimitBytes, containerLimitBytes }, { replicaId }) =>
       violationIf(heapLimitBytes > 0 && heapUsedBytes > heapLimitBytes * NEAR_LIMIT_SHARE, () => ({
         subject: `server ${replicaId}`,
         severity: heapUsedBytes > heapLimitBytes * HEAP_ERROR ? "error" : "warning",
         what: `The replica uses ${inMib(heapUsedBytes)} of ${inMib(heapLimitBytes)} of heap memory.`,
-        fix: `NODE_OPTIONS=--max-old-space-size=${Math.ceil((2 * heapLimitBytes) / MIB)} weir server`,
+        fix:
+          containerLimitBytes > 0
+            ? `docker update --memory ${Math.ceil((2 * containerLimitBytes) / MIB)}m CONTAINER    # the container's limit of ${inMib(containerLimitBytes)} restricts the heap. With Helm, raise server.resources.limits.memory; with systemd, MemoryMax`
+            : `NODE_OPTIONS=--max-old-space-size=${Math.ceil((2 * heapLimitBytes) / MIB)} weir server`,
       })),
     ),
   },

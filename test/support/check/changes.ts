@@ -58,6 +58,7 @@ export const withProcessState = (of: Partial<ServerProcessState>): FactsChange =
       isOverloaded: false,
       heapUsedBytes: 1e6,
       heapLimitBytes: 1e9,
+      containerLimitBytes: 0,
       openFiles: 10,
       openFilesLimit: 65_536,
       ...of,

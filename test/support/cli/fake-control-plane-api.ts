@@ -82,6 +82,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       isOverloaded: false,
       heapUsedBytes: 5e7,
       heapLimitBytes: 4e9,
+      containerLimitBytes: 0,
       openFiles: 30,
       openFilesLimit: 1_048_576,
     },

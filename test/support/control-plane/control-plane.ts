@@ -28,6 +28,7 @@ export const emptyServerHost: ServerHostState = {
     isOverloaded: false,
     heapUsedBytes: 0,
     heapLimitBytes: 0,
+    containerLimitBytes: 0,
     openFiles: 0,
     openFilesLimit: 0,
   }),

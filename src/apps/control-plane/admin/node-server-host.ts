@@ -10,6 +10,7 @@ import type { ServerHostState } from "../../../api/server-host.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { FinishedCallCount } from "../../../shared/grpc/server/finished-calls.ts";
 import type { AdmissionQueues } from "../../../shared/listener/admission.ts";
+import { readHeapLimit } from "../../../shared/process/heap-limit.ts";
 import { countOpenFiles, openFilesLimit } from "../../../shared/process/open-files.ts";
 import type { ServerCertificates } from "../../../shared/tls/certificates.ts";
 
@@ -68,7 +69,7 @@ export class NodeServerHost implements ServerHostState {
       eventLoopLagMs: this.#lag.maxMs(),
       isOverloaded: this.#ports.admission?.isOverloaded ?? false,
       heapUsedBytes: heap.used_heap_size,
-      heapLimitBytes: heap.heap_size_limit,
+      ...readHeapLimit(),
       openFiles: countOpenFiles(),
       openFilesLimit: openFilesLimit(),
     };

@@ -365,6 +365,8 @@ export interface ProcessState {
   openFilesLimit: number;
   /** True if connections or calls arrived faster than the process could start them within the last 20 s. */
   isOverloaded: boolean;
+  /** The container's memory limit, if that limit determines `heap_limit_bytes`; otherwise 0. */
+  containerLimitBytes: bigint;
 }
 
 /** The response of AdminService.GetStatus. */
@@ -861,7 +863,7 @@ export interface Alarm {
 
 /** This replica's delivery statistics for one notification channel in the alarms file. */
 export interface AlarmChannel {
-  /** The type of channel: `webhook`, `email`, `dingtalk`, `wecom` or `sms`. */
+  /** The type of channel: `webhook`, `email`, `slack`, `dingtalk`, `wecom` or `sms`. */
   name: string;
   /** The number of notifications that the channel accepted. */
   sentCount: number;
@@ -1765,6 +1767,7 @@ function createBaseProcessState(): ProcessState {
     openFiles: 0,
     openFilesLimit: 0,
     isOverloaded: false,
+    containerLimitBytes: 0n,
   };
 }
 
@@ -1793,6 +1796,12 @@ export const ProcessState: MessageFns<ProcessState> = {
     }
     if (message.isOverloaded !== false) {
       writer.uint32(48).bool(message.isOverloaded);
+    }
+    if (message.containerLimitBytes !== 0n) {
+      if (BigInt.asUintN(64, message.containerLimitBytes) !== message.containerLimitBytes) {
+        throw new globalThis.Error("value provided for field message.containerLimitBytes of type uint64 too large");
+      }
+      writer.uint32(56).uint64(message.containerLimitBytes);
     }
     return writer;
   },
@@ -1856,6 +1865,14 @@ export const ProcessState: MessageFns<ProcessState> = {
             }
 
             message.isOverloaded = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.containerLimitBytes = reader.uint64() as bigint;
             continue;
           }
         }
