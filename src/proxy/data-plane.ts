@@ -193,8 +193,10 @@ export class DataPlane {
     const { clock, newId } = this.#deps;
     const limits = new SharedLimitSync(this.table, clock);
     const hello = this.#hello(newId());
+    const onReportsDropped = (count: number): void =>
+      this.path.drops.add("traffic_report", count, "no control plane is connected");
     this.#watch = (this.#deps.openUplink ?? directUplink)(
-      { table: this.table, limits },
+      { table: this.table, limits, onReportsDropped },
       (parts) => {
         const options = { ...parts, seen: this.#seen, onConnection, onTap: taps?.answer };
         this.#announced = { hello, watch: this.#client.watch(hello, options) };
@@ -216,6 +218,7 @@ export class DataPlane {
       const callers = this.security?.secondPassed() ?? [];
       const sent = () =>
         this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
+      if (!this.connection.isConnected) onReportsDropped(served.length);
       this.#watch?.reportTraffic(() => {
         const all = [...sent(), ...served, ...callers];
         return this.#options.config.operations ? all : all.map(withoutOperations);

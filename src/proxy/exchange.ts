@@ -235,10 +235,10 @@ export interface Exchange {
   respond(response: DirectResponse): void;
 
   /**
-   * Calls `use` with a copy of the request once the body is complete, unless the body is too large to buffer or the
-   * request is an upgrade. Must be called before the first attempt.
+   * Calls `use` with a copy of the request once the body is complete, or with `undefined` if the body was not kept.
+   * Upgrades are never copied. Must be called before the first attempt.
    */
-  copy(use: (copy: RequestCopy) => void): void;
+  copy(use: (copy: RequestCopy | undefined) => void): void;
 }
 
 /** A request that a listener rejected before determining its target service. */

@@ -19,6 +19,8 @@ export type Uplink = Pick<
 export interface UplinkOptions {
   readonly table: ServiceTable;
   readonly limits: SharedLimitSync;
+  /** Called with the number of traffic reports that were dropped because no control plane is connected. */
+  readonly onReportsDropped?: (count: number) => void;
 }
 
 export type UplinkWatchOptions = Pick<EndpointWatchOptions, "services" | "requests" | "onLimits">;

@@ -190,11 +190,11 @@ export class Http1Exchange implements Exchange, AttemptContext {
     this.#attempt?.fail("body-too-large", "it exceeds maxBody");
   }
 
-  copy(use: (copy: RequestCopy) => void): void {
+  copy(use: (copy: RequestCopy | undefined) => void): void {
     if (this.head.upgrade !== "") return;
     const open = (client: Http1ExchangeClient) =>
       new Http1Exchange(this.#pools, client, this.head, this);
-    this.upload.whenWhole((body) => use(new MirroredRequest(this.client, open, body)));
+    this.upload.whenWhole((body) => use(body && new MirroredRequest(this.client, open, body)));
   }
 
   #refuse(refusal: Refusal): void {

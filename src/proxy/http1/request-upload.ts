@@ -12,7 +12,7 @@ export class RequestUpload {
   maxBytes = Number.POSITIVE_INFINITY;
   readonly pace = new UploadRateMonitor();
   /** Receives the complete body, if the body fits into the replay buffer. */
-  #onWhole: ((body: Buffer) => void) | undefined;
+  #onWhole: ((body: Buffer | undefined) => void) | undefined;
   readonly #framing: BodyFraming;
   #connection: RequestCarrier | undefined;
   readonly #kept = new ReplayBuffer();
@@ -61,16 +61,12 @@ export class RequestUpload {
     return end;
   }
 
-  /** Calls `use` with the complete body, including its framing, unless the body is too large or was discarded. */
-  whenWhole(use: (body: Buffer) => void): void {
+  /** Calls `use` with the complete body, including its framing, or with `undefined` if the body was not kept. */
+  whenWhole(use: (body: Buffer | undefined) => void): void {
     this.#onWhole = this.isComplete ? undefined : use;
-    if (
-      this.isComplete &&
-      !this.isTooLarge &&
-      this.canReplay &&
-      this.#kept.length <= MAX_REPLAYED_BYTES
-    )
-      use(Buffer.from(this.#kept.bytes));
+    if (!this.isComplete || this.isTooLarge) return;
+    const isKept = this.canReplay && this.#kept.length <= MAX_REPLAYED_BYTES;
+    use(isKept ? Buffer.from(this.#kept.bytes) : undefined);
   }
 
   /** Sends the head and the received part of the body. Later parts follow as they arrive. */

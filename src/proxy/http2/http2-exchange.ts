@@ -70,7 +70,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
   /** The received part of the body, while it may be needed for a retry. */
   readonly #kept = new ByteQueue();
   /** The callback passed to `copy`, which is called once the body is complete. */
-  #useCopy: ((copy: RequestCopy) => void) | undefined;
+  #useCopy: ((copy: RequestCopy | undefined) => void) | undefined;
   #trailers: Buffer | undefined;
   /** False for gRPC endpoints, which treat request trailers as a protocol error and may close the connection. */
   #passesTrailers = false;
@@ -213,17 +213,18 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     );
   }
 
-  copy(use: (copy: RequestCopy) => void): void {
+  copy(use: (copy: RequestCopy | undefined) => void): void {
     if (this.isUploaded) this.#copyNow(use);
     else this.#useCopy = use;
   }
 
-  #copyNow(use: (copy: RequestCopy) => void): void {
+  #copyNow(use: (copy: RequestCopy | undefined) => void): void {
     this.#useCopy = undefined;
-    if (!this.canReplay || this.#kept.length > MAX_REPLAYED_BYTES) return;
     if (this.#bodyBytes > this.#maxBodyBytes) return;
-    const copy = copyOfStream(this, this.#pools, Buffer.concat([...this.#kept.pieces()]));
-    if (copy !== undefined) use(copy);
+    const isKept = this.canReplay && this.#kept.length <= MAX_REPLAYED_BYTES;
+    use(
+      isKept ? copyOfStream(this, this.#pools, Buffer.concat([...this.#kept.pieces()])) : undefined,
+    );
   }
 
   breakOff(status: number, message: string, code: number): void {

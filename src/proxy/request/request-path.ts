@@ -11,6 +11,7 @@ import type { NamedService } from "../../routing/core/upstream.ts";
 import type { Protocol } from "../../shared/core/instance.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
+import { DropCounter } from "../../shared/log/drop-counter.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { DirectResponse, Exchange, ExchangeHandler, RejectedRequest } from "../exchange.ts";
@@ -70,7 +71,7 @@ export interface OutboundHandlerOptions {
   readonly trustedProxies?: TrustedProxies;
   /** Default: policies balance without sessions. */
   readonly sessions?: SessionAffinity | undefined;
-  /** Logs the causes of invalid responses. Default: no logging. */
+  /** Logs the causes of invalid responses and of dropped data. Default: no logging. */
   readonly log?: Log | undefined;
   /** Default: no tracing. */
   readonly tracing?: Tracer | undefined;
@@ -99,6 +100,7 @@ export class OutboundRequestHandler
   trustedProxies: TrustedProxies;
   readonly sessions: SessionAffinity | undefined;
   readonly tracing: Tracer | undefined;
+  readonly drops: DropCounter;
   readonly invalidResponses: InvalidResponseLog;
   readonly caller: () => string;
   readonly origins: RequestOriginResolver;
@@ -116,6 +118,7 @@ export class OutboundRequestHandler
   constructor(options: OutboundHandlerOptions) {
     this.clock = options.clock;
     this.random = options.random;
+    this.drops = new DropCounter(options.log, options.clock);
     this.invalidResponses = new InvalidResponseLog(options.log);
     this.accessLog = options.accessLog;
     this.ejections = options.ejections;

@@ -1,6 +1,7 @@
 import type { ServiceMatch } from "../../routing/core/match.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
+import type { DropCounter } from "../../shared/log/drop-counter.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { outcomeOfHttpStatus } from "../core/outcome.ts";
 import type { JwtClaims } from "../core/token-claims.ts";
@@ -30,6 +31,7 @@ export interface ServiceRequest {
 /** Shared by all requests of a process. */
 export interface RuleApplierContext {
   readonly clock: Clock;
+  readonly drops: DropCounter;
   readonly trustedProxies: TrustedProxies;
   readonly origins: RequestOriginResolver;
   /** Waits for a service's endpoints and calls `start`. Fails the request on timeout. */
@@ -56,6 +58,7 @@ export class RuleApplier {
     this.#copies = new RequestMirror(
       router,
       context.clock,
+      context.drops,
       new MirrorGuards(router, filters, context),
     );
   }

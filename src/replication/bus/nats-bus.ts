@@ -108,6 +108,10 @@ export class NatsBus implements Bus {
   publish(subject: string, payload: Uint8Array): boolean {
     const refusal = this.#outbox.send(subject, payload);
     if (refusal !== undefined) this.#drop();
+    // A lost connection and a denied subject have their own warnings.
+    if (refusal === "too-large")
+      this.#warnOfDrop(subject, "it exceeds the NATS server's max_payload");
+    if (refusal === "overload") this.#warnOfDrop(subject, "the NATS server reads too slowly");
     return refusal === undefined;
   }
 
@@ -248,6 +252,15 @@ export class NatsBus implements Bus {
       { server: this.#server, version, defects },
       `this NATS version has known defects; upgrade to ${RECOMMENDED_NATS_VERSION} or newer`,
     );
+  }
+
+  #warnOfDrop(subject: string, cause: string): void {
+    const { log, clock } = this.#options;
+    if (this.#reported.isDue(cause, clock.nowMs()))
+      log.warn(
+        { subject, total: this.#droppedCount },
+        `a message to other replicas was dropped: ${cause}`,
+      );
   }
 
   #drop(): false {

@@ -6,6 +6,7 @@ import { TerminalLogBuffer } from "../process/terminal-lines.ts";
 import { systemClock } from "../timing/system-clock.ts";
 import { createEcsLog } from "./ecs-log.ts";
 import type { Log } from "./log.ts";
+import { lostLines } from "./lost-lines.ts";
 import { createPinoLog, stderrDestination } from "./pino-log.ts";
 import { createTextLog } from "./text-log.ts";
 
@@ -21,9 +22,11 @@ export interface ProgramLogOptions {
 
 /** A program's log on standard error: by default short lines at a terminal, otherwise JSON lines. */
 export function createProgramLog(options: ProgramLogOptions): Log {
-  if (logsToJournal(options.env))
-    return createJournalLog((prefixed) => formattedLog(options, prefixed));
-  return formattedLog(options, (text) => text);
+  const log = logsToJournal(options.env)
+    ? createJournalLog((prefixed) => formattedLog(options, prefixed))
+    : formattedLog(options, (text) => text);
+  lostLines.log = log;
+  return log;
 }
 
 function formattedLog(
@@ -40,7 +43,7 @@ function formattedLog(
   const lines = new TerminalLogBuffer({
     clock: systemClock,
     isInForeground: () => !isTerminal || isInForeground(),
-    write: (text) => void process.stderr.write(text),
+    write: (text) => void process.stderr.write(text, lostLines.noteWrite),
   });
   process.once("exit", (code) => {
     if (code !== 0) lines.flush();

@@ -1,9 +1,11 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { aServer } from "../../../test/support/mesh/mesh.ts";
 import { closedPort } from "../../../test/support/proxy/proxy.ts";
 import { aCollector } from "../../../test/support/telemetry/collector.ts";
+import { DropCounter } from "../../shared/log/drop-counter.ts";
 import { openOtlpSpanWriter } from "./otlp-span-writer.ts";
 import type { FinishedSpan } from "./span-writer.ts";
 
@@ -22,7 +24,8 @@ const SPAN: FinishedSpan = {
 
 function warningsLog() {
   const warnings: object[] = [];
-  return { warnings, log: { ...quietLog, warn: (fields: object) => void warnings.push(fields) } };
+  const log = { ...quietLog, warn: (fields: object) => void warnings.push(fields) };
+  return { warnings, log, drops: new DropCounter(log, new FakeClock()) };
 }
 
 test("exported spans have their timestamps and the service name from the OTEL variables", async () => {
@@ -30,7 +33,7 @@ test("exported spans have their timestamps and the service name from the OTEL va
   vi.stubEnv("OTEL_SERVICE_NAME", "edge");
   onTestFinished(() => void vi.unstubAllEnvs());
   const { url, spans } = await aCollector();
-  const options = { url: `${url}/v1/traces`, softwareVersion: "test", log: quietLog };
+  const options = { url: `${url}/v1/traces`, softwareVersion: "test", ...warningsLog() };
   const writer = await openOtlpSpanWriter(options);
   writer?.write(SPAN);
   await writer?.stop();
@@ -50,20 +53,21 @@ test("exported spans have their timestamps and the service name from the OTEL va
 test("an unreachable collector causes one warning, without credentials", async () => {
   vi.stubEnv("OTEL_EXPORTER_OTLP_TIMEOUT", "200");
   onTestFinished(() => void vi.unstubAllEnvs());
-  const { warnings, log } = warningsLog();
+  const { warnings, log, drops } = warningsLog();
   const url = `http://user:secret@127.0.0.1:${await closedPort()}/v1/traces`;
-  const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log });
+  const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log, drops });
   // Enough spans for three batches.
   for (let i = 0; i < 1_500; i++) writer?.write(SPAN);
   await writer?.stop();
   expect(warnings).toHaveLength(1);
+  expect(drops.totals.span).toBe(1_500);
   expect(JSON.stringify(warnings)).toContain("ECONNREFUSED");
   expect(JSON.stringify(warnings)).not.toContain("secret");
 });
 
 test("an invalid collector URL logs a warning instead of throwing", async () => {
-  const { warnings, log } = warningsLog();
-  const options = { url: "nonsense", softwareVersion: "test", log };
+  const { warnings, log, drops } = warningsLog();
+  const options = { url: "nonsense", softwareVersion: "test", log, drops };
   expect(await openOtlpSpanWriter(options)).toBeUndefined();
   expect(warnings).toHaveLength(1);
 });
@@ -76,13 +80,48 @@ test("the span exporter sends the collector URL's credentials, and logs spans th
       JSON.stringify({ partialSuccess: { rejectedSpans: "1", errorMessage: "too old" } }),
     );
   });
-  const { warnings, log } = warningsLog();
+  const { warnings, log, drops } = warningsLog();
   const url = `http://user:p%40ss@127.0.0.1:${port}/v1/traces`;
-  const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log });
+  const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log, drops });
   writer?.write(SPAN);
   await writer?.stop();
   await waitUntil(() =>
     expect(warnings).toMatchObject([{ problem: "it rejected 1 spans: too old" }]),
   );
   expect(logins).toEqual([`Basic ${btoa("user:p@ss")}`]);
+});
+
+test("spans beyond OTEL_BSP_MAX_QUEUE_SIZE are counted, with one warning", async () => {
+  vi.stubEnv("OTEL_BSP_MAX_QUEUE_SIZE", "10");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { url, spans } = await aCollector();
+  const { warnings, log, drops } = warningsLog();
+  const writer = await openOtlpSpanWriter({
+    url: `${url}/v1/traces`,
+    softwareVersion: "test",
+    log,
+    drops,
+  });
+  // Ten spans are exported at once, and ten more fit into the queue.
+  for (let i = 0; i < 100; i++) writer?.write(SPAN);
+  await writer?.stop();
+  expect([spans.length, drops.totals.span, warnings.length]).toEqual([20, 80, 1]);
+});
+
+test("a collector's reason for a refusal is logged without the token", async () => {
+  vi.stubEnv("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20hunter2");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { port } = await aServer(
+    (_, response) => void response.writeHead(400).end("hunter2 has no tenant"),
+  );
+  const { warnings, log, drops } = warningsLog();
+  const writer = await openOtlpSpanWriter({
+    url: `http://127.0.0.1:${port}`,
+    softwareVersion: "test",
+    log,
+    drops,
+  });
+  writer?.write(SPAN);
+  await writer?.stop();
+  expect(warnings).toMatchObject([{ problem: "Bad Request: *** has no tenant", total: 1 }]);
 });

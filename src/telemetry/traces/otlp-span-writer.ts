@@ -1,7 +1,10 @@
 import type { HrTime } from "@opentelemetry/api";
 import { textWithoutSecrets } from "../../shared/config/without-secrets.ts";
+import { maskSecrets } from "../../shared/core/mask-secrets.ts";
+import type { DropCounter } from "../../shared/log/drop-counter.ts";
 import type { Log } from "../../shared/log/log.ts";
 import { errorText } from "../../shared/network/error-text.ts";
+import { batchLimits, collectorSecrets } from "./otlp-variables.ts";
 import type { FinishedSpan, SpanWriter } from "./span-writer.ts";
 
 export interface OtlpOptions {
@@ -9,10 +12,25 @@ export interface OtlpOptions {
   readonly url: string | undefined;
   readonly softwareVersion: string;
   readonly log: Log;
+  readonly drops: DropCounter;
 }
 
 /** How long shutdown waits for the collector. */
 const STOP_TIMEOUT_MS = 2_000;
+
+/** The most characters of a collector's error response that are logged. */
+const MAX_SHOWN = 300;
+
+const QUEUE_FULL =
+  "the collector is too slow and the queue is full; lower `traceRate`, or raise OTEL_BSP_MAX_QUEUE_SIZE";
+
+const NOT_TAKEN =
+  "the collector does not take spans; it must accept OTLP over HTTP, usually on port 4318";
+
+interface SpanLoss {
+  readonly count: number;
+  readonly problem: string;
+}
 
 /** The default, which OTEL_SERVICE_NAME or OTEL_RESOURCE_ATTRIBUTES can override. */
 const SERVICE_NAME = "weir-agent";
@@ -43,7 +61,8 @@ export async function openOtlpSpanWriter(options: OtlpOptions): Promise<SpanWrit
  * Sends spans as OTLP JSON over HTTP. Loads the OpenTelemetry packages lazily, because most agents do not need them,
  * and they cost 200 ms and 20 MB.
  */
-async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) {
+async function spanWriterTo(url: string, options: OtlpOptions): Promise<SpanWriter> {
+  const { softwareVersion, log, drops } = options;
   const [sdk, { OTLPTraceExporter }, sharedFields, takeRejection] = await Promise.all([
     import("@opentelemetry/sdk-trace"),
     import("@opentelemetry/exporter-trace-otlp-http"),
@@ -51,43 +70,84 @@ async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) 
     partialRejections(),
   ]);
   const exporter = new OTLPTraceExporter({ url });
-  const note = outageLog(url, log);
+  // biome-ignore lint/style/noProcessEnv: The SDK reads the other OTEL_* variables from the process too.
+  const env = process.env;
+  const limits = batchLimits(env, log);
+  const note = exportReporter(url, collectorSecrets(url, env), options);
+  // The processor drops spans silently when its queue is full, so the writer tracks the queue's length itself.
+  let queuedCount = 0;
+  let sendingCount = 0;
+  let hasStopped = false;
   const processor = new sdk.BatchSpanProcessor({
+    ...limits,
     exporter: {
-      export: (spans, done) =>
+      export(spans, done) {
+        const count = spans.length;
+        queuedCount -= count;
+        sendingCount += count;
         exporter.export(spans, (result) => {
-          note(result.error ?? takeRejection());
+          sendingCount -= count;
+          const loss = result.error ? { count, problem: problemOf(result.error) } : takeRejection();
+          // `stop` has already counted the spans that were unconfirmed at that time.
+          if (!hasStopped) note(loss);
           done(result);
-        }),
+        });
+      },
       shutdown: () => exporter.shutdown(),
     },
   });
+  const flush = async (): Promise<void> => {
+    // The processor gives up at the first failed batch, whereas the exporter waits for all batches.
+    await within(
+      STOP_TIMEOUT_MS,
+      processor.shutdown().catch(() => exporter.shutdown()),
+    );
+    hasStopped = true;
+    drops.add(
+      "span",
+      queuedCount + sendingCount,
+      "the collector did not confirm them before the export stopped",
+    );
+  };
+  let stopping: Promise<void> | undefined;
   const ids = new sdk.RandomIdGenerator();
   return {
     newTraceId: () => ids.generateTraceId(),
     newSpanId: () => ids.generateSpanId(),
-    write: (span: FinishedSpan) => processor.onEnd({ ...sharedFields, ...fieldsOf(span) }),
-    stop: () => within(STOP_TIMEOUT_MS, processor.shutdown()),
+    write(span) {
+      if (stopping !== undefined)
+        drops.add("span", 1, "their requests ended after the export stopped");
+      else if (queuedCount >= limits.maxQueueSize) drops.add("span", 1, QUEUE_FULL);
+      else {
+        queuedCount++;
+        processor.onEnd({ ...sharedFields, ...fieldsOf(span) });
+      }
+    },
+    stop() {
+      stopping ??= flush();
+      return stopping;
+    },
   };
 }
+
+/** Shared by all writers, because the SDK has one diagnostic log for the process. */
+let rejection: SpanLoss | undefined;
 
 /**
  * Captures partial rejections from the exporter's diagnostic log, because the exporter reports them as successes.
  * @returns a function that returns and clears the last rejection
  */
-async function partialRejections(): Promise<() => Error | undefined> {
+async function partialRejections(): Promise<() => SpanLoss | undefined> {
   const { diag, DiagLogLevel } = await import("@opentelemetry/api");
-  let rejection: Error | undefined;
   const warn = (message: string, details: unknown): void => {
     if (!message.includes("Partial Success")) return;
     const { rejectedSpans = 0, errorMessage = "" } = JSON.parse(String(details)) as Record<
       string,
       unknown
     >;
-    if (Number(rejectedSpans) > 0)
-      rejection = new Error(
-        `it rejected ${Number(rejectedSpans)} spans: ${String(errorMessage).slice(0, 200)}`,
-      );
+    const count = Number(rejectedSpans);
+    if (count > 0)
+      rejection = { count, problem: `it rejected ${count} spans: ${String(errorMessage)}` };
   };
   const ignore = (): void => undefined;
   const logger = { warn, error: ignore, info: ignore, debug: ignore, verbose: ignore };
@@ -147,20 +207,28 @@ function hrTime(ms: number): HrTime {
   return [seconds, Math.floor((ms - seconds * 1_000) * 1e6)];
 }
 
-/** Logs the first error of an outage, and its end. */
-function outageLog(url: string, log: Log): (error: Error | undefined) => void {
+/** The exporter's message is only the HTTP status text. The response body, in `data`, has the collector's reason. */
+function problemOf(error: Error): string {
+  return "data" in error && error.data
+    ? `${errorText(error)}: ${String(error.data)}`
+    : errorText(error);
+}
+
+/** Returns a function that records the result of an export: it counts lost spans, and logs the end of an outage. */
+function exportReporter(
+  url: string,
+  secrets: readonly string[],
+  { log, drops }: OtlpOptions,
+): (loss: SpanLoss | undefined) => void {
   // Log only the host, because the URL may contain credentials.
   const collector = URL.parse(url)?.host;
   let isOut = false;
-  return (error) => {
-    if (isOut === (error !== undefined)) return;
-    isOut = error !== undefined;
-    if (error === undefined) log.info({ collector }, "the collector takes spans again");
-    else
-      log.warn(
-        { collector, problem: errorText(error) },
-        "the collector does not take spans: they are lost until it does; it must accept OTLP over HTTP, usually on port 4318",
-      );
+  return (loss) => {
+    if (loss !== undefined) {
+      const problem = maskSecrets(loss.problem, secrets).slice(0, MAX_SHOWN);
+      drops.add("span", loss.count, NOT_TAKEN, { collector, problem });
+    } else if (isOut) log.info({ collector }, "the collector takes spans again");
+    isOut = loss !== undefined;
   };
 }
 

@@ -23,7 +23,7 @@ export interface SpanWriter {
   newTraceId(): string;
   /** 16 random hexadecimal digits. */
   newSpanId(): string;
-  /** Queues the span without blocking. Spans that the collector does not accept are lost. */
+  /** Queues the span without blocking. Spans that the collector does not accept are dropped and counted. */
   write(span: FinishedSpan): void;
   /** Flushes the remaining spans. Resolves within 2 s. */
   stop(): Promise<void>;

@@ -24,14 +24,15 @@ const WAYS = [
 async function aMeshFor(client: string, protocol: "http1" | "http2") {
   const mesh = await aRoutedMesh(protocol);
   const instances = { v1: await mesh.instance("v1"), v2: await mesh.instance("v2") };
-  const { listenAddress } = await anAgent(mesh.address);
+  const { listenAddress, adminAddress } = await anAgent(mesh.address);
   const send = client.includes("1.1") ? sendRoutedHttp1 : sendRoutedHttp2;
   const ask = (path: string, asked?: RoutedRequestOptions) => send(listenAddress, path, asked);
   await ask("/");
   mesh.seen.length = 0;
   const bodies = async (count: number, asked?: RoutedRequestOptions) =>
     countResults(count, async () => (await ask("/", asked)).body);
-  return { mesh, instances, ask, bodies };
+  const metrics = async () => (await fetch(`http://${adminAddress}/metrics`)).text();
+  return { mesh, instances, ask, bodies, metrics };
 }
 
 describe.each(WAYS)("%s to %s instances", (client, protocol) => {
@@ -83,7 +84,7 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
   });
 
   test("a mirror receives a copy marked with x-weir-shadow, and does not delay the client [full]", async () => {
-    const { mesh, ask } = await aMeshFor(client, protocol);
+    const { mesh, ask, metrics } = await aMeshFor(client, protocol);
     await mesh.route({ rules: [{ backends: [v("v1")], mirror: { subset: { version: "v2" } } }] });
     expect((await ask("/x", { method: "POST", body: "one" })).body).toBe("v1");
     const copies = () => mesh.seen.filter(({ id }) => id === "v2");
@@ -95,6 +96,10 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
     expect((await ask("/long", { method: "POST", body: "x".repeat(200_000) })).body).toBe("v1");
     await ask("/y");
     await waitUntil(() => expect(copies().map(({ path }) => path)).toEqual(["/x", "/y"]));
+    expect(await metrics()).toContain('weir_agent_dropped_total{kind="mirrored_request"} 1\n');
+    await mesh.route({ rules: [{ backends: [v("v1")], mirror: { subset: { version: "v3" } } }] });
+    await ask("/z");
+    expect(await metrics()).toContain('weir_agent_dropped_total{kind="mirrored_request"} 2\n');
   });
 
   test("a rule's retries and timeouts apply to injected faults [full]", async () => {

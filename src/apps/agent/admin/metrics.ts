@@ -10,6 +10,8 @@ import {
 } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../shared/core/request-outcome.ts";
+import type { DropKind } from "../../../shared/log/drop-counter.ts";
+import { lostLines } from "../../../shared/log/lost-lines.ts";
 import { writeConnectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
 import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
 import { writeRouteMetrics } from "../../../telemetry/core/route-metrics.ts";
@@ -40,6 +42,7 @@ export interface MetricsInput {
   readonly closedUpstreams?: readonly (readonly [ServiceKey, boolean])[];
   readonly rejectedCount?: number;
   readonly unroutedCount?: number;
+  readonly dropped?: Readonly<Record<DropKind, number>>;
   readonly process: ProcessStats;
   /** The certificates in use: the agent's identity certificates, and port certificates (`file:PATH` or `acme:HOST`). */
   readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
@@ -77,6 +80,7 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   endpoints(text, services);
   limited(text, services);
   admission(text, input.process);
+  drops(text, input);
   const rejected =
     "Requests rejected before routing because they were invalid, were too large or lacked a token.";
   text.counter("weir_agent_rejected_total", rejected, one(input.rejectedCount ?? 0));
@@ -128,6 +132,19 @@ function controlPlane(text: MetricsBuilder, input: MetricsInput, services: Servi
     "weir_agent_held_endpoints",
     "Endpoints retained only because the control plane's instance list may still be incomplete.",
     services.map(({ key, set }) => ({ labels: { service: key }, value: set.heldCount })),
+  );
+}
+
+function drops(text: MetricsBuilder, { dropped }: MetricsInput): void {
+  text.counter(
+    "weir_agent_dropped_total",
+    "Data that the agent dropped. The kind label is span, mirrored_request or traffic_report. The log gives the cause.",
+    Object.entries<number>(dropped ?? {}).map(([kind, value]) => ({ labels: { kind }, value })),
+  );
+  text.counter(
+    "weir_agent_log_lines_dropped_total",
+    "Log lines, including access log lines, that could not be written to standard error.",
+    one(lostLines.count),
   );
 }
 

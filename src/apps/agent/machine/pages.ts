@@ -92,7 +92,7 @@ function metricsOf(programs: readonly ProgramState[], isFileInForce: boolean): M
     running ? [{ program, families: running.application.proxy.metrics() }] : [],
   );
   const isOfProcess = ({ name }: MetricFamily): boolean =>
-    /^process_|_admission_|_overloaded$/.test(name);
+    /^process_|_admission_|_log_lines_|_overloaded$/.test(name);
   const labelled = sources.map(({ program, families }) =>
     families
       .filter((family) => !isOfProcess(family))

@@ -71,7 +71,7 @@ export class MeshProxy {
     this.tap = new RequestTap(clock);
     const accessLog = new AccessLog(log, config.accessLog, deps.tap ?? this.tap);
     this.#accessLog = accessLog;
-    const tracing = new TraceExport(deps);
+    const tracing = new TraceExport(deps, () => this.plane.path.drops);
     this.traces = tracing;
     const services = () => this.plane.table.entries();
     const taps = new TapResponder({ clock, tap: this.tap, services, workers });
@@ -186,6 +186,7 @@ export class MeshProxy {
       ]),
       rejectedCount: this.#accessLog.rejectedCount,
       unroutedCount: this.#accessLog.unroutedCount,
+      dropped: plane.path.drops.totals,
       process: processStats(),
       svids: [...(identity?.svids() ?? []), ...byName.values()],
     });

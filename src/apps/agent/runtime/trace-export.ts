@@ -3,21 +3,24 @@ import {
   TraceSampler,
   type TraceSamplerOptions,
 } from "../../../proxy/telemetry/request-trace.ts";
+import type { DropCounter } from "../../../shared/log/drop-counter.ts";
 import type { SpanWriter } from "../../../telemetry/traces/span-writer.ts";
 import type { ConfigChange } from "./change.ts";
 import type { ProxyConfig } from "./settings.ts";
 
 export interface TraceDependencies extends Pick<TraceSamplerOptions, "clock" | "random"> {
   /** @returns `undefined` if the URL is missing or unusable */
-  openSpans(url: string | undefined): Promise<SpanWriter | undefined>;
+  openSpans(url: string | undefined, drops: DropCounter): Promise<SpanWriter | undefined>;
 }
 
 export class TraceExport implements Tracer {
   readonly #deps: TraceDependencies;
+  readonly #drops: () => DropCounter;
   #url: string | undefined;
   #tracing: TraceSampler | undefined;
 
-  constructor(deps: TraceDependencies) {
+  constructor(deps: TraceDependencies, drops: () => DropCounter) {
+    this.#drops = drops;
     this.#deps = deps;
   }
 
@@ -31,7 +34,7 @@ export class TraceExport implements Tracer {
     let writer = former;
     if (url !== this.#url) {
       change.onPrepare(async () => {
-        writer = await openSpans(url);
+        writer = await openSpans(url, this.#drops());
         change.onRollback(() => writer?.stop());
       });
       change.onRetire(() => former?.stop());

@@ -82,8 +82,10 @@ export class SharedWatch {
           table.follow(entry, () => undefined),
         );
     } else if (message.type === "unsubscribe") view.forget(message.key);
-    else if (message.type === "traffic") watch.reportTraffic(() => message.traffic);
-    else if (message.type === "demand")
+    else if (message.type === "traffic") {
+      if (watch.state.isConnected) watch.reportTraffic(() => message.traffic);
+      else this.#open.onReportsDropped?.(message.traffic.length);
+    } else if (message.type === "demand")
       send({ type: "shares", shares: this.#sharesOf(view, message.demands) });
     else if (message.type === "busy") {
       view.recordInFlight(message);

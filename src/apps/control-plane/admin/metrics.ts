@@ -2,6 +2,7 @@ import type { ServerResources, ServerStatus } from "../../../api/registry-servic
 import { ACK_BUCKET_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import { type MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import { lostLines } from "../../../shared/log/lost-lines.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
 import { addRightsMetrics } from "../rights/rights-metrics.ts";
@@ -109,6 +110,11 @@ function resourceMetrics(text: MetricsBuilder, { policyStore, process }: ServerR
     "nodejs_heap_size_used_bytes",
     "JavaScript heap memory in use.",
     one(process.heapUsedBytes),
+  );
+  text.counter(
+    "weir_log_lines_dropped_total",
+    "Log lines that could not be written to standard error.",
+    one(lostLines.count),
   );
   text.gauge("process_open_fds", "Open files and sockets.", one(process.openFiles));
   const limit = one(process.openFilesLimit);

@@ -8,6 +8,7 @@ import { createInternalExchange } from "../../../../proxy/relay/own-exchange.ts"
 import { createTunnelProber } from "../../../../proxy/tcp/tunnel-prober.ts";
 import type { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import type { BindOptions } from "../../../../shared/listener/listener.ts";
+import type { DropCounter } from "../../../../shared/log/drop-counter.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { systemNetwork } from "../../../../shared/network/local-network.ts";
 import { grpcProber } from "../../../../shared/probe/grpc-prober.ts";
@@ -46,7 +47,8 @@ export async function openRequestDependencies(
     identity,
     network: systemNetwork,
     signer: createSessionSigner(settings.sessionKeyFile),
-    openSpans: (url: string | undefined) => openOtlpSpanWriter({ url, softwareVersion, log }),
+    openSpans: (url: string | undefined, drops: DropCounter) =>
+      openOtlpSpanWriter({ url, softwareVersion, log, drops }),
     openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
       openInboundListener(spec, { ...bind, pools, admission, identity }),
     tunnelProber: createTunnelProber(pools.tls),

@@ -1,3 +1,4 @@
+import { maskSecrets } from "../../../../shared/core/mask-secrets.ts";
 import { sendHttpRequest, unusedProxyAdvice } from "../../../../shared/http/http-request.ts";
 import { parseRetryAfterMs } from "../../../../shared/http/retry-after.ts";
 import { errorText } from "../../../../shared/network/error-text.ts";
@@ -92,16 +93,7 @@ const MAX_SHOWN = 300;
 
 /** Returns a function that masks the secrets in a response and truncates it, for logs and admin pages. */
 function createSecretMasker(secrets: readonly (string | undefined)[]): (text: string) => string {
-  const forms = secrets.flatMap((one) =>
-    one ? [one, JSON.stringify(one).slice(1, -1), encodeURIComponent(one)] : [],
-  );
-  const longestFirst = forms.sort((a, b) => b.length - a.length);
-  return (text) =>
-    sanitizeLine(
-      longestFirst
-        .reduce((rest, secret) => rest.replaceAll(secret, "***"), text)
-        .slice(0, MAX_SHOWN),
-    ).trim();
+  return (text) => sanitizeLine(maskSecrets(text, secrets).slice(0, MAX_SHOWN)).trim();
 }
 
 /**

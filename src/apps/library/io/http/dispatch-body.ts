@@ -40,7 +40,7 @@ export class OutgoingRequestBody {
     return this.#isOnce ? this.#read() : this.#body;
   }
 
-  /** Calls `use` with a replayable copy of the body, as soon as a copy is available. */
+  /** Calls `use` with a replayable copy of the body, or with `undefined` if a stream was too long to keep. */
   whenWhole(use: (body: unknown) => void): void {
     if (this.#isOnce) this.#onWhole = use;
     else use(this.#body);
@@ -67,6 +67,7 @@ export class OutgoingRequestBody {
       this.#isComplete = true;
       if (this.canReplay)
         this.#onWhole?.(Buffer.concat(this.#kept.map((part) => Buffer.from(part))));
+      else this.#onWhole?.(undefined);
     } catch (error) {
       this.fault = error instanceof Error ? error : new Error(String(error));
       throw this.fault;

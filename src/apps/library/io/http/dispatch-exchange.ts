@@ -235,7 +235,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     });
   }
 
-  copy(use: (copy: RequestCopy) => void): void {
+  copy(use: (copy: RequestCopy | undefined) => void): void {
     const withBody = (body: unknown): void =>
       use(
         new DispatchExchange(
@@ -247,7 +247,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       );
     if (this.#options.upgrade) return;
     if (this.#body === undefined) withBody(null);
-    else this.#body.whenWhole(withBody);
+    else this.#body.whenWhole((body) => (body === undefined ? use(undefined) : withBody(body)));
   }
 
   /** Handles the response header timeout. Restarts the timer instead if an upload is still making progress. */

@@ -1,0 +1,47 @@
+import { unescape as percentDecode } from "node:querystring";
+import type { Log } from "../../shared/log/log.ts";
+
+type Variables = Readonly<Record<string, string | undefined>>;
+
+export interface BatchLimits {
+  readonly maxQueueSize: number;
+  readonly maxExportBatchSize: number;
+  readonly scheduledDelayMillis: number;
+  readonly exportTimeoutMillis: number;
+}
+
+/** Reads the standard `OTEL_BSP_*` variables, which the SDK's batch processor does not read itself. */
+export function batchLimits(env: Variables, log: Log): BatchLimits {
+  const read = (name: string, fallback: number): number => {
+    const text = env[name]?.trim() || String(fallback);
+    if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+    log.warn(
+      { value: text },
+      `${name} must be a whole number from 1 to 999999999; using ${fallback}`,
+    );
+    return fallback;
+  };
+  return {
+    maxQueueSize: read("OTEL_BSP_MAX_QUEUE_SIZE", 2_048),
+    maxExportBatchSize: read("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 512),
+    scheduledDelayMillis: read("OTEL_BSP_SCHEDULE_DELAY", 5_000),
+    exportTimeoutMillis: read("OTEL_BSP_EXPORT_TIMEOUT", 30_000),
+  };
+}
+
+/** Returns the credentials that the exporter sends, which a collector may echo in an error response. */
+export function collectorSecrets(url: string, env: Variables): string[] {
+  const { username, password, searchParams } = new URL(url);
+  const login = Buffer.from(percentDecode(`${username}:${password}`)).toString("base64");
+  const headers = [env["OTEL_EXPORTER_OTLP_HEADERS"], env["OTEL_EXPORTER_OTLP_TRACES_HEADERS"]];
+  // Takes the last word of each value, because a token may follow a scheme such as `Bearer`.
+  const tokens = headers
+    .join()
+    .split(",")
+    .map((header) =>
+      percentDecode(header)
+        .trim()
+        .replace(/^[^=]*=(.* )?/, ""),
+    );
+  return [percentDecode(password), login, ...searchParams.values(), ...tokens];
+}
