@@ -5,7 +5,7 @@
 # Severity "critical" means that requests are failing or will fail soon. Investigate a "warning" within a day.
 # Paths that start with docs/ refer to the manual in Weir's repository.
 groups:
-  # Per-service metrics as callers see them, for alerts, long-term storage and your own dashboards. A request counts once,
+  # Per-service metrics as callers see them, for long-term storage and your own alerts and dashboards. A request counts once,
   # regardless of retries. The expressions after `or` count attempts, and are a fallback for replicas older than 0.2.
   - name: weir-recorded
     rules:
@@ -31,16 +31,17 @@ groups:
         expr: |
           histogram_quantile(0.99, sum by (cluster, service, le) (rate(weir_request_success_duration_seconds_bucket[5m])))
 
+  # These alerts fire with the replicas' own alarms, because no fixed range suits both busy and rarely called services. Set
+  # their thresholds and delays in the alarms file: docs/tasks/alarms.md.
   - name: weir-services
     rules:
       - alert: WeirServiceFailing
-        expr: |
-          service:weir_request_failures:ratio_rate5m > 0.05
-          and service:weir_requests:rate5m > 0.1
-          unless on (cluster, service) ALERTS{alertname="WeirServiceEmpty"}
-        for: 5m
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-errors"})
         labels: { severity: critical }
         annotations:
+          cause: >-
+            {{ with printf "weir_service_alarm_ratio{rule='service-errors',cluster=%q,service=%q}" $labels.cluster $labels.service | query -}}
+            {{ with first . | label "operation" }}{{ . }} {{ end }}{{ first . | label "cause" }}{{ end }}
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.service }} fail"
           description: >-
             Callers got a server error or no response, after all retries. `weir stat SERVICE` shows which operations fail. If
@@ -48,52 +49,47 @@ groups:
             deployment and the service's dependencies.
 
       - alert: WeirRequestsRefused
-        # Fires once for each cause of rejections.
         expr: |
-          sum by (cluster, service, by) (rate(weir_requests_refused_total[5m]))
-            / on (cluster, service) group_left () service:weir_requests:rate5m > 0
-          and on (cluster, service) service:weir_request_refusals:ratio_rate5m > 0.1
-          and on (cluster, service) service:weir_requests:rate5m > 0.1
-        for: 5m
+          max by (cluster, service, by) (
+            label_replace(weir_service_alarm_ratio{rule="service-refused"}, "by", "$1", "cause", "refused by (.*)")
+          )
         labels: { severity: critical }
         annotations:
+          cause: >-
+            {{ with printf "weir_service_alarm_ratio{rule='service-refused',cluster=%q,service=%q}" $labels.cluster $labels.service | query -}}
+            {{ with first . | label "operation" }}{{ . }} {{ end }}{{ first . | label "cause" }}{{ end }}
           summary: "The mesh rejects {{ $value | humanizePercentage }} of the requests to {{ $labels.service }} ({{ $labels.by }})"
           description: >-
-            The `by` label gives the cause. For "access", run `weir access callers SERVICE` to list the rejected callers. For
+            The `by` label gives the most frequent cause. For "access", run `weir access callers SERVICE` to list the rejected callers. For
             "limit", raise the rate in the service's Limits resource or slow the callers down. For "overload", start more
             instances. For "rule", check the named Route rule, which responds instead of the service.
 
       - alert: WeirRequestsAbandoned
-        expr: service:weir_request_abandons:ratio_rate5m > 0.1 and service:weir_requests:rate5m > 0.1
-        for: 5m
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-abandoned"})
         labels: { severity: warning }
         annotations:
+          cause: >-
+            {{ with printf "weir_service_alarm_ratio{rule='service-abandoned',cluster=%q,service=%q}" $labels.cluster $labels.service | query -}}
+            {{ with first . | label "operation" }}{{ . }} {{ end }}{{ first . | label "cause" }}{{ end }}
           summary: "Callers cancel {{ $value | humanizePercentage }} of their requests to {{ $labels.service }}"
           description: >-
             Callers disconnected before the response was complete, usually because the service hangs. `weir stat SERVICE` shows
             the affected operations, and `weir top` shows the affected instances.
 
       - alert: WeirConnectionsDropped
-        expr: |
-          (sum by (cluster, service) (increase(weir_service_connections_closed_total{reason=~"dropped|reset"}[5m])) >= 5)
-          / (
-            sum by (cluster, service) (increase(weir_service_connections_closed_total[5m]))
-            + sum by (cluster, service) (weir_service_connections_open)
-          ) > 0.1
-          unless on (cluster, service) ALERTS{alertname="WeirServiceFailing"}
-        # This is longer than the range, so that one restart of an instance does not fire the alert.
-        for: 10m
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-drops-connections"})
         labels: { severity: warning }
         annotations:
+          cause: >-
+            {{ with printf "weir_service_alarm_ratio{rule='service-drops-connections',cluster=%q,service=%q}" $labels.cluster $labels.service | query -}}
+            {{ with first . | label "operation" }}{{ . }} {{ end }}{{ first . | label "cause" }}{{ end }}
           summary: "{{ $labels.service }} drops {{ $value | humanizePercentage }} of its TCP connections or WebSockets"
           description: >-
             Instances accept connections, and then reset them or close them without sending any data. `weir stat SERVICE` shows
             the affected instances.
 
       - alert: WeirServiceUnknown
-        expr: sum by (cluster, name) (increase(weir_unknown_service_requests_total[5m])) >= 5
-        # This is longer than the range, so that a caller that starts before its service does not fire the alert.
-        for: 10m
+        expr: max by (cluster, name) (label_replace(weir_service_alarm_ratio{rule="service-unknown"}, "name", "$1", "service", "(.*)"))
         labels: { severity: critical }
         annotations:
           summary: "Clients call {{ $labels.name }}, which is not a registered service"
@@ -102,28 +98,40 @@ groups:
             the service.
 
       - alert: WeirServiceSlow
-        # Replace the threshold of one second with the latency that your users accept.
-        expr: |
-          (service:weir_request_success_duration_seconds:p99_rate5m or service:weir_request_duration_seconds:p99_rate5m) > 1
-        for: 10m
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-slow"})
         labels: { severity: warning }
         annotations:
-          summary: "1 % of the successful requests to {{ $labels.service }} take longer than {{ $value | humanizeDuration }}"
+          cause: >-
+            {{ with printf "weir_service_alarm_ratio{rule='service-slow',cluster=%q,service=%q}" $labels.cluster $labels.service | query -}}
+            {{ with first . | label "operation" }}{{ . }} {{ end }}{{ first . | label "cause" }}{{ end }}
+          summary: "{{ $value | humanizePercentage }} of the successful requests to {{ $labels.service }} are too slow"
           description: >-
             `weir top` shows whether only some instances are slow. If all instances are slow, start more instances or check the
             service's dependencies.
 
       - alert: WeirServiceEmpty
-        expr: |
-          max by (cluster, service) (sum by (cluster, service, instance) (weir_service_instances{state=~"healthy|suspect"})) == 0
-          and service:weir_requests:rate5m > 0
-        for: 1m
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-without-endpoints"})
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.service }} receives requests but has no healthy instance"
+          summary: "{{ $labels.service }} has no healthy instance"
           description: >-
             Every request to the service fails. `weir endpoints SERVICE` shows the registered instances and why they are
             unhealthy. Start instances, or fix their health check.
+
+      - alert: WeirRouteFailing
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-route-fails"})
+        labels: { severity: critical }
+        annotations:
+          summary: "The Route of {{ $labels.service }} sends requests to a destination that does not exist"
+          description: "`weir check` names the rule. Correct the Route, or start instances that match it."
+
+      - alert: WeirServiceAlarm
+        # Covers older replicas, which export only the number of their alarms.
+        expr: max by (cluster, rule) (weir_alarms{rule=~"service-.*"}) > 0 unless on (cluster, rule) weir_service_alarm_ratio
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} services have the alarm {{ $labels.rule }}"
+          description: "`weir check` names the services and the causes."
 
   - name: weir-rollouts
     rules:

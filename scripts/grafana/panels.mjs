@@ -44,7 +44,7 @@ export const SOME_IS_ODD = colours("green", [1, "orange"]);
 export const NONE_IS_BAD = colours("red", [1, "green"]);
 export const FAILURES = colours("green", [0.01, "orange"], [0.05, "red"]);
 export const UNANSWERED = colours("green", [0.05, "orange"], [0.1, "red"]);
-export const LATENCY = colours("green", [1, "red"]);
+export const LATENCY = colours("green", [2, "red"]);
 
 /** A panel: what it shows, its unit, and its queries with the names of their lines. */
 export const stat = (title, description, unit, expr, steps = NEUTRAL) => ({

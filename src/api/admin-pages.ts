@@ -4,6 +4,7 @@ import type { ClusterMember } from "../replication/cluster-status.ts";
 import type { EndpointState } from "../shared/core/endpoint.ts";
 import type { Instance } from "../shared/core/instance.ts";
 import type { ExplainedWeight } from "../shared/core/weight-source.ts";
+import type { TrafficEvidence } from "../telemetry/core/health/main-cause.ts";
 import type { ConnectionStats } from "../telemetry/core/recent-connections.ts";
 import type { TrafficStats } from "../telemetry/core/recent-traffic.ts";
 import type { RequestStats } from "../telemetry/core/request-stats.ts";
@@ -23,11 +24,11 @@ export interface AdminPages {
   readonly members: { readonly members: readonly ClusterMember[] };
   readonly agents: readonly AgentView[];
   readonly events: readonly MeshEvent[];
-  /** The alarms that are currently firing. */
   readonly alarms: Omit<AlarmReport, "alarms"> & {
-    readonly alarms: readonly (Omit<ReportedAlarm, "isFiring" | "isPresent"> & {
-      readonly startedAtMs: number;
-    })[];
+    /** The alarms that are currently firing. */
+    readonly alarms: readonly (ProblemRow & { readonly startedAtMs: number })[];
+    /** The problems that have not lasted long enough to fire their alarm. */
+    readonly pending: readonly ProblemRow[];
   };
   readonly findings: readonly Finding[];
   /** The names under which the gateways appear as callers in `traffic`. */
@@ -63,6 +64,10 @@ export interface AdminPages {
     readonly changedAtMs?: number;
   };
 }
+
+export type ProblemRow = Omit<ReportedAlarm, "isFiring"> & {
+  readonly evidence?: TrafficEvidence | undefined;
+};
 
 /** The type of a body after JSON serialisation, in which maps become objects. */
 export type JsonDecoded<T> =

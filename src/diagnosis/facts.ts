@@ -9,8 +9,7 @@ import type {
 import type { ClusterSummary } from "../replication/cluster-status.ts";
 import type { CertificateState } from "../shared/core/gateway-report.ts";
 import type { CaExpiryStatus } from "../shared/core/trust.ts";
-import type { BrokenConnections } from "../telemetry/core/recent-connections.ts";
-import type { FailedRequestSummary } from "../telemetry/core/service-traffic-stats.ts";
+import type { TrafficIncidents } from "../telemetry/core/health/service-health.ts";
 import type { CertificateFacts } from "./check-probe.ts";
 
 /**
@@ -46,10 +45,10 @@ export interface MeshFacts {
     readonly problems: readonly string[];
   }[];
   /** Services that only a Route defines, named as on the command line. */
-  readonly routedOnly?: readonly (Pick<ServiceMeasurements, "refused"> & {
+  readonly routedOnly?: readonly (Pick<ServiceMeasurements, "incidents"> & {
     readonly name: string;
   })[];
-  /** Calls to unregistered service names in the last two minutes, each with one caller's name or `""`. */
+  /** Ongoing calls to unregistered service names, each with one caller's name or `""`. */
   readonly unknownServices?: readonly {
     readonly name: string;
     readonly count: number;
@@ -88,14 +87,9 @@ export interface ServiceMeasurements {
   readonly usableCount: number;
   /** Whether an operator is draining one of the service's instances. */
   readonly isMuted: boolean;
-  /** Server errors and missing responses in the last two minutes; `undefined` once the failures have stopped. */
-  readonly failed?: FailedRequestSummary | undefined;
-  readonly refused?: FailedRequestSummary | undefined;
-  readonly abandoned?: FailedRequestSummary | undefined;
-  readonly brokenConnections?: BrokenConnections | undefined;
-  /** Successful requests per second over the last 10 to 20 seconds. */
-  readonly perSecond: number;
-  readonly p99Ms: number | undefined;
+  /** Whether the latest requests failed, and callers have not stopped calling. */
+  readonly hasFailingCallers: boolean;
+  readonly incidents: TrafficIncidents;
 }
 
 /** The last rollout of a service. */

@@ -1,4 +1,5 @@
 import type { Finding } from "../api/finding.ts";
+import type { TrafficEvidence } from "../telemetry/core/health/main-cause.ts";
 import type { MeshFacts } from "./facts.ts";
 
 /** `error`: requests fail or will fail. `warning`: one more fault makes requests fail. `info`: informational. */
@@ -8,6 +9,10 @@ export type Severity = (typeof SEVERITIES)[number];
 
 /** The share of a capacity limit that triggers a warning. The remainder leaves headroom for a spike. */
 export const NEAR_LIMIT_SHARE = 0.8;
+
+/** Describes an alarm during the `resolveAfter` period that follows its problem. */
+export const PROBLEM_ENDED =
+  "The problem has ended. Its alarm is resolved shortly unless the problem returns.";
 
 export interface RuleViolation {
   /** The thing that is wrong, for example `default/orders` or `agent web-1`. */
@@ -20,6 +25,7 @@ export interface RuleViolation {
   readonly severity?: Severity;
   /** Whether an operator is working on the subject. A muted finding neither starts nor ends an alarm. */
   readonly isMuted?: boolean;
+  readonly evidence?: TrafficEvidence;
 }
 
 /** A check for one kind of fault. Rule ids never change, because users' scripts refer to them. */
@@ -87,10 +93,10 @@ export function evaluateDiagnosisRules<Facts extends MeshFacts>(
       known.add(`${raises} ${one.subject}`);
     }
   }
-  // Adds firing alarms, including those of other replicas, so that a check never passes while an alarm fires.
+  // Adds firing alarms, including those of other replicas, so that a check lists every alarm that an operator received.
   for (const { rule: id, isFiring, isPresent, ...alarm } of facts.alarms?.alarms ?? []) {
-    if (isFiring && isPresent && !known.has(`${id} ${alarm.subject}`))
-      findings.push({ id, ...alarm });
+    if (!isFiring || known.has(`${id} ${alarm.subject}`)) continue;
+    findings.push({ id, ...alarm, ...(!isPresent && { severity: "info", what: PROBLEM_ENDED }) });
   }
   const rank = (finding: Finding): number => SEVERITIES.indexOf(finding.severity);
   return { findings: findings.sort((a, b) => rank(a) - rank(b)), checked, notChecked };

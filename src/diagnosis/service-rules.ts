@@ -222,7 +222,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
 function isDown(service: ServiceFacts): boolean {
   const { measured, instanceCount } = service;
   if (measured !== undefined)
-    return measured.usableCount === 0 && (instanceCount > 0 || measured.failed !== undefined);
+    return measured.usableCount === 0 && (instanceCount > 0 || measured.hasFailingCallers);
   const { instances = [] } = service;
   return instances.length > 0 && !instances.some(isUsable);
 }

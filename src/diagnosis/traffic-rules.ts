@@ -1,23 +1,46 @@
-import { formatRequestResult } from "../shared/core/request-outcome.ts";
-import type { FailedRequestSummary } from "../telemetry/core/service-traffic-stats.ts";
+import { formatCountOf } from "../shared/core/counted.ts";
+import { formatDuration } from "../shared/core/duration-text.ts";
+import { MIN_FAILURES } from "../telemetry/core/health/failure-evidence.ts";
+import type {
+  TrafficIncident,
+  TrafficThresholds,
+} from "../telemetry/core/health/service-health.ts";
 import type { ServiceMeasurements } from "./facts.ts";
-import { abbreviateList, type DiagnosisRule, weirCommand } from "./rule.ts";
+import { abbreviateList, type DiagnosisRule, type RuleViolation, weirCommand } from "./rule.ts";
 import { cliServiceName, perServiceCheck } from "./service-rules.ts";
 
-/** Minimum failures for a meaningful rate. */
-const MIN_FAILED = 5;
+const DEFAULTS: TrafficThresholds = {
+  failed: 5,
+  refused: 10,
+  abandoned: 10,
+  broken: 10,
+  slow: 2_000,
+};
 
-/** Below this request rate, the 99th percentile depends on a single request. */
-const MIN_PER_SECOND = 0.5;
+/** After this long without a failure, a finding explains why it is still reported. */
+const EXPLAIN_AFTER_MS = 20_000;
+
+/** @param configured returns the threshold that the operator has set for a rule */
+export function trafficThresholds(
+  configured: (ruleId: string) => number | undefined = () => undefined,
+): TrafficThresholds {
+  return {
+    failed: configured("service-errors") ?? DEFAULTS.failed,
+    refused: configured("service-refused") ?? DEFAULTS.refused,
+    abandoned: configured("service-abandoned") ?? DEFAULTS.abandoned,
+    broken: configured("service-drops-connections") ?? DEFAULTS.broken,
+    slow: configured("service-slow") ?? DEFAULTS.slow,
+  };
+}
+
+type Description = Pick<RuleViolation, "what" | "evidence">;
 
 function ofTraffic(
-  find: (measured: ServiceMeasurements, limit: number) => string | undefined,
+  find: (measured: ServiceMeasurements, limit: number) => Description | undefined,
 ): DiagnosisRule["find"] {
   return perServiceCheck((service, facts, limit) => {
-    const what = service.measured && find(service.measured, limit);
-    return what === undefined
-      ? []
-      : [{ what, fix: weirCommand(facts, `stat ${cliServiceName(service)}`) }];
+    const found = service.measured && find(service.measured, limit);
+    return found ? [{ ...found, fix: weirCommand(facts, `stat ${cliServiceName(service)}`) }] : [];
   });
 }
 
@@ -27,10 +50,10 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     severity: "error",
     title: "Too many requests to a service fail",
     why: "Clients of the service receive errors even after retries.",
-    alarm: { forMs: 60_000, limit: 5, limitName: "percent" },
-    find: ofTraffic(({ failed, usableCount }, percent) =>
+    alarm: { forMs: 60_000, limit: DEFAULTS.failed, limitName: "percent" },
+    find: ofTraffic(({ incidents, usableCount }) =>
       // A service without usable instances has its own alarm.
-      usableCount === 0 ? undefined : tooMany(failed, percent, "failed"),
+      usableCount === 0 ? undefined : describe(incidents.failed, "request", "failed"),
     ),
   },
   {
@@ -51,13 +74,14 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     severity: "error",
     title: "The mesh rejects too many requests to a service",
     why: "An access rule, a limit or a route rule rejects the requests before they reach the service.",
-    alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
+    alarm: { forMs: 60_000, limit: DEFAULTS.refused, limitName: "percent" },
     find(facts, percent) {
-      const find = ({ refused }: Pick<ServiceMeasurements, "refused">) =>
-        tooMany(refused, percent, "were refused by the mesh");
+      const find = ({ incidents }: Pick<ServiceMeasurements, "incidents">) =>
+        describe(incidents.refused, "request", "were refused by the mesh");
       const routed = (facts.routedOnly ?? []).flatMap((one) => {
-        const what = find(one);
-        return what ? { subject: one.name, what, fix: weirCommand(facts, `stat ${one.name}`) } : [];
+        const found = find(one);
+        const fix = weirCommand(facts, `stat ${one.name}`);
+        return found ? { ...found, subject: one.name, fix } : [];
       });
       return ofTraffic(find)(facts, percent)?.concat(routed);
     },
@@ -67,9 +91,9 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "Callers cancel too many requests to a service",
     why: "Callers disconnect before the response arrives, usually because the service is slower than their timeout.",
-    alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
-    find: ofTraffic(({ abandoned }, percent) =>
-      tooMany(abandoned, percent, "were abandoned by the caller"),
+    alarm: { forMs: 60_000, limit: DEFAULTS.abandoned, limitName: "percent" },
+    find: ofTraffic(({ incidents }) =>
+      describe(incidents.abandoned, "request", "were abandoned by the caller"),
     ),
   },
   {
@@ -77,13 +101,10 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "A service drops too many TCP connections or WebSockets",
     why: "Instances accept connections, and then reset them or close them without sending any data.",
-    alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
-    find: ofTraffic(({ brokenConnections }, percent) => {
-      const { count = 0, total = 0 } = brokenConnections ?? {};
-      const share = (100 * count) / total;
-      if (count < MIN_FAILED || share <= percent) return undefined;
-      return `Instances dropped or reset ${rounded(share)} % of connections: ${count} of ${total} within two minutes.`;
-    }),
+    alarm: { forMs: 60_000, limit: DEFAULTS.broken, limitName: "percent" },
+    find: ofTraffic(({ incidents }) =>
+      describe(incidents.broken, "connection", "were dropped or reset by instances"),
+    ),
   },
   {
     id: "service-unknown",
@@ -93,10 +114,10 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     alarm: { forMs: 60_000, isPaused: ({ server }) => server?.isSettled === false },
     find: (facts) =>
       (facts.unknownServices ?? [])
-        .filter(({ count }) => count >= MIN_FAILED)
+        .filter(({ count }) => count >= MIN_FAILURES)
         .map(({ name, count, source }) => ({
           subject: name,
-          what: `${count} calls failed within two minutes because no service has the name.${source && ` One caller is ${source}.`}`,
+          what: `${count} calls failed because no service has the name.${source && ` One caller is ${source}.`}`,
           fix: `${weirCommand(facts, "services")}    # correct the name at the caller, or start the service`,
         })),
   },
@@ -105,29 +126,33 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "The 99th percentile of a service's latency is too high",
     why: "At least 1 % of requests exceed the latency threshold, so clients may time out.",
-    alarm: { forMs: 300_000, limit: 2_000, limitName: "above" },
-    find: ofTraffic(({ perSecond, p99Ms = 0 }, aboveMs) => {
-      if (perSecond < MIN_PER_SECOND || p99Ms <= aboveMs) return undefined;
-      const seconds = Number.isFinite(p99Ms) ? `about ${rounded(p99Ms / 1_000)} s` : "minutes";
-      return `The service's slowest requests take ${seconds} (99th percentile).`;
-    }),
+    alarm: { forMs: 300_000, limit: DEFAULTS.slow, limitName: "above" },
+    find: ofTraffic(({ incidents }, aboveMs) =>
+      describe(incidents.slow, "request", `took longer than ${formatDuration(aboveMs)}`),
+    ),
   },
 ];
 
-function tooMany(
-  bad: FailedRequestSummary | undefined,
-  percent: number,
-  how: string,
-): string | undefined {
-  if (bad === undefined) return undefined;
-  const { count, ended, worst } = bad;
-  const share = (100 * count) / ended;
-  if (count < MIN_FAILED || share <= percent) return undefined;
-  const names = [worst.operation, worst.cause && formatRequestResult(worst)].filter(
-    (one) => one !== "",
-  );
-  const mostly = names.length === 0 ? "" : `; most frequent: ${names.join(", ")}`;
-  return `${rounded(share)} % of requests ${how}: ${count} of ${ended} within two minutes${mostly}.`;
+function describe(
+  incident: TrafficIncident | undefined,
+  unit: "request" | "connection",
+  predicate: string,
+): Description | undefined {
+  if (incident === undefined) return undefined;
+  const { failures, total, operation, cause, durationMs, sinceLastFailureMs } = incident;
+  const share = failures / total;
+  const names = [operation, cause].filter((one) => one !== "").join(", ");
+  const counts = `${failures} of ${total} within ${roughDuration(durationMs)}`;
+  const summary = `${rounded(100 * share)} % of ${unit}s ${predicate}: ${counts}${names && `; most frequent: ${names}`}.`;
+  const missing = formatCountOf(incident.missingSuccesses, `more good ${unit}`);
+  const recovery = ` This last happened ${roughDuration(sinceLastFailureMs)} ago, and the service counts as recovered after ${missing}.`;
+  const what = sinceLastFailureMs < EXPLAIN_AFTER_MS ? summary : summary + recovery;
+  return { what, evidence: { share, operation, cause } };
+}
+
+function roughDuration(ms: number): string {
+  const unitMs = ms < 120_000 ? 1_000 : 60_000;
+  return formatDuration(Math.max(1, Math.round(ms / unitMs)) * unitMs);
 }
 
 function rounded(value: number): number {

@@ -4,8 +4,9 @@ import type * as admin from "../../api/admin-pages.ts";
 export type AdminPageBodies = admin.JsonDecoded<admin.AdminPages>;
 export type TrafficStatsJson = admin.StatsJson;
 export type ConnectionStatsJson = NonNullable<admin.TrafficStatsRow["connections"]>;
-type Alarm = AdminPageBodies["alarms"]["alarms"][number];
+type Alarm = admin.ProblemRow;
 export type ServiceOverview = AdminPageBodies["traffic"]["services"][number] & {
+  /** The problems that the replica has found, whether or not their alarms fire yet. */
   readonly alarms?: readonly Alarm[];
 };
 export type ServiceName = Pick<ServiceOverview, "namespace" | "name">;
@@ -56,10 +57,11 @@ export function allWithRequestStats(services: readonly ServiceOverview[]): Servi
 
 export function withAlarms(
   services: readonly ServiceOverview[],
-  alarms: readonly Alarm[],
+  { alarms = [], pending = [] }: Partial<AdminPageBodies["alarms"]> = {},
 ): ServiceOverview[] {
   const bySubject = new Map<string, Alarm[]>();
-  for (const alarm of alarms.filter(({ rule }) => rule.startsWith("service-"))) {
+  for (const alarm of [...alarms, ...pending]) {
+    if (!alarm.isPresent || !alarm.rule.startsWith("service-")) continue;
     bySubject.set(alarm.subject, [...(bySubject.get(alarm.subject) ?? []), alarm]);
   }
   return services.map((service) => ({

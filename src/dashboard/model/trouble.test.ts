@@ -14,6 +14,15 @@ function aService(of: object = {}) {
   return { ...service, ...states, ...of };
 }
 
+function aProblem(rule: string, more: object = {}) {
+  const text = { what: "", why: "", fix: "", startedAtMs: 0 };
+  return { rule, severity: "error", subject: "orders", isPresent: true, ...text, ...more } as const;
+}
+
+const FAILING = aProblem("service-errors", {
+  evidence: { share: 0.2, operation: "GET /", cause: "500" },
+});
+
 test.each([
   [{}, "fine", ""],
   [{ healthy: 2, draining: 1 }, "notice", "1 draining"],
@@ -21,10 +30,18 @@ test.each([
   [{ healthy: 0, unhealthy: 2, draining: 1 }, "error", "no usable instance"],
   [{ healthy: 0, suspect: 3 }, "warning", "3 without heartbeat"],
   [{ healthy: 0, instances: 0 }, "notice", "no instances"],
-  [{ healthy: 0, instances: 0, perSecond: 2 }, "error", "no instances"],
+  [
+    { healthy: 0, instances: 0, alarms: [aProblem("service-without-endpoints")] },
+    "error",
+    "no instances",
+  ],
   [{ failedShare: 0.009 }, "fine", ""],
-  [{ failedShare: 0.01 }, "warning", "1.0 % fail"],
-  [{ healthy: 2, draining: 1, failedShare: 0.2 }, "error", "20 % fail, 1 draining"],
+  [{ failedShare: 0.01 }, "notice", "1.0 % fail"],
+  [
+    { healthy: 2, draining: 1, failedShare: 1, alarms: [FAILING] },
+    "error",
+    "20 % fail (500), 1 draining",
+  ],
 ])("a service with %o has the urgency %s and the text '%s'", (of, urgency, text) => {
   expect(summarizeProblems(aService(of))).toEqual({ urgency, text });
 });
@@ -34,7 +51,7 @@ test("services are sorted by urgency, and then by name", () => {
     aService({ name: "c" }),
     aService({ name: "b", healthy: 2, unhealthy: 1 }),
     aService({ name: "a" }),
-    aService({ name: "d", failedShare: 1 }),
+    aService({ name: "d", alarms: [FAILING] }),
   ];
   expect(sortByProblems(services).map(({ service }) => service.name)).toEqual(["d", "b", "a", "c"]);
 });
@@ -53,9 +70,14 @@ test("the displayed state of an instance includes its reason", () => {
   expect(said({ state: "suspect" })).toMatch(/^Suspect: no heartbeat for 15 s/);
 });
 
-test("the dashboard shows a problem for a service with an alarm, even if its statistics look healthy", () => {
-  const text = { what: "", why: "", fix: "", startedAtMs: 0 };
-  const alarm = { rule: "service-slow", severity: "warning", subject: "orders", ...text } as const;
-  const marked = withAlarms([aService({}), aService({ namespace: "shop" })], [alarm]);
-  expect(marked.map((one) => summarizeProblems(one).text)).toEqual(["alarm service-slow", ""]);
+test("the dashboard shows the problems that the replica finds, even if a service has no current traffic", () => {
+  const alarms = [aProblem("service-route-fails"), aProblem("service-slow", { isPresent: false })];
+  const marked = withAlarms([aService({}), aService({ namespace: "shop" })], {
+    alarms,
+    pending: [FAILING],
+  });
+  expect(marked.map((one) => summarizeProblems(one).text)).toEqual([
+    "alarm service-route-fails, 20 % fail (500)",
+    "",
+  ]);
 });

@@ -17,8 +17,7 @@ export type StateLabel = {
 
 const ORDER: readonly DisplaySeverity[] = ["error", "warning", "notice", "fine"];
 
-/** At or above this share of failed requests, a service is shown with an error instead of a warning. */
-const MANY_FAIL = 0.05;
+/** From this share of failed requests, the dashboard mentions them even if the replica has found no problem. */
 const SOME_FAIL = 0.01;
 
 /** The threshold for abandoned requests. Browsers cancel a few requests whenever a user leaves a page. */
@@ -27,13 +26,18 @@ const SOME_ABANDONED = 0.1;
 /** The default threshold of the alarm for dropped connections. */
 const SOME_DROPPED = 0.1;
 
+/** For each rule that measures a share of the traffic, the words that follow the percentage. */
+const SHARE_WORDS: Readonly<Record<string, string>> = {
+  "service-errors": "fail",
+  "service-refused": "refused by the mesh",
+  "service-abandoned": "abandoned",
+  "service-drops-connections": "of connections dropped",
+  "service-slow": "slow",
+};
+
 /** Summarizes a service's problems, with the most urgent problem first. */
 export function summarizeProblems(service: ServiceOverview): ProblemSummary {
-  const seen = [
-    ...instanceTroubles(service),
-    ...failureTroubles(service),
-    ...connectionTroubles(service),
-  ];
+  const seen = [...instanceTroubles(service), ...recentFailureNotices(service)];
   const found = [...seen, ...alarmTroubles(service)].sort(byUrgency);
   if (found.length === 0) return { urgency: "fine", text: "" };
   const urgency = found[0]?.urgency ?? "fine";
@@ -52,7 +56,13 @@ export function summarizeGroupProblems(services: readonly ServiceOverview[]): Pr
 }
 
 function alarmTroubles({ alarms = [] }: ServiceOverview): ProblemSummary[] {
-  return alarms.map(({ severity, rule }) => ({ urgency: severity, text: `alarm ${rule}` }));
+  return alarms.flatMap(({ severity: urgency, rule, evidence }) => {
+    if (rule === "service-without-endpoints") return [];
+    if (evidence === undefined) return { urgency, text: `alarm ${rule}` };
+    const share = formatFailures({ failedShare: evidence.share }, SHARE_WORDS[rule]);
+    const cause = evidence.cause.replace(/^refused by /, "") || evidence.operation;
+    return { urgency, text: cause === "" ? share : `${share} (${cause})` };
+  });
 }
 
 /** Sorts services by urgency and then by name, so that rows do not move when statistics change. */
@@ -71,12 +81,11 @@ function instanceTroubles({
   unhealthy,
   suspect,
   draining,
-  perSecond = 0,
+  alarms = [],
 }: ServiceOverview): ProblemSummary[] {
-  if (instances === 0) {
-    return [{ urgency: perSecond > 0 ? "error" : "notice", text: "no instances" }];
-  }
-  if (healthy + suspect === 0) return [{ urgency: "error", text: "no usable instance" }];
+  const isDown = alarms.some(({ rule }) => rule === "service-without-endpoints");
+  if (instances === 0) return [{ urgency: isDown ? "error" : "notice", text: "no instances" }];
+  if (isDown || healthy + suspect === 0) return [{ urgency: "error", text: "no usable instance" }];
   const found: ProblemSummary[] = [];
   if (unhealthy > 0) found.push({ urgency: "warning", text: `${unhealthy} unhealthy` });
   if (suspect > 0) found.push({ urgency: "warning", text: `${suspect} without heartbeat` });
@@ -84,25 +93,22 @@ function instanceTroubles({
   return found;
 }
 
-function failureTroubles({ failedShare: all = 0, requests }: ServiceOverview): ProblemSummary[] {
+/** Mentions the failures of the last seconds. Only the replica decides whether they are an error or a warning. */
+function recentFailureNotices(service: ServiceOverview): ProblemSummary[] {
+  const { failedShare: all = 0, requests, connections, alarms = [] } = service;
   const { refusedShare = 0, abandonedShare = 0 } = requests ?? {};
-  const kinds: [share: number, some: number, verb: string][] = [
-    [all - refusedShare - abandonedShare, SOME_FAIL, "fail"],
-    [refusedShare, SOME_FAIL, "refused by the mesh"],
-    [abandonedShare, SOME_ABANDONED, "abandoned"],
+  const kinds: [rule: string, share: number, some: number][] = [
+    ["service-errors", all - refusedShare - abandonedShare, SOME_FAIL],
+    ["service-refused", refusedShare, SOME_FAIL],
+    ["service-abandoned", abandonedShare, SOME_ABANDONED],
+    ["service-drops-connections", droppedConnectionShare(connections), SOME_DROPPED],
   ];
   return kinds
-    .filter(([share, some]) => share >= some)
-    .map(([failedShare, , verb]) => ({
-      urgency: failedShare >= MANY_FAIL ? "error" : "warning",
-      text: formatFailures({ failedShare }, verb),
+    .filter(([rule, share, some]) => share >= some && !alarms.some((one) => one.rule === rule))
+    .map(([rule, failedShare]) => ({
+      urgency: "notice",
+      text: formatFailures({ failedShare }, SHARE_WORDS[rule]),
     }));
-}
-
-function connectionTroubles({ connections }: ServiceOverview): ProblemSummary[] {
-  const failedShare = droppedConnectionShare(connections);
-  if (failedShare < SOME_DROPPED) return [];
-  return [{ urgency: "warning", text: formatFailures({ failedShare }, "of connections dropped") }];
 }
 
 function byUrgency(a: ProblemSummary, b: ProblemSummary): number {

@@ -51,7 +51,7 @@ function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
   const report = usePolled("alarms", STATUS_MS).answer;
   const listed = traffic.answer?.services;
   const services = useMemo(
-    () => listed && withAlarms(allWithRequestStats(listed), report?.alarms ?? []),
+    () => listed && withAlarms(allWithRequestStats(listed), report),
     [listed, report],
   );
   return h(Fragment, {}, [

@@ -57,6 +57,14 @@ export function bucketsSince(now: readonly number[], earlier: readonly number[] 
   return now.map((count, i) => Math.max(0, count - (earlier[i] ?? 0)));
 }
 
+/** Counts the latencies above `limitMs`. Like a quantile, each latency is taken as the middle of its half bucket. */
+export function countSlowerThan({ latency }: LatencyHistogram, limitMs: number): number {
+  let count = 0;
+  for (let i = halfBucketOf(limitMs * QUARTER_BUCKET); i < latency.length; i++)
+    count += latency[i] ?? 0;
+  return count;
+}
+
 /** The percentiles that Weir displays. They are accurate to 10 %, and `undefined` without samples. */
 export interface Percentiles {
   readonly p50Ms: number | undefined;

@@ -1,16 +1,12 @@
 import {
   CLOSE_REASONS,
   type ConnectionCounts,
-  closedCount,
   NO_CONNECTIONS,
   sumOfConnections,
 } from "./connection-counts.ts";
 import { ReportedGauge } from "./reported-gauge.ts";
 import { SlidingWindow } from "./sliding-window.ts";
-import { ALARM_WINDOW, STATS_WINDOW } from "./stats-windows.ts";
-
-/** How long a broken connection is reported. Shorter than the alarm's delay, so one restart raises no alarm. */
-const STILL_FAILS_MS = 30_000;
+import { STATS_WINDOW } from "./stats-windows.ts";
 
 /** The connections of the last 10 to 20 seconds. */
 export interface ConnectionStats {
@@ -20,13 +16,6 @@ export interface ConnectionStats {
   readonly receivedBytesPerSecond: number;
   /** The close reasons that occurred, most frequent first. */
   readonly closes: readonly { readonly reason: string; readonly perSecond: number }[];
-}
-
-/** The connections that instances dropped or reset during the last two minutes. */
-export interface BrokenConnections {
-  readonly count: number;
-  /** The total number of connections that were open during the last two minutes. */
-  readonly total: number;
 }
 
 interface Slice {
@@ -39,22 +28,17 @@ export class RecentConnectionStats {
   readonly #sinceMs: number;
   readonly #open: ReportedGauge;
   readonly #seconds = new SlidingWindow({ ...STATS_WINDOW, newSlice });
-  readonly #minutes: SlidingWindow<Slice> | undefined;
-  #brokeAtMs = Number.NEGATIVE_INFINITY;
 
-  /** @param isForAlarms whether to keep the counts for `broken` */
-  constructor(nowMs: number, isForAlarms: boolean) {
+  constructor(nowMs: number) {
     // The first report covers the preceding second.
     this.#sinceMs = nowMs - 1_000;
     this.#open = new ReportedGauge(nowMs);
-    this.#minutes = isForAlarms ? new SlidingWindow({ ...ALARM_WINDOW, newSlice }) : undefined;
   }
 
   add(counts: ConnectionCounts, nowMs: number): void {
     this.#open.add(counts.open, nowMs);
-    if (brokenCount(counts) > 0) this.#brokeAtMs = nowMs;
-    for (const slice of [this.#seconds.current(nowMs), this.#minutes?.current(nowMs)])
-      if (slice !== undefined) slice.counts = sumOfConnections(slice.counts, counts);
+    const slice = this.#seconds.current(nowMs);
+    slice.counts = sumOfConnections(slice.counts, counts);
   }
 
   /** Returns `undefined` if no connection was open recently. */
@@ -73,17 +57,6 @@ export class RecentConnectionStats {
         .sort((a, b) => b.perSecond - a.perSecond),
     };
   }
-
-  /** Returns `undefined` if no connection broke recently. */
-  broken(nowMs: number): BrokenConnections | undefined {
-    if (nowMs - this.#brokeAtMs > STILL_FAILS_MS) return undefined;
-    const sum = sumOf(this.#minutes?.slices(nowMs) ?? []);
-    return { count: brokenCount(sum), total: closedCount(sum) + this.#open.value(nowMs) };
-  }
-}
-
-function brokenCount({ closed }: ConnectionCounts): number {
-  return closed.dropped + closed.reset;
 }
 
 function sumOf(slices: readonly Slice[]): ConnectionCounts {

@@ -1,21 +1,10 @@
 import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import type { ConnectionCounts } from "./connection-counts.ts";
 import { addLatencies, type Percentiles, percentilesOf } from "./latency-histogram.ts";
-import {
-  type BrokenConnections,
-  type ConnectionStats,
-  RecentConnectionStats,
-} from "./recent-connections.ts";
-import {
-  addResult,
-  mergedResults,
-  type RequestStats,
-  type RequestSum,
-  type ResultCount,
-  requestStatsOf,
-} from "./request-stats.ts";
+import { type ConnectionStats, RecentConnectionStats } from "./recent-connections.ts";
+import { addResult, type RequestStats, type RequestSum, requestStatsOf } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
-import { ALARM_WINDOW, STATS_WINDOW } from "./stats-windows.ts";
+import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RequestCount } from "./traffic-report.ts";
 
 /** The current traffic statistics of a service or an endpoint, as its clients measure them. */
@@ -58,7 +47,6 @@ const REQUESTS = {
   ...STATS_WINDOW,
   newSlice: (): RequestSum => ({ results: [], latency: [], latencySumMs: 0 }),
 };
-const RESULTS = { ...ALARM_WINDOW, newSlice: (): ResultCount[] => [] };
 
 export interface CurrentTrafficFigures {
   readonly traffic: TrafficStats;
@@ -73,15 +61,10 @@ export class RecentTrafficStats {
   #firstAttemptAtMs: number | undefined;
   #requests: SlidingWindow<RequestSum> | undefined;
   #connections: RecentConnectionStats | undefined;
-  readonly #results: SlidingWindow<ResultCount[]> | undefined;
 
-  /**
-   * @param sinceMs when the counting began for the service
-   * @param isForAlarms whether to keep two minutes of results and connections
-   */
-  constructor(sinceMs: number, isForAlarms: boolean = false) {
+  /** @param sinceMs when the counting began for the service */
+  constructor(sinceMs: number) {
     this.#sinceMs = sinceMs;
-    this.#results = isForAlarms ? new SlidingWindow(RESULTS) : undefined;
   }
 
   addAttempts(counts: AttemptCounts, gauges: Gauges, nowMs: number): void {
@@ -94,16 +77,11 @@ export class RecentTrafficStats {
     const sum = this.#requests.current(nowMs);
     addResult(sum.results, row);
     addLatencies(sum, row);
-    if (this.#results !== undefined) addResult(this.#results.current(nowMs), row);
   }
 
   addConnections(counts: ConnectionCounts, nowMs: number): void {
-    this.#connections ??= new RecentConnectionStats(nowMs, this.#results !== undefined);
+    this.#connections ??= new RecentConnectionStats(nowMs);
     this.#connections.add(counts, nowMs);
-  }
-
-  brokenConnections(nowMs: number): BrokenConnections | undefined {
-    return this.#connections?.broken(nowMs);
   }
 
   figures(nowMs: number): CurrentTrafficFigures {
@@ -117,10 +95,6 @@ export class RecentTrafficStats {
   requestStats(nowMs: number): RequestStats {
     const seconds = this.#requests?.seconds(nowMs, this.#sinceMs) ?? 1;
     return requestStatsOf(this.#requests?.slices(nowMs) ?? [], seconds);
-  }
-
-  lastMinutes(nowMs: number): ResultCount[] {
-    return mergedResults(this.#results?.slices(nowMs).flat() ?? []);
   }
 
   #attemptStats(nowMs: number): TrafficStats {

@@ -39,21 +39,6 @@ test("fast failures do not lower a service's latency percentiles", () => {
       ?.operations(6_000)
       .map(({ name }) => name),
   ).toEqual(["Put", "Get"]);
-  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 6_000)).toEqual({
-    count: 13,
-    ended: 20,
-    worst: { operation: "Put", ...INTERNAL },
-  });
-  expect(statsStore.of(KEY, 0)?.badRequests(["refused"], 6_000)).toBeUndefined();
-});
-
-test("a failing service counts as recovered after a success, but not after a pause in traffic", () => {
-  const statsStore = new TrafficStore();
-  statsStore.record(report(["Put", INTERNAL, 5]), "all", 0);
-  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 100_000)?.count).toBe(5);
-  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 131_000)).toBeUndefined();
-  statsStore.record(report(["Put", SUCCESS_RESULT, 1]), "all", 10_000);
-  expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 10_000)).toBeUndefined();
 });
 
 test("a replica's request metrics count only what its own agents report", () => {

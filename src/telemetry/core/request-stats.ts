@@ -80,7 +80,7 @@ export function addResult(results: ResultCount[], { outcome, cause, count }: Res
   else addResult(results, { outcome, cause: "", count });
 }
 
-export function mergedResults(results: readonly ResultCount[]): ResultCount[] {
+function mergedResults(results: readonly ResultCount[]): ResultCount[] {
   const sums: ResultCount[] = [];
   for (const result of results) addResult(sums, result);
   return sums;

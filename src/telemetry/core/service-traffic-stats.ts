@@ -1,17 +1,10 @@
-import { OTHER_OPERATION } from "../../shared/core/operation.ts";
-import type {
-  OutcomeCounts,
-  RequestOutcome,
-  RequestResult,
-} from "../../shared/core/request-outcome.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
 import { BoundedTable } from "./bounded-table.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { OperationNameLimiter } from "./operation-names.ts";
-import type { BrokenConnections } from "./recent-connections.ts";
 import { type CurrentTrafficFigures, RecentTrafficStats } from "./recent-traffic.ts";
 import { attemptsFromRequests } from "./request-rows.ts";
-import { type RequestStats, totalResultCount, unansweredShare } from "./request-stats.ts";
+import { type RequestStats, unansweredShare } from "./request-stats.ts";
 import { RouteStatsStore } from "./route-stats-store.ts";
 import {
   MAX_TRACKED_CALLERS,
@@ -28,9 +21,6 @@ const IDLE_OPERATION_MS = 600_000;
 /** A caller or an instance is dropped from the current statistics after this long without traffic. */
 const SILENT_MS = 60_000;
 
-/** A service counts as recovered after this long without a failure, if other requests have ended since then. */
-const STILL_FAILS_MS = 5_000;
-
 /** The time span that a service's first report is assumed to cover. */
 const REPORT_MS = 1_000;
 
@@ -40,15 +30,6 @@ export type MetricsExportScope = "all" | "without-attempts" | "none";
 export interface OperationStats {
   readonly name: string;
   readonly requests: RequestStats;
-}
-
-/** A summary of the requests in the last two minutes that ended with one of the queried outcomes. */
-export interface FailedRequestSummary {
-  readonly count: number;
-  /** The total number of requests that ended in the last two minutes. */
-  readonly ended: number;
-  /** The operation with the most matching requests (`""` if unknown), and its most frequent result. */
-  readonly worst: RequestResult & { readonly operation: string };
 }
 
 interface Caller {
@@ -71,7 +52,6 @@ export class ServiceTrafficStats {
   readonly #callers = new BoundedTable<Caller>(MAX_TRACKED_CALLERS);
   readonly #names = new OperationNameLimiter();
   readonly #operations = new Map<string, RecentTrafficStats>();
-  readonly #lastAtMs: Partial<OutcomeCounts> = {};
   #namesFreedAtMs: number;
 
   readonly #newPart = (): RecentTrafficStats => new RecentTrafficStats(this.#sinceMs);
@@ -81,7 +61,7 @@ export class ServiceTrafficStats {
     this.heardAtMs = nowMs;
     this.#namesFreedAtMs = nowMs;
     this.#sinceMs = nowMs - REPORT_MS;
-    this.#all = new RecentTrafficStats(this.#sinceMs, true);
+    this.#all = new RecentTrafficStats(this.#sinceMs);
   }
 
   record(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
@@ -144,41 +124,6 @@ export class ServiceTrafficStats {
       );
   }
 
-  /**
-   * Summarises recent requests with the given outcomes.
-   * @returns `undefined` if there are none, or if the service has recovered. A pause in traffic is not a recovery,
-   * because a rarely called service may fail every time.
-   */
-  badRequests(
-    outcomes: readonly RequestOutcome[],
-    nowMs: number,
-  ): FailedRequestSummary | undefined {
-    const badAtMs = Math.max(
-      ...outcomes.map((one) => this.#lastAtMs[one] ?? Number.NEGATIVE_INFINITY),
-    );
-    const lastAtMs = Math.max(...Object.values(this.#lastAtMs));
-    if (lastAtMs > badAtMs && nowMs - badAtMs > STILL_FAILS_MS) return undefined;
-    const badOf = (
-      operation: string,
-      recent: RecentTrafficStats,
-    ): FailedRequestSummary | undefined => {
-      const results = recent.lastMinutes(nowMs);
-      const bad = results.filter(({ outcome }) => outcomes.includes(outcome));
-      const [first] = bad.sort((a, b) => b.count - a.count);
-      const worst = first && { outcome: first.outcome, cause: first.cause, operation };
-      return worst && { count: totalResultCount(bad), ended: totalResultCount(results), worst };
-    };
-    const all = badOf("", this.#all);
-    const [worst = all] = [...this.#operations]
-      .flatMap(([name, recent]) => badOf(name === OTHER_OPERATION ? "" : name, recent) ?? [])
-      .sort((a, b) => b.count - a.count);
-    return all && worst && { ...all, worst: worst.worst };
-  }
-
-  brokenConnections(nowMs: number): BrokenConnections | undefined {
-    return this.#all.brokenConnections(nowMs);
-  }
-
   forgetSilent(nowMs: number): void {
     this.#callers.expire(nowMs - SILENT_MS);
     this.#endpoints.expire(nowMs - SILENT_MS);
@@ -233,11 +178,10 @@ export class ServiceTrafficStats {
 
   #addRequests(operation: string, row: RequestCount, nowMs: number): void {
     this.#all.addRequests(row, nowMs);
-    this.#lastAtMs[row.outcome] = nowMs;
     if (row.endpoint !== "")
       this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
     if (operation === "") return;
-    const recent = this.#operations.get(operation) ?? new RecentTrafficStats(this.#sinceMs, true);
+    const recent = this.#operations.get(operation) ?? new RecentTrafficStats(this.#sinceMs);
     this.#operations.set(operation, recent);
     recent.addRequests(row, nowMs);
   }

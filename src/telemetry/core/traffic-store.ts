@@ -2,7 +2,7 @@ import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
 import { splitReportBySecond } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
-import type { ServiceTraffic } from "./traffic-report.ts";
+import type { OutboundTraffic, ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServiceTracker } from "./unknown-services.ts";
 
 /** A service's statistics expire after this long without traffic. Its metrics remain. */
@@ -15,6 +15,8 @@ export class TrafficStore {
   /** The callers that inbound listeners have seen. Callers are kept much longer than the traffic statistics. */
   readonly callers = new CallerStatsStore();
   readonly unknown = new UnknownServiceTracker();
+  /** Each observer receives the traffic that callers saw, in reports of one second. */
+  readonly observers = new Set<(traffic: OutboundTraffic, nowMs: number) => void>();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
   /** The parts of multi-second reports that are still to be recorded, by upcoming second. */
   readonly #upcoming: (readonly [ServiceTraffic, MetricsExportScope])[][] = [];
@@ -36,6 +38,7 @@ export class TrafficStore {
     const stats = this.#services.get(key) ?? new ServiceTrafficStats(nowMs);
     this.#services.set(key, stats);
     stats.record(traffic, exported, nowMs);
+    for (const observe of this.observers) observe(traffic, nowMs);
   }
 
   /** Records the next part of each report that covers several seconds, so that steady traffic has steady rates and charts. */

@@ -1,13 +1,13 @@
 import { isName, type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { BoundedTable } from "./bounded-table.ts";
-import { SlidingWindow } from "./sliding-window.ts";
-import { ALARM_WINDOW } from "./stats-windows.ts";
+import { MAX_EVENT_PAUSE_MS, RecurringEvent } from "./health/recurring-event.ts";
+import { ALARM_WINDOW_MS } from "./stats-windows.ts";
 import { EMPTY_OUTBOUND, type OutboundTraffic } from "./traffic-report.ts";
 
 /** Limits the unknown names, because callers choose them, and each adds a metric series and possibly an alarm. */
 const MAX_NAMES = 20;
 
-/** A name without calls for this long makes room for another name. */
+/** A name without calls for this long makes room for another name when the table is full. */
 const FORGET_AFTER_MS = 600_000;
 
 /** The label under which all names beyond the limit are counted. */
@@ -17,7 +17,7 @@ export interface UnknownServiceCalls {
   readonly name: ServiceKey | typeof OTHER_SERVICES_LABEL;
   /** The calls that this replica's agents have reported, for its metrics. */
   readonly total: number;
-  /** The calls in the whole mesh during the last two minutes. */
+  /** The calls in the whole mesh since they began, or 0 if they have stopped. */
   readonly recentCount: number;
   /** The most recent calling service with a valid name, or `""`. */
   readonly source: string;
@@ -26,7 +26,7 @@ export interface UnknownServiceCalls {
 class Row {
   total = 0;
   source = "";
-  readonly recent = new SlidingWindow({ ...ALARM_WINDOW, newSlice: () => ({ count: 0 }) });
+  readonly recent = new RecurringEvent();
 }
 
 export class UnknownServiceTracker {
@@ -46,7 +46,7 @@ export class UnknownServiceTracker {
 
   record(traffic: OutboundTraffic, isOwn: boolean, nowMs: number): void {
     const row = this.#rowOf(traffic, nowMs);
-    row.recent.current(nowMs).count += traffic.unavailable;
+    row.recent.add(traffic.unavailable, nowMs);
     if (isOwn) row.total += traffic.unavailable;
     // Validate the calling service's name, because it appears in notifications.
     const parts = traffic.source.split("/");
@@ -58,14 +58,15 @@ export class UnknownServiceTracker {
       ([name, { total, source, recent }]) => ({
         name: name as UnknownServiceCalls["name"],
         total,
-        recentCount: recent.slices(nowMs).reduce((sum, { count }) => sum + count, 0),
+        recentCount: recent.isOngoing(ALARM_WINDOW_MS, nowMs) ? recent.count : 0,
         source,
       }),
     );
   }
 
   forgetSilent(nowMs: number): void {
-    this.#named.expire(nowMs - FORGET_AFTER_MS);
+    const isFull = this.#named.size >= MAX_NAMES;
+    this.#named.expire(nowMs - (isFull ? FORGET_AFTER_MS : MAX_EVENT_PAUSE_MS));
   }
 
   #rowOf({ namespace, service }: OutboundTraffic, nowMs: number): Row {

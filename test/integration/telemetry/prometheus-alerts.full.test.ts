@@ -85,33 +85,34 @@ const HEALTHY: Readonly<Record<string, string>> = {
   'weir_clock_offset_seconds{instance="a",peer="b"}': "-0.2",
   'weir_quarantined_records_total{instance="a",peer="b"}': "0",
   'weir_alarms{instance="a",rule="agent-stale"}': "0",
-  'weir_alarms{instance="a",rule="service-slow"}': "1",
+  'weir_alarms{instance="a",rule="service-slow"}': "0",
   'weir_watch_ack_seconds_bucket{instance="a",le="0.1"}': "+60",
   'weir_watch_ack_seconds_bucket{instance="a",le="5.0"}': "+60",
   'weir_watch_ack_seconds_bucket{instance="a",le="+Inf"}': "+60",
   'weir_watch_slow_closed_total{instance="a"}': "0",
 };
 
+function serviceAlarm(rule: string) {
+  return {
+    [`weir_alarms{instance="a",rule="${rule}"}`]: "1",
+    [`weir_service_alarm_ratio{instance="a",rule="${rule}",service="s"}`]: "0.3",
+  };
+}
+
 /** Per alert, the series that must differ from the healthy cluster to fire it. */
 const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  WeirServiceFailing: {
-    'weir_requests_total{instance="a",service="s",outcome="server_error"}': "+20",
-    'weir_requests_total{instance="a",service="s",outcome="no_response"}': "+20",
-  },
-  WeirRequestsRefused: {
-    'weir_requests_total{instance="a",service="s",outcome="refused"}': "+126",
-    'weir_requests_refused_total{instance="a",service="s",by="limit:all"}': "+120",
-  },
-  WeirConnectionsDropped: {
-    'weir_service_connections_closed_total{instance="a",service="s",reason="dropped"}': "+30",
-  },
-  WeirServiceUnknown: { 'weir_unknown_service_requests_total{instance="a",name="t"}': "+6" },
+  WeirServiceFailing: serviceAlarm("service-errors"),
+  WeirRequestsRefused: serviceAlarm("service-refused"),
+  WeirRequestsAbandoned: serviceAlarm("service-abandoned"),
+  WeirConnectionsDropped: serviceAlarm("service-drops-connections"),
+  WeirServiceUnknown: serviceAlarm("service-unknown"),
+  WeirServiceSlow: serviceAlarm("service-slow"),
+  WeirServiceEmpty: serviceAlarm("service-without-endpoints"),
+  WeirRouteFailing: serviceAlarm("service-route-fails"),
+  WeirServiceAlarm: { 'weir_alarms{instance="a",rule="service-slow"}': "1" },
   WeirRequestsUnrouted: { 'weir_agent_unrouted_total{instance="c"}': "+12" },
   WeirUpstreamClosed: { 'weir_agent_upstream_closed{instance="c",service="t"}': "1" },
   WeirRequestsInvalid: { 'weir_agent_rejected_total{instance="c"}': "+120" },
-  WeirRequestsAbandoned: {
-    'weir_requests_total{instance="a",service="s",outcome="abandoned"}': "+300",
-  },
   WeirRolloutRolledBack: { 'weir_alarms{instance="a",rule="rollout-rolled-back"}': "1" },
   WeirRolloutStalled: { 'weir_alarms{instance="a",rule="rollout-stalled"}': "1" },
   WeirCaExpires: { 'weir_alarms{instance="a",rule="ca-expires-soon"}': "1" },
@@ -125,13 +126,6 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirTokenExpires: { 'weir_alarms{instance="a",rule="token-expires-soon"}': "1" },
   WeirAgentCertificateExpires: { 'weir_agent_control_plane_connected{instance="c"}': "0" },
   WeirCallsRefused: { 'weir_rights_refused_total{instance="a"}': "+60" },
-  WeirServiceSlow: {
-    'weir_request_success_duration_seconds_bucket{instance="a",service="s",le="0.5"}': "+500",
-  },
-  WeirServiceEmpty: {
-    'weir_service_instances{instance="a",service="s",state="healthy"}': "0",
-    'weir_service_instances{instance="a",service="s",state="unhealthy"}': "3",
-  },
   WeirReplicaDown: { 'up{job="weir",instance="b"}': "0" },
   WeirReplicaSilent: { 'weir_cluster_members{instance="a",state="dead"}': "1" },
   WeirReplicaBehind: { 'weir_cluster_synced{instance="a"}': "0" },
@@ -166,10 +160,6 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 /** Faults that cause secondary symptoms, keyed by the only alert that should fire. */
 const WITH_CONSEQUENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  WeirServiceEmpty: {
-    'weir_service_instances{instance="a",service="s",state="healthy"}': "0",
-    'weir_requests_total{instance="a",service="s",outcome="no_response"}': "+6000",
-  },
   WeirReplicaDown: {
     'up{job="weir",instance="b"}': "0",
     'weir_cluster_members{instance="a",state="dead"}': "1",
@@ -182,15 +172,6 @@ const WITH_CONSEQUENCES: Readonly<Record<string, Readonly<Record<string, string>
     'weir_cluster_peer_agrees{instance="a",peer="b"}': "0",
     'weir_policies_writable{instance="a"}': "0",
     'weir_cluster_leader{instance="a"}': "0",
-  },
-};
-
-/** Faults of services that export only some of the series, keyed by the alert that should fire. */
-const WITH_FEWER_SERIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  // The service's replica runs an older release.
-  WeirServiceFailing: {
-    'weir_service_instances{instance="b",service="old",state="healthy"}': "1",
-    'weir_service_requests_total{instance="b",service="old",code_class="failure"}': "+60",
   },
 };
 
@@ -267,9 +248,7 @@ describe.skipIf(findPrometheus("promtool") === undefined)("promtool", () => {
   });
 
   test("every simulated fault fires its Prometheus alert, and a healthy cluster fires none", () => {
-    const faults = [{ "": {} }, FAULTS, WITH_CONSEQUENCES, WITH_FEWER_SERIES, WITH_OTHERS].flatMap(
-      Object.entries,
-    );
+    const faults = [{ "": {} }, FAULTS, WITH_CONSEQUENCES, WITH_OTHERS].flatMap(Object.entries);
     const path = join(scratchFolder(), "faults.yml");
     const tests = faults.map(([name, fault]) => unitTest(name, fault));
     // JSON is valid YAML, so promtool can read it.

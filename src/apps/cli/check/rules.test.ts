@@ -128,17 +128,17 @@ test("`weir check` does not report silent replicas while NATS itself is unreacha
 });
 
 test.each([
-  { isFiring: true, isPresent: true, count: 1 },
-  { isFiring: false, isPresent: true, count: 0 },
-  { isFiring: true, isPresent: false, count: 0 },
+  { isFiring: true, isPresent: true, severities: ["error"] },
+  { isFiring: false, isPresent: true, severities: [] },
+  { isFiring: true, isPresent: false, severities: ["info"] },
 ])(
-  "`weir check` reports another replica's alarm only if it is firing and its cause remains (firing: $isFiring, cause remains: $isPresent, findings: $count)",
-  ({ count, ...state }) => {
+  "`weir check` lists another replica's firing alarm, as an error while its cause remains (firing: $isFiring, cause remains: $isPresent)",
+  ({ severities, ...state }) => {
     const alarm = anAlarm({ rule: "server-degraded", subject: "server two", ...state });
     const found = findings(withAlarms({ alarms: [alarm] })).map(
       ({ id, severity, subject }) => `${severity} ${id} ${subject}`,
     );
-    expect(found).toEqual(Array(count).fill("error server-degraded server two"));
+    expect(found).toEqual(severities.map((one) => `${one} server-degraded server two`));
   },
 );
 

@@ -5,7 +5,6 @@ import {
   aRegisterInput,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import { AlarmFactsCollector } from "../alarms/alarm-facts.ts";
 import { ALARM_RULES } from "../alarms/alarm-rules.ts";
@@ -39,40 +38,6 @@ test("the findings page caches its result for five seconds", async () => {
   expect(await ids()).toContain("single-instance");
   clock.advance(5_001);
   expect(await ids()).not.toContain("single-instance");
-});
-
-test("an idle service keeps its failure count until its requests succeed again", () => {
-  const { clock, plane } = aPlane();
-  const collector = new AlarmFactsCollector(plane);
-  const failedAfter = (succeeded: number, failed: number): number | undefined => {
-    const endpoints = [
-      {
-        id: "a",
-        succeeded,
-        failed,
-        cancelled: 0,
-        inFlight: 0,
-        ejectedBy: 0,
-        latency: [6],
-        latencySumMs: 6,
-      },
-    ];
-    plane.traffic.reported(
-      aTrafficReport({
-        namespace: "default",
-        service: "orders",
-        source: "",
-        endpoints,
-        retries: 0,
-        unavailable: 0,
-      }),
-    );
-    clock.advance(2_000);
-    collector.facts([], []).services?.[0]?.measured;
-    clock.advance(30_000);
-    return collector.facts([], []).services?.[0]?.measured?.failed?.count ?? 0;
-  };
-  expect([failedAfter(0, 6), failedAfter(6, 0)]).toEqual([6, 0]);
 });
 
 test("with many instances, the findings page yields to the event loop between rules", async () => {

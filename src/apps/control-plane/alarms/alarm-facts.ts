@@ -5,11 +5,13 @@ import type {
   ServiceMeasurements,
 } from "../../../diagnosis/facts.ts";
 import { cliServiceName } from "../../../diagnosis/service-rules.ts";
+import { trafficThresholds } from "../../../diagnosis/traffic-rules.ts";
 import { compiledRulesOf } from "../../../discovery/view-rules.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
 import { OTHER_SERVICES_LABEL } from "../../../telemetry/core/unknown-services.ts";
 import { collectMeshFacts, type MeshFactsSource } from "../admin/mesh-facts.ts";
 import { buildRolloutStatus } from "../rollouts/rollout-status.ts";
@@ -33,9 +35,11 @@ export interface AlarmFactsSource extends MeshFactsSource {
 
 export class AlarmFactsCollector {
   readonly #plane: AlarmFactsSource;
+  readonly #health: MeshHealth;
   readonly #drainingSinceMs = new Map<ServiceKey, number>();
 
-  constructor(plane: AlarmFactsSource) {
+  constructor(plane: AlarmFactsSource, health: MeshHealth = new MeshHealth(trafficThresholds())) {
+    this.#health = health;
     this.#plane = plane;
   }
 
@@ -47,7 +51,7 @@ export class AlarmFactsCollector {
 
   /** @param frozenElsewhere the scopes in which another replica has suspended lease expiry */
   facts(missing: readonly MissingAgent[], frozenElsewhere: readonly string[]): MeshFacts {
-    const { admin, traffic } = this.#plane;
+    const { admin } = this.#plane;
     const { nowMs, frozen } = admin.status();
     const scopes = new Set([...frozen.map(({ scope }) => scope), ...frozenElsewhere]);
     return Object.assign(collectMeshFacts(this.#plane, undefined, this.#measurer(scopes, nowMs)), {
@@ -56,13 +60,18 @@ export class AlarmFactsCollector {
       gatewayCertificates: this.#plane.features.open.gateways.reports.certificates(),
       failingRoutes: this.#failingRoutes(),
       bypassedRoutes: this.#routeProblems(guardBypassWarnings),
-      routedOnly: traffic.routedOnly().map((key) => {
-        const { namespace, service: name } = splitServiceKey(key);
-        const refused = traffic.of(key)?.badRequests(["refused"], nowMs);
-        return { name: cliServiceName({ namespace, name }), refused };
-      }),
+      routedOnly: this.#routedOnly(nowMs),
       unknownServices: this.#unknownServices(nowMs),
       lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
+    });
+  }
+
+  #routedOnly(nowMs: number): NonNullable<MeshFacts["routedOnly"]> {
+    const { replica, discovery } = this.#plane;
+    return [...this.#health.services].flatMap(([key, health]) => {
+      if (replica.registry.services.has(key) || !discovery.find(key)?.exists) return [];
+      const { namespace, service: name } = splitServiceKey(key);
+      return { name: cliServiceName({ namespace, name }), incidents: health.incidents(nowMs) };
     });
   }
 
@@ -110,22 +119,17 @@ export class AlarmFactsCollector {
 
   /** @param frozen the services whose lease expiry is suspended; `fleet` means all services */
   #measurer(frozen: ReadonlySet<string>, nowMs: number) {
-    const { replica, traffic } = this.#plane;
+    const { replica } = this.#plane;
     for (const key of this.#drainingSinceMs.keys())
       if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
     return ({ key, states }: RegisteredService): ServiceMeasurements => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
-      const stats = traffic.of(key);
-      const { perSecond = 0, successShare = 0, p99Ms } = stats?.figures(nowMs).requests ?? {};
+      const health = this.#health.services.get(key);
       return {
         usableCount: states.healthy + states.draining + (isFrozen ? states.suspect : 0),
         isMuted: this.#isMuted(key, states.draining > 0, nowMs),
-        failed: stats?.badRequests(["server_error", "no_response"], nowMs),
-        refused: stats?.badRequests(["refused"], nowMs),
-        abandoned: stats?.badRequests(["abandoned"], nowMs),
-        brokenConnections: stats?.brokenConnections(nowMs),
-        perSecond: perSecond * successShare,
-        p99Ms,
+        hasFailingCallers: health?.hasFailingCallers(nowMs) ?? false,
+        incidents: health?.incidents(nowMs) ?? {},
       };
     };
   }

@@ -14,6 +14,7 @@ export const ALARM_RULES = ALL_DIAGNOSIS_RULES.flatMap(({ id, severity, title, w
       subject,
       what: all.map(({ what }) => what).join(" "),
       fix: all[0]?.fix ?? "",
+      ...(all[0]?.evidence && { evidence: all[0].evidence }),
       ...(all[0]?.isMuted && { isMuted: true }),
     }));
   };

@@ -1,13 +1,15 @@
 import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { AlarmReport } from "../../../api/alarms.ts";
+import { PROBLEM_ENDED } from "../../../diagnosis/rule.ts";
 import { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import { DEFAULT_NAMESPACE, isName } from "../../../shared/core/names.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import type { AlarmMonitor } from "./alarms.ts";
 import { alarmKey } from "./core/alarm.ts";
 
 export type AlarmsReadModel = Pick<AlarmMonitor, "alarms" | "problems" | "channels" | "isSending">;
 
-function alarmMetrics({ alarms, channels }: AlarmsReadModel): string {
+function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): string {
   const text = new MetricsBuilder();
   text.gauge(
     "weir_alarms",
@@ -16,6 +18,17 @@ function alarmMetrics({ alarms, channels }: AlarmsReadModel): string {
       labels: { rule, severity },
       value: alarms.filter((alarm) => alarm.rule === rule).length,
     })),
+  );
+  text.gauge(
+    "weir_service_alarm_ratio",
+    "One series for each active alarm about a service, with the most frequent operation and cause. The value is the affected share of the traffic, or 1 if the rule measures no share.",
+    problems
+      .filter(({ rule, isFiring }) => isFiring && rule.startsWith("service-"))
+      .map(({ rule, subject, evidence }) => {
+        const { share = 1, operation = "", cause = "" } = evidence ?? {};
+        const service = isName(subject) ? `${DEFAULT_NAMESPACE}/${subject}` : subject;
+        return { labels: { rule, service, operation, cause }, value: share };
+      }),
   );
   text.counter(
     "weir_alarm_messages_total",
@@ -45,12 +58,15 @@ function alarmsPage({
   channels,
   isSending,
 }: AlarmsReadModel): AdminPages["alarms"] {
-  const latest = new Map(problems.map((problem) => [alarmKey(problem), problem.what]));
-  const shown = alarms.map((alarm) => ({
-    ...alarm,
-    what: latest.get(alarmKey(alarm)) ?? alarm.what,
-  }));
-  return { isSending, alarms: shown, channels: channelStates(channels) };
+  const latest = new Map(problems.map((problem) => [alarmKey(problem), problem]));
+  const shown = alarms.map((alarm) => {
+    const { what = alarm.what, isPresent = true, evidence } = latest.get(alarmKey(alarm)) ?? {};
+    return { ...alarm, what: isPresent ? what : PROBLEM_ENDED, isPresent, evidence };
+  });
+  const pending = problems.flatMap(({ isFiring, ...problem }) =>
+    !isFiring && problem.isPresent ? problem : [],
+  );
+  return { isSending, alarms: shown, pending, channels: channelStates(channels) };
 }
 
 /** Keeps the response within gRPC's message size limit. */
@@ -60,7 +76,7 @@ export function buildAlarmReport({ problems, channels, isSending }: AlarmsReadMo
   const errorsFirst = problems.toSorted((a, b) => a.severity.localeCompare(b.severity));
   return {
     isSending,
-    alarms: errorsFirst.slice(0, MAX_REPORTED),
+    alarms: errorsFirst.slice(0, MAX_REPORTED).map(({ evidence: _, ...alarm }) => alarm),
     channels: channelStates(channels),
   };
 }

@@ -23,11 +23,15 @@ import {
   type SharedAlarmState,
   toAlarmsMessage,
 } from "./shared-alarms.ts";
+import { type SharedIncident, TrafficIncidentMonitor } from "./traffic-incidents.ts";
 
 const POLL_MS = 5_000;
 
 /** How long a peer's reported problems stay valid without a new message from that peer. */
 const HEARD_FOR_MS = 4 * POLL_MS;
+
+/** How often an ongoing incident is saved again. The saved time of its last failure decides when it expires. */
+const INCIDENT_SAVE_MS = 600_000;
 
 const OWN_RULES = new Set(ALARM_RULES.filter(({ isOwn }) => isOwn).map(({ id }) => id));
 
@@ -69,6 +73,8 @@ export class AlarmMonitor {
   readonly #topic: BroadcastTopic<AlarmsMessage>;
   readonly #tracker: AlarmTracker<MeshFacts>;
   readonly #collector: AlarmFactsCollector;
+  readonly #traffic: TrafficIncidentMonitor;
+  #incidents: readonly SharedIncident[] = [];
   readonly #missing = new MissingAgentTracker();
   readonly #sender: AlarmSenderElection;
   readonly #heard = new Map<
@@ -93,7 +99,8 @@ export class AlarmMonitor {
     });
     const { plane, clock, rules: settings, resolveAfterMs } = options;
     this.#tracker = new AlarmTracker({ rules: ALARM_RULES, settings, resolveAfterMs });
-    this.#collector = new AlarmFactsCollector(plane);
+    this.#traffic = new TrafficIncidentMonitor(plane, clock);
+    this.#collector = new AlarmFactsCollector(plane, this.#traffic.health);
     this.#sender = new AlarmSenderElection(clock, options.peers?.leadership);
     this.reconfigure(options);
   }
@@ -106,6 +113,7 @@ export class AlarmMonitor {
     channels,
   }: ReloadableAlarmOptions): void {
     const { clock, log, name } = this.#options;
+    this.#traffic.reconfigure(settings);
     this.#tracker.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
     const deps = { cluster: name, groupWaitMs, clock, log, told: () => this.#toldMore() };
     this.channels = channels.map((channel) => {
@@ -141,13 +149,18 @@ export class AlarmMonitor {
   start(): () => void {
     const { clock, memory } = this.#options;
     const kept = memory?.load();
-    this.#toldBefore = kept && decodeAlarms(kept)?.told;
+    const saved = kept && decodeAlarms(kept);
+    this.#toldBefore = saved?.told;
+    this.#incidents = saved?.incidents ?? [];
+    if (this.#options.peers === undefined) this.#traffic.adopt(this.#incidents);
+    const stopObserving = this.#traffic.start();
     const unsubscribe = this.#topic.subscribe((message) => this.#hear(fromAlarmsMessage(message)));
     const end = repeatEvery(clock, POLL_MS, () => this.#poll());
     return () => {
       end();
       this.#stopping.abort();
       unsubscribe();
+      stopObserving();
     };
   }
 
@@ -158,6 +171,8 @@ export class AlarmMonitor {
     for (const [replica, { atMs }] of this.#heard) {
       if (nowMs - atMs > HEARD_FOR_MS) this.#heard.delete(replica);
     }
+    // A running peer has reported by the first poll, and knows whether a saved incident has ended in the meantime.
+    if (!this.#hasPolled && this.#heard.size === 0) this.#traffic.adopt(this.#incidents);
     const heard = [...this.#heard.values()].flatMap((one) => one.problems);
     const frozen = heard.filter(({ rule }) => rule === "expiry-frozen");
     const facts = this.#collector.facts(
@@ -171,11 +186,18 @@ export class AlarmMonitor {
     const wasSending = this.isSending;
     this.isSending = this.#sender.shouldSend(plane.admin.cluster());
     if (this.isSending && !wasSending) this.#takeOver(nowMs);
+    this.#pollIncidents();
     // A replica that just stopped being the sender shares its sent alarms again, in case the new sender missed some.
     this.#share(this.isSending || wasSending);
     if (!this.isSending) return;
     const { alarms, found } = this.#tracker;
     for (const channel of this.channels) channel.update(alarms, found);
+  }
+
+  #pollIncidents(): void {
+    const hadIncidents = this.#incidents.length > 0;
+    this.#incidents = this.#traffic.poll();
+    if (hadIncidents || this.#incidents.length > 0) this.#save(this.#toldBefore ?? this.#told);
   }
 
   /** Adopts the previous sender's alarms when this replica becomes the sender. */
@@ -194,9 +216,10 @@ export class AlarmMonitor {
     }
   }
 
-  #hear({ replica, problems, told, ...agents }: SharedAlarmState): void {
+  #hear({ replica, problems, told, incidents = [], ...agents }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
     this.#heard.set(replica, { atMs: nowMs, problems });
+    this.#traffic.adopt(incidents);
     this.#missing.applyPeerReport(agents, nowMs);
     if (told === undefined) return;
     if (this.isSending) this.#adopt(told, nowMs);
@@ -211,10 +234,18 @@ export class AlarmMonitor {
 
   #save(told: ReadonlyMap<string, readonly Alarm[]>): void {
     const { memory, log } = this.#options;
-    const keys = JSON.stringify(Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]));
+    const incidents = this.#incidents;
+    const keys = JSON.stringify([
+      Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]),
+      incidents.map((one) => [
+        one.service,
+        one.symptom,
+        Math.floor(one.lastFailureAtMs / INCIDENT_SAVE_MS),
+      ]),
+    ]);
     if (memory === undefined || keys === this.#saved) return;
     this.#saved = keys;
-    const body = jsonBytes(toAlarmsMessage({ ...NOTHING, told }));
+    const body = jsonBytes(toAlarmsMessage({ ...NOTHING, told, incidents }));
     memory.save(body).catch((error: unknown) => {
       log.warn(
         { err: error },
@@ -230,6 +261,7 @@ export class AlarmMonitor {
     const message = toAlarmsMessage({
       replica,
       problems: this.#ownProblems,
+      incidents: this.#incidents,
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),
     });

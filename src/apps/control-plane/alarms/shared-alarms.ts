@@ -2,6 +2,7 @@ import { z } from "zod";
 import { fromJsonBytes } from "../topic.ts";
 import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
 import type { MissingAgentsReport } from "./core/missing-agents.ts";
+import { type SharedIncident, sharedIncidentSchema } from "./traffic-incidents.ts";
 
 /** Keeps a message well below NATS's size limit. Alarms over this count may be resent after a leader change. */
 const MAX_ITEMS = 200;
@@ -25,6 +26,7 @@ export const alarmsSchema = z.object({
   missing: z.array(z.string()),
   present: z.array(z.string()),
   departed: z.array(z.object({ id: z.string(), agoMs: z.number() })).optional(),
+  incidents: z.array(sharedIncidentSchema).optional(),
   alarms: z.array(alarm),
   told: z.record(z.string(), z.array(z.string())).optional(),
 });
@@ -33,13 +35,18 @@ export interface SharedAlarmState extends MissingAgentsReport {
   readonly replica: string;
   /** Problems that only this replica sees. */
   readonly problems: readonly AlarmProblem[];
+  readonly incidents?: readonly SharedIncident[] | undefined;
   /** The alarms that each channel has sent. Only the sending replica sets this field. */
   readonly told?: ReadonlyMap<string, readonly Alarm[]>;
 }
 
 export type AlarmsMessage = z.infer<typeof alarmsSchema>;
 
-export function toAlarmsMessage({ told, ...shared }: SharedAlarmState): AlarmsMessage {
+export function toAlarmsMessage({
+  told,
+  incidents = [],
+  ...shared
+}: SharedAlarmState): AlarmsMessage {
   const alarms = new Map([...(told?.values() ?? [])].flat().map((one) => [alarmKey(one), one]));
   const keys = told && Array.from(told, ([name, ones]) => [name, ones.map(alarmKey)]);
   return {
@@ -48,6 +55,7 @@ export function toAlarmsMessage({ told, ...shared }: SharedAlarmState): AlarmsMe
     missing: shared.missing.slice(0, MAX_ITEMS),
     present: shared.present.slice(0, MAX_ITEMS),
     ...(shared.departed.length > 0 && { departed: shared.departed.slice(0, MAX_ITEMS) }),
+    ...(incidents.length > 0 && { incidents: incidents.slice(0, MAX_ITEMS) }),
     alarms: [...alarms.values()].slice(0, MAX_ITEMS),
     ...(keys && { told: Object.fromEntries(keys) }),
   };

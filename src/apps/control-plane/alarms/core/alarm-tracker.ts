@@ -19,6 +19,12 @@ export interface AlarmRuleResults {
   readonly unjudged: readonly string[];
 }
 
+export interface TrackedProblem extends Omit<Alarm, "startedAtMs">, Pick<AlarmProblem, "evidence"> {
+  readonly isFiring: boolean;
+  /** Whether the last poll found the problem. */
+  readonly isPresent: boolean;
+}
+
 interface Entry {
   problem: AlarmProblem;
   readonly sinceMs: number;
@@ -65,13 +71,14 @@ export class AlarmTracker<Facts> {
   }
 
   /** All tracked problems with their latest measurements, including those too recent to raise an alarm. */
-  get problems(): (Omit<Alarm, "startedAtMs"> & { isFiring: boolean; isPresent: boolean })[] {
+  get problems(): TrackedProblem[] {
     return [...this.#entries.values()].flatMap(({ problem, alarm, seenMs }) => {
-      const { rule, subject, what, fix } = problem;
+      const { rule, subject, what, fix, evidence } = problem;
       const known = alarm ?? this.#rules.get(rule);
       if (known === undefined) return [];
       const state = { isFiring: alarm !== undefined, isPresent: seenMs >= this.#lookedAtMs };
-      return { rule, severity: known.severity, subject, what, why: known.why, fix, ...state };
+      const { severity, why } = known;
+      return { rule, severity, subject, what, why, fix, ...state, ...(evidence && { evidence }) };
     });
   }
 
@@ -133,7 +140,7 @@ export class AlarmTracker<Facts> {
     entry.seenMs = nowMs;
     const lastedMs = nowMs - entry.sinceMs;
     if (entry.alarm !== undefined || lastedMs < this.#forMs(rule)) return;
-    const { isMuted: _, ...rest } = problem;
+    const { isMuted: _, evidence: __, ...rest } = problem;
     const { severity, why } = rule;
     entry.alarm = { ...rest, severity, why, startedAtMs: Math.round(wallMs - lastedMs) };
   }

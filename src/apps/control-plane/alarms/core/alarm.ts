@@ -1,3 +1,5 @@
+import type { TrafficEvidence } from "../../../../telemetry/core/health/main-cause.ts";
+
 /**
  * The same levels as in `weir check`. `error`: requests fail or soon will. `warning`: one more fault would make
  * requests fail.
@@ -16,10 +18,11 @@ export interface AlarmProblem {
   readonly fix: string;
   /** Set while an operator drains the subject. A muted problem neither starts nor resolves an alarm. */
   readonly isMuted?: boolean;
+  readonly evidence?: TrafficEvidence;
 }
 
 /** A problem that has persisted for its rule's minimum duration. */
-export interface Alarm extends Omit<AlarmProblem, "isMuted"> {
+export interface Alarm extends Omit<AlarmProblem, "isMuted" | "evidence"> {
   readonly severity: AlarmSeverity;
   /** The impact of the problem, in one sentence. */
   readonly why: string;

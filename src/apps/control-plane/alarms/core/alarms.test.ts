@@ -45,17 +45,21 @@ const HEALTHY = {
   ca: CA,
 };
 
-function ofThousand(count: number) {
-  const worst = { operation: "GET /a", outcome: "server_error", cause: "500" } as const;
-  return { count, ended: 1_000, worst };
-}
+const INCIDENT = {
+  failures: 200,
+  total: 1_000,
+  durationMs: 9_000,
+  sinceLastFailureMs: 0,
+  missingSuccesses: 42,
+  operation: "GET /a",
+  cause: "500",
+};
 
 const ORDERS: ServiceMeasurements = {
   usableCount: 2,
   isMuted: false,
-  failed: ofThousand(20),
-  perSecond: 10,
-  p99Ms: 100,
+  hasFailingCallers: false,
+  incidents: {},
 };
 
 const LOST = { lostAgents: [{ id: "web", peer: "p", lagMs: 0 }] };
@@ -111,10 +115,10 @@ function changesOf(
 
 test.each<[string, Partial<MeshFacts>, string]>([
   ["no healthy instance", withService({ usableCount: 0 }), "30 +service-without-endpoints orders"],
-  ["failures", withService({ failed: ofThousand(51) }), "60 +service-errors orders"],
+  ["failures", withService({ incidents: { failed: INCIDENT } }), "60 +service-errors orders"],
   [
     "no healthy instance, so that all requests fail",
-    withService({ usableCount: 0, failed: ofThousand(1_000) }),
+    withService({ usableCount: 0, incidents: { failed: INCIDENT } }),
     "30 +service-without-endpoints orders",
   ],
   [
@@ -127,20 +131,20 @@ test.each<[string, Partial<MeshFacts>, string]>([
     { bypassedRoutes: [{ name: "edge", problems: [""] }] },
     "30 +route-guard-bypassed edge",
   ],
-  ["refusals", withService({ refused: ofThousand(101) }), "60 +service-refused orders"],
+  ["refusals", withService({ incidents: { refused: INCIDENT } }), "60 +service-refused orders"],
   [
     "refusals at a gateway",
-    { routedOnly: [{ name: "edge", refused: ofThousand(101) }] },
+    { routedOnly: [{ name: "edge", incidents: { refused: INCIDENT } }] },
     "60 +service-refused edge",
   ],
   [
     "callers that leave",
-    withService({ abandoned: ofThousand(101) }),
+    withService({ incidents: { abandoned: INCIDENT } }),
     "60 +service-abandoned orders",
   ],
   [
     "dropped connections",
-    withService({ brokenConnections: { count: 11, total: 100 } }),
+    withService({ incidents: { broken: INCIDENT } }),
     "60 +service-drops-connections orders",
   ],
   [
@@ -148,7 +152,7 @@ test.each<[string, Partial<MeshFacts>, string]>([
     { unknownServices: [{ name: "odrers", count: 5, source: "" }] },
     "60 +service-unknown odrers",
   ],
-  ["latency", withService({ p99Ms: 2_048 }), "300 +service-slow orders"],
+  ["latency", withService({ incidents: { slow: INCIDENT } }), "300 +service-slow orders"],
   ["an agent that is gone", LOST, "60 +agent-stale agent web"],
   [
     "an agent that hangs",
@@ -302,18 +306,17 @@ test("an unsettled replica neither starts nor resolves service alarms", () => {
 });
 
 test("a service without instances raises an alarm only while clients call it", () => {
-  const empty = { usableCount: 0, failed: undefined };
+  const empty = { usableCount: 0 };
   expect(changesOf(aTracker(), [[600, withService(empty, [])]])).toEqual([]);
-  const asked = withService({ ...empty, failed: ofThousand(4) }, []);
+  const asked = withService({ ...empty, hasFailingCallers: true }, []);
   expect(changesOf(aTracker(), [[600, asked]])).toEqual(["30 +service-without-endpoints orders"]);
 });
 
-test("settings can disable a rule, change its threshold and duration, and exclude subjects", () => {
-  const slow = withService({ p99Ms: 3_000 });
+test("settings can disable a rule, change its duration, and exclude subjects", () => {
+  const slow = withService({ incidents: { slow: INCIDENT } });
   const changes = (settings: RuleSettings) =>
     changesOf(aTracker({ "service-slow": settings }), [[600, slow]]);
   expect(changes({ isOff: true })).toEqual([]);
-  expect(changes({ limit: 4_000 })).toEqual([]);
   expect(changes({ except: ["orders"] })).toEqual([]);
   expect(changes({ forMs: 5_000 })).toEqual(["5 +service-slow orders"]);
 });

@@ -1,0 +1,93 @@
+import { expect, test } from "vitest";
+import {
+  aControlPlane,
+  aRegisterInput,
+  quietLog,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
+import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import { ALARMS_FILE } from "../../../shared/files/formats.ts";
+import type { ControlPlane } from "../start.ts";
+import { StateFiles } from "../state-files.ts";
+import { alarmPages } from "./alarm-views.ts";
+import { AlarmMonitor, type AlarmsOptions } from "./alarms.ts";
+
+function monitor(plane: ControlPlane, more: Pick<AlarmsOptions, "clock"> & Partial<AlarmsOptions>) {
+  const settings = { channels: [], rules: {}, resolveAfterMs: 60_000, groupWaitMs: 0 };
+  const alarms = new AlarmMonitor({ plane, name: "weir", log: quietLog, ...settings, ...more });
+  return { ...alarmPages(alarms), stop: alarms.start() };
+}
+
+function withOrders(plane: ControlPlane) {
+  plane.replica.register(aRegisterInput({ leaseMs: 300_000 }));
+  return plane;
+}
+
+function call(plane: ControlPlane, succeeded: number, failed: number) {
+  plane.traffic.reported(aTrafficReport({ endpoints: [{ succeeded, failed }] }));
+}
+
+test("one failing burst fires an alarm that lasts until requests succeed", () => {
+  const clock = new FakeClock();
+  const plane = withOrders(aControlPlane(clock));
+  const { page, metrics } = monitor(plane, { clock });
+  call(plane, 70, 30);
+  clock.advance(10_000);
+  expect(page()).toMatchObject({ alarms: [], pending: [{ rule: "service-errors" }] });
+  clock.advance(170_000);
+  expect(page().alarms.map(({ what }) => what)).toEqual([
+    "30 % of requests failed: 30 of 100 within 1s. This last happened 3m ago, and the service counts as recovered after 26 more good requests.",
+  ]);
+  expect(metrics()).toMatch(
+    /^weir_service_alarm_ratio\{rule="service-errors",service="default\/orders".*\} 0.3$/m,
+  );
+  call(plane, 26, 0);
+  clock.advance(70_000);
+  expect(page()).toMatchObject({ alarms: [], pending: [] });
+});
+
+test("the threshold in the alarms file applies to traffic", () => {
+  const clock = new FakeClock();
+  const plane = withOrders(aControlPlane(clock));
+  const { page } = monitor(plane, { clock, rules: { "service-errors": { limit: 1 } } });
+  call(plane, 980, 20);
+  clock.advance(10_000);
+  expect(page().pending).toMatchObject([{ evidence: { share: 0.02 } }]);
+});
+
+test("a restarted server still reports a failing service that has had no traffic since", async () => {
+  const clock = new FakeClock();
+  const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
+  const former = withOrders(aControlPlane(clock));
+  const { stop } = monitor(former, { clock, memory });
+  call(former, 70, 30);
+  clock.advance(10_000);
+  stop();
+  await waitUntil(() => expect(memory.load()).toBeDefined());
+  const { report } = monitor(withOrders(aControlPlane(clock)), { clock, memory });
+  expect(report().alarms[0]).toMatchObject({ rule: "service-errors", isPresent: true });
+});
+
+test("a new replica learns of a failing service from its peer, and both replicas see the recovery", async () => {
+  const pair = new ReplicaPair();
+  const start = (replicaId: string) => {
+    const cluster = pair.join(replicaId);
+    const plane = aControlPlane(pair.clock, { replicaId, cluster });
+    return { plane, ...monitor(plane, { clock: pair.clock, peers: cluster }) };
+  };
+  const one = start("one");
+  await pair.pass(5_000);
+  call(withOrders(one.plane), 70, 30);
+  await pair.pass(5_000);
+  const two = start("two");
+  const isFailing = () =>
+    [one, two].map(({ page }) => page().pending.some(({ rule }) => rule === "service-errors"));
+  await pair.pass(15_000);
+  expect(isFailing()).toEqual([true, true]);
+  call(two.plane, 26, 0);
+  await pair.pass(15_000);
+  expect(isFailing()).toEqual([false, false]);
+});

@@ -1,0 +1,77 @@
+import { z } from "zod";
+import { trafficThresholds } from "../../../diagnosis/traffic-rules.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
+import { TRAFFIC_SYMPTOMS } from "../../../telemetry/core/health/service-health.ts";
+import type { AlarmFactsSource } from "./alarm-facts.ts";
+import type { RuleSettings } from "./core/alarm-tracker.ts";
+
+/** An incident as replicas share and save it. */
+export const sharedIncidentSchema = z
+  .object({
+    service: z.string(),
+    /** Any text is valid, because a newer replica may know more symptoms. */
+    symptom: z.string(),
+    failures: z.number().positive(),
+    total: z.number(),
+    durationMs: z.number(),
+    /** In milliseconds since 1970. */
+    lastFailureAtMs: z.number(),
+    missingSuccesses: z.number(),
+    operation: z.string(),
+    cause: z.string(),
+  })
+  .refine(({ failures, total }) => failures <= total);
+
+export type SharedIncident = z.infer<typeof sharedIncidentSchema>;
+
+/**
+ * Feeds a replica's traffic to `MeshHealth`, and imports and exports its incidents. Without the import, a restarted
+ * replica would consider a rarely called service healthy until enough requests have failed again.
+ */
+export class TrafficIncidentMonitor {
+  readonly health = new MeshHealth(trafficThresholds());
+  readonly #plane: AlarmFactsSource;
+  readonly #clock: Clock;
+
+  constructor(plane: AlarmFactsSource, clock: Clock) {
+    this.#plane = plane;
+    this.#clock = clock;
+  }
+
+  reconfigure(rules: Readonly<Record<string, RuleSettings>>): void {
+    this.health.setThresholds(trafficThresholds((id) => rules[id]?.limit));
+  }
+
+  /** @returns a function that stops observing the traffic */
+  start(): () => void {
+    const { observers } = this.#plane.traffic.store;
+    const record = this.health.record.bind(this.health);
+    observers.add(record);
+    return () => observers.delete(record);
+  }
+
+  /** Forgets removed services, and returns the incidents of the others. */
+  poll(): SharedIncident[] {
+    const { discovery, replica } = this.#plane;
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    const mayExist = (key: ServiceKey): boolean =>
+      replica.registry.services.has(key) || discovery.find(key)?.exists || !discovery.isSettled;
+    this.health.forgetMissing(mayExist, nowMs);
+    return this.health.incidents(mayExist, nowMs).map(({ sinceLastFailureMs, ...incident }) => ({
+      ...incident,
+      lastFailureAtMs: Math.round(wallMs - sinceLastFailureMs),
+    }));
+  }
+
+  adopt(shared: readonly SharedIncident[]): void {
+    const incidents = shared.flatMap(({ lastFailureAtMs, ...incident }) => {
+      const symptom = TRAFFIC_SYMPTOMS.find((one) => one === incident.symptom);
+      const sinceLastFailureMs = Math.max(0, this.#clock.wallMs() - lastFailureAtMs);
+      const service = incident.service as ServiceKey;
+      return symptom === undefined ? [] : { ...incident, service, symptom, sinceLastFailureMs };
+    });
+    this.health.adopt(incidents, this.#clock.nowMs());
+  }
+}

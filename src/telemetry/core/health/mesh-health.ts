@@ -1,0 +1,69 @@
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import type { OutboundTraffic } from "../traffic-report.ts";
+import {
+  ServiceHealth,
+  TRAFFIC_SYMPTOMS,
+  type TrafficIncident,
+  type TrafficSymptom,
+  type TrafficThresholds,
+} from "./service-health.ts";
+
+/** How long an idle service that does not exist is kept. After a restart, its instances may still register again. */
+const MISSING_SERVICE_KEPT_MS = 600_000;
+
+export interface ServiceIncident extends TrafficIncident {
+  readonly service: ServiceKey;
+  readonly symptom: TrafficSymptom;
+}
+
+/** Holds the `ServiceHealth` of every service that has received traffic. */
+export class MeshHealth {
+  #thresholds: TrafficThresholds;
+  readonly #services = new Map<ServiceKey, ServiceHealth>();
+
+  constructor(thresholds: TrafficThresholds) {
+    this.#thresholds = thresholds;
+  }
+
+  get services(): ReadonlyMap<ServiceKey, ServiceHealth> {
+    return this.#services;
+  }
+
+  setThresholds(thresholds: TrafficThresholds): void {
+    this.#thresholds = thresholds;
+    for (const health of this.#services.values()) health.setThresholds(thresholds);
+  }
+
+  record(traffic: OutboundTraffic, nowMs: number): void {
+    this.#use(serviceKey(traffic.namespace, traffic.service), nowMs).record(traffic, nowMs);
+  }
+
+  /** @param exists omits the services that no longer exist, so that replicas do not keep passing their incidents on */
+  incidents(exists: (key: ServiceKey) => boolean, nowMs: number): ServiceIncident[] {
+    return [...this.#services].flatMap(([service, health]) => {
+      const incidents = exists(service) ? health.incidents(nowMs) : {};
+      return TRAFFIC_SYMPTOMS.flatMap((symptom) => {
+        const incident = incidents[symptom];
+        return incident === undefined ? [] : { ...incident, service, symptom };
+      });
+    });
+  }
+
+  /** Continues the incidents of another replica, or those that this replica saved before its restart. */
+  adopt(incidents: readonly ServiceIncident[], nowMs: number): void {
+    for (const { service, symptom, ...incident } of incidents)
+      this.#use(service, nowMs).adopt(symptom, incident, nowMs);
+  }
+
+  forgetMissing(exists: (key: ServiceKey) => boolean, nowMs: number): void {
+    for (const [key, { usedAtMs }] of this.#services)
+      if (nowMs - usedAtMs > MISSING_SERVICE_KEPT_MS && !exists(key)) this.#services.delete(key);
+  }
+
+  #use(key: ServiceKey, nowMs: number): ServiceHealth {
+    const health = this.#services.get(key) ?? new ServiceHealth(this.#thresholds);
+    this.#services.set(key, health);
+    health.usedAtMs = nowMs;
+    return health;
+  }
+}

@@ -1,0 +1,83 @@
+import { expect, test } from "vitest";
+import {
+  aTrafficReport,
+  equalLatencies,
+} from "../../../../test/support/telemetry/traffic-reports.ts";
+import { NO_CONNECTIONS } from "../connection-counts.ts";
+import type { OutboundTraffic, RequestCount } from "../traffic-report.ts";
+import { ServiceHealth } from "./service-health.ts";
+
+const THRESHOLDS = { failed: 5, refused: 10, abandoned: 10, broken: 10, slow: 2_000 };
+const MINUTE_MS = 60_000;
+
+function requests(...rows: Partial<RequestCount>[]) {
+  const row = { operation: "GET /", endpoint: "a", cause: "", count: 10, ...equalLatencies(0, 0) };
+  const all = rows.map((one) => ({ outcome: "success" as const, ...row, ...one }));
+  return aTrafficReport({ requests: all }) as OutboundTraffic;
+}
+
+function connections(open: number, closed: object) {
+  const counts = { ...NO_CONNECTIONS, open, closed: { ...NO_CONNECTIONS.closed, ...closed } };
+  return aTrafficReport({ endpoints: [{ connections: counts }] }) as OutboundTraffic;
+}
+
+test.each([
+  [{ outcome: "server_error", cause: "500" }, "failed", "500"],
+  [{ outcome: "no_response", cause: "timeout" }, "failed", "timeout"],
+  [{ outcome: "refused", cause: "access" }, "refused", "refused by access"],
+  [{ outcome: "abandoned" }, "abandoned", ""],
+  [equalLatencies(10, 2_300), "slow", ""],
+] as const)(
+  "an incident names its symptom, operation and cause (case %#)",
+  (row, symptom, cause) => {
+    const health = new ServiceHealth(THRESHOLDS);
+    health.record(requests({ ...row, operation: "Put" }, equalLatencies(10, 1_700)), 0);
+    expect(health.incidents(MINUTE_MS)).toEqual({
+      [symptom]: expect.objectContaining({ failures: 10, total: 20, operation: "Put", cause }),
+    });
+  },
+);
+
+test("a more frequent cause replaces the main cause, but an equally frequent cause does not", () => {
+  const health = new ServiceHealth(THRESHOLDS);
+  const causes = ["500", "502", "500", "502", "502", "502"].map((cause, second) => {
+    health.record(requests({ outcome: "server_error", cause }), second * 1_000);
+    return health.incidents(second * 1_000).failed?.cause;
+  });
+  expect(causes).toEqual(["500", "500", "500", "500", "502", "502"]);
+});
+
+test("raising the thresholds ends the incidents that are within the new thresholds", () => {
+  const health = new ServiceHealth(THRESHOLDS);
+  health.record(requests({ outcome: "server_error" }, equalLatencies(10, 3_000)), 0);
+  expect(Object.keys(health.incidents(0))).toEqual(["failed", "slow"]);
+  health.setThresholds({ ...THRESHOLDS, failed: 60, slow: 4_000 });
+  expect(health.incidents(0)).toEqual({});
+});
+
+test("the connections that one restart resets are reported for 30 s", () => {
+  const health = new ServiceHealth(THRESHOLDS);
+  health.record(connections(0, { reset: 8, unanswered: 2 }), 0);
+  expect(health.incidents(30_000).broken).toMatchObject({ failures: 8, total: 10, cause: "reset" });
+  expect(health.incidents(30_001)).toEqual({});
+});
+
+test("dropped connections are reported until a connection stays open", () => {
+  const health = new ServiceHealth(THRESHOLDS);
+  for (let i = 0; i < 5; i++) health.record(connections(0, { dropped: 1 }), i * MINUTE_MS);
+  expect(health.incidents(60 * MINUTE_MS).broken).toMatchObject({ failures: 5 });
+  health.record(connections(1, {}), 61 * MINUTE_MS);
+  expect(health.incidents(61 * MINUTE_MS)).toEqual({});
+});
+
+test("a caller that fails every ten minutes counts as stopped after thirty minutes", () => {
+  const health = new ServiceHealth(THRESHOLDS);
+  const failAt = (minute: number) =>
+    health.record(requests({ outcome: "no_response" }), minute * MINUTE_MS);
+  const isCalledAt = (minute: number) => health.hasFailingCallers(minute * MINUTE_MS);
+  failAt(0);
+  expect([2, 3].map(isCalledAt)).toEqual([true, false]);
+  failAt(10);
+  failAt(20);
+  expect([50, 51].map(isCalledAt)).toEqual([true, false]);
+});
