@@ -71,7 +71,10 @@ export class CountingClient {
   }
 
   async next(): Promise<void> {
-    const { pattern } = this.cell.situation;
+    const { situation, shape } = this.cell;
+    // Sparse traffic uses the pattern's last behaviour for every second request, which keeps the run short.
+    const pattern =
+      shape === "sparse" ? [situation.pattern.at(-1), "Ok" as const] : situation.pattern;
     const behaviour = pattern[this.#sentCount++ % pattern.length] ?? "Ok";
     this.inFlight += 1;
     const outcome = await this.#send(behaviour, String(++lastId));

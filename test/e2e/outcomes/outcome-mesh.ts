@@ -12,8 +12,8 @@ import type { OutcomeTestCase } from "./situations.ts";
 
 export const WAIT_TIMEOUT_MS = 120_000;
 
-/** The service retention. It is shorter than the measurement, so a service without instances could be forgotten. */
-const RETENTION = "20s";
+/** The small run's service retention. It is shorter than the measurement, so an empty service could be forgotten. */
+const RETENTION = "30s";
 
 export interface OutcomeMesh {
   readonly listeners: CallerEntryPoints;
@@ -24,12 +24,14 @@ export interface OutcomeMesh {
   readonly leaving: AgentProcess;
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
+  check(): ReturnType<Stage["command"]>;
 }
 
 /** Starts a strict mesh with the test cases' services, and an agent, a gateway and the library as callers. */
 export async function startOutcomeMesh(
   stage: Stage,
   cells: readonly OutcomeTestCase[],
+  isSmall: boolean,
 ): Promise<OutcomeMesh> {
   const address = async () => `127.0.0.1:${await freePort()}`;
   const [controlPlane, admin, edge] = [await address(), await address(), await address()];
@@ -43,15 +45,9 @@ export async function startOutcomeMesh(
     weir("token", "create", ...services.flatMap((service) => ["--service", service]));
   await run("init", "--state-dir", "server");
   stage.weir("server", [
-    ...["server", "--state-dir", "server", "--settle-after", "0s", "--retention", RETENTION],
-    ...[
-      "--listen",
-      controlPlane,
-      "--admin",
-      admin,
-      "--alarms",
-      (await trackWeirAlarms(stage)).path,
-    ],
+    ...["server", "--state-dir", "server", "--settle-after", "0s"],
+    ...["--listen", controlPlane, "--admin", admin],
+    ...(isSmall ? ["--retention", RETENTION, "--alarms", (await trackWeirAlarms(stage)).path] : []),
   ]);
   await waitUntil("the mesh is strict", () => weir("security", "strict"), {
     timeoutMs: WAIT_TIMEOUT_MS,
@@ -108,6 +104,8 @@ export async function startOutcomeMesh(
     leaving: providers.get("leaving") as AgentProcess,
     admin,
     weir,
+    check: () =>
+      stage.command(["check", "-o", "json", "--server", controlPlane, "--identity", "operator"]),
   };
 }
 

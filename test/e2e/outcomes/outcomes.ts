@@ -7,6 +7,7 @@ import { Stage } from "../harness/stage.ts";
 import { CountingClient } from "./counting-client.ts";
 import { type OutcomeMesh, startOutcomeMesh, WAIT_TIMEOUT_MS } from "./outcome-mesh.ts";
 import { OUTCOME_CALLER_KINDS, outcomeTestCasesOf } from "./situations.ts";
+import { viewFaults } from "./views.ts";
 
 const MAX_ERROR = 0.02;
 
@@ -17,6 +18,17 @@ const MAX_ERROR_WHEN_SMALL = 0.15;
 const REQUESTS_PER_SECOND = 10;
 
 const MEASURE_MS = 40_000;
+
+const BURST_SIZE = 12;
+
+/** The number of bursts, and of sparse requests. Half of the sparse requests fail, and a problem needs five failures. */
+const ROUNDS = 11;
+
+/** The pause between two bursts, and between two sparse requests. */
+const PAUSE_MS = { full: 60_000, small: 4_000 };
+
+/** The time for alarms to fire after the last request: their delay, two polls of the replica, and a scrape. */
+const SILENCE_MS = { full: 75_000, small: 10_000 };
 
 /** The delay from the end of a request until it appears in Prometheus. */
 const REPORT_MS = 6_000;
@@ -33,16 +45,15 @@ const SHARES = {
 
 type Counts = Readonly<Record<string, number>>;
 
-/** The statistics and alerts that Weir reports during the load, by service. */
+/** The statistics that Weir reports during the load, by service. */
 interface Shown {
   readonly stat: ReadonlyMap<string, Counts | null>;
   readonly worstOperations: ReadonlyMap<string, string>;
-  readonly alerts: readonly { readonly service: string; readonly name: string }[];
 }
 
 /**
- * Runs all failure situations concurrently, and checks that `weir stat`, the metrics, the alerts and the alarms agree
- * with the outcomes that the clients count.
+ * Runs all failure situations concurrently, and checks that `weir stat`, the metrics and the operator's four views
+ * agree with the outcomes that the clients count.
  */
 export function runOutcomesScenario(
   scale: RunScale,
@@ -50,7 +61,7 @@ export function runOutcomesScenario(
 ): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const cells = outcomeTestCasesOf(scale.isSmall ? ["agent"] : OUTCOME_CALLER_KINDS);
-    const mesh = await startOutcomeMesh(stage, cells);
+    const mesh = await startOutcomeMesh(stage, cells, scale.isSmall);
     const clients = cells.map((cell) => new CountingClient(cell, mesh.listeners));
     stage.onClose(async () => {
       for (const client of clients) client.close();
@@ -58,12 +69,13 @@ export function runOutcomesScenario(
     const target = { static_configs: [{ targets: [mesh.admin] }] };
     const scrape = { job_name: "weir", authorization: { credentials: mesh.token }, ...target };
     const prometheus = await startAlertPrometheus(stage, [scrape]);
-    await load(clients, 3_000, async () => {
+    const steady = clients.filter(({ cell }) => cell.shape === "steady");
+    await load(steady, 3_000, async () => {
       await waitUntil(
         "Prometheus has every service",
         async () => {
           const totals = await totalsIn(prometheus);
-          return cells.every(({ service }) => totals.has(`${service} success`));
+          return steady.every(({ cell }) => totals.has(`${cell.service} success`));
         },
         { timeoutMs: WAIT_TIMEOUT_MS },
       );
@@ -74,13 +86,22 @@ export function runOutcomesScenario(
     const before = await totalsIn(prometheus);
     for (const client of clients) client.counts = {};
     stage.note(`${cells.length} clients count`);
-    const shown = await load(clients, MEASURE_MS, () => look(mesh, prometheus, clients));
-    await sleep(REPORT_MS);
+    const size = scale.isSmall ? "small" : "full";
+    const intermittent = loadIntermittently(clients, PAUSE_MS[size]);
+    await sleep((ROUNDS - 1) * PAUSE_MS[size] - MEASURE_MS);
+    const shown = await load(steady, MEASURE_MS, () => look(mesh, steady));
+    await intermittent;
+    await sleep(SILENCE_MS[size]);
+    const disagreements = await viewFaults(mesh, prometheus, clients);
     const after = await totalsIn(prometheus);
     const counted = (service: string, outcome: string): number =>
       (after.get(`${service} ${outcome}`) ?? 0) - (before.get(`${service} ${outcome}`) ?? 0);
     const maxError = scale.isSmall ? MAX_ERROR_WHEN_SMALL : MAX_ERROR;
-    const faults = clients.map((client) => faultsOf(client, shown as Shown, counted, maxError));
+    const faults = clients.map((client, i) =>
+      [...faultsOf(client, shown as Shown, counted, maxError), ...(disagreements[i] ?? [])].map(
+        (fault) => `${client.cell.service} (${client.cell.situation.name}): ${fault}`,
+      ),
+    );
     const figures = {
       situations: cells.length,
       wrong: faults.filter((own) => own.length > 0).length,
@@ -108,6 +129,19 @@ async function load<Result>(
   return result ?? undefined;
 }
 
+/** Sends the bursts and the sparse requests. The clients take turns, so that the bursts do not overload the machine. */
+async function loadIntermittently(all: readonly CountingClient[], pauseMs: number): Promise<void> {
+  const clients = all.filter(({ cell }) => cell.shape !== "steady");
+  const rounds = clients.flatMap((client, i) =>
+    Array.from({ length: ROUNDS }, async (_, round) => {
+      await sleep((round + i / clients.length / 2) * pauseMs);
+      const length = client.cell.shape === "bursts" ? BURST_SIZE : 1;
+      await Promise.all(Array.from({ length }, () => client.next()));
+    }),
+  );
+  await Promise.all(rounds);
+}
+
 async function totalsIn(prometheus: Prometheus): Promise<Map<string, number>> {
   const series = await prometheus.query("sum by (service, outcome) (weir_requests_total)");
   return new Map(
@@ -115,15 +149,7 @@ async function totalsIn(prometheus: Prometheus): Promise<Map<string, number>> {
   );
 }
 
-async function look(
-  mesh: OutcomeMesh,
-  prometheus: Prometheus,
-  clients: readonly CountingClient[],
-): Promise<Shown> {
-  const headers = { authorization: `Bearer ${mesh.token}` };
-  const page = await fetch(`http://${mesh.admin}/alarms`, { headers });
-  const { alarms } = (await page.json()) as { alarms: { rule: string; subject: string }[] };
-  const firing = await prometheus.query('ALERTS{alertstate="firing", service!=""}');
+async function look(mesh: OutcomeMesh, clients: readonly CountingClient[]): Promise<Shown> {
   const stat = async (...service: string[]) =>
     JSON.parse(await mesh.weir("stat", ...service, "-o", "json"));
   const services: { service: string; requests: Counts | null }[] = (await stat()).services;
@@ -135,23 +161,16 @@ async function look(
   return {
     stat: new Map(services.map(({ service, requests }) => [nameOf(service), requests])),
     worstOperations,
-    alerts: [
-      ...alarms.map(({ rule: name, subject: service }) => ({ service, name })),
-      ...firing.map(({ metric }) => ({
-        service: nameOf(metric["service"]),
-        name: metric["alertname"] ?? "",
-      })),
-    ],
   };
 }
 
 function faultsOf(
   { cell, counts }: CountingClient,
-  { stat, worstOperations, alerts }: Shown,
+  { stat, worstOperations }: Shown,
   counted: (service: string, outcome: string) => number,
   maxError: number,
 ): string[] {
-  const { service, protocol, situation } = cell;
+  const { service, protocol, shape } = cell;
   const all = sumOf(counts);
   const faults = Object.keys(counts).flatMap((one) => (one in SHARES ? [] : `a client got ${one}`));
   for (const [outcome, field] of Object.entries(SHARES)) {
@@ -159,28 +178,13 @@ function faultsOf(
     const [metric, share] = [counted(service, outcome), stat.get(service)?.[field] ?? Number.NaN];
     if (Math.abs(metric - truth) > maxError * all)
       faults.push(`${outcome}: ${truth} of ${all}, and ${metric} in the metrics`);
-    if (!(Math.abs(share - truth / all) <= maxError))
+    if (shape === "steady" && !(Math.abs(share - truth / all) <= maxError))
       faults.push(`${outcome}: ${truth} of ${all}, and a share of ${share} in weir stat`);
   }
-  const fired = new Set(alerts.flatMap((one) => (one.service === service ? one.name : [])));
-  const [got, wanted] = [[...fired].sort().join(), alertsFor(counts, situation.isGone).join()];
-  if (got !== wanted) faults.push(`fires [${got}] instead of [${wanted}]`);
   const failing = protocol === "grpc" ? "shop.Orders/Fail INTERNAL" : "GET /Fail/:id 500";
   const worst = worstOperations.get(service) ?? failing;
   if (worst !== failing) faults.push(`its first operation is ${worst}`);
-  return faults.map((fault) => `${service}: ${fault}`);
-}
-
-/** The expected Prometheus alerts and Weir alarms. No test case is near a threshold. */
-function alertsFor(counts: Counts, isGone = false): string[] {
-  const has = (...outcomes: string[]): boolean =>
-    outcomes.some((outcome) => (counts[outcome] ?? 0) > 0.15 * sumOf(counts));
-  if (isGone) return ["WeirServiceEmpty", "service-without-endpoints"];
-  return [
-    ...(has("server_error", "no_response") ? ["WeirServiceFailing", "service-errors"] : []),
-    ...(has("refused") ? ["WeirRequestsRefused", "service-refused"] : []),
-    ...(has("abandoned") ? ["WeirRequestsAbandoned", "service-abandoned"] : []),
-  ].sort();
+  return faults;
 }
 
 function sumOf(counts: Counts): number {

@@ -10,19 +10,28 @@ export interface FailureSituation {
   readonly resource?: { readonly kind: string; readonly spec: object };
   /** Whether the service's instances stop before the measurement. */
   readonly isGone?: boolean;
+  /** The text with which every view must name the cause. */
+  readonly cause?: RegExp;
 }
 
-const RARE = { name: "all", perSecond: 0.01, burst: 1 };
+const RARE = { name: "all", perSecond: 0.001, burst: 1 };
 
 export const FAILURE_SITUATIONS: readonly FailureSituation[] = [
   {
     name: "access",
+    cause: /access/,
     pattern: ["Ok"],
     resource: { kind: "Access", spec: { allow: [{ callers: ["billing"] }] } },
   },
-  { name: "limited", pattern: ["Ok"], resource: { kind: "Limits", spec: { rates: [RARE] } } },
+  {
+    name: "limited",
+    cause: /limit:all/,
+    pattern: ["Ok"],
+    resource: { kind: "Limits", spec: { rates: [RARE] } },
+  },
   {
     name: "limited-there",
+    cause: /limit:all/,
     pattern: ["Ok"],
     resource: { kind: "Limits", spec: { rates: [{ ...RARE, at: "instances" }] } },
   },
@@ -31,35 +40,44 @@ export const FAILURE_SITUATIONS: readonly FailureSituation[] = [
     pattern: ["Ok", "Ok", "Ok", "Ok", "Flaky"],
     resource: { kind: "Route", spec: { rules: [{ retries: { attempts: 2, on: [503] } }] } },
   },
-  { name: "abandoned", pattern: ["Ok", "Ok", "Hang"] },
+  { name: "abandoned", cause: /Hang/, pattern: ["Ok", "Ok", "Hang"] },
   {
     name: "timed-out",
+    cause: /timeout/,
     pattern: ["Ok", "Ok", "Hang"],
     resource: { kind: "Route", spec: { rules: [{ timeout: "1s" }] } },
   },
-  { name: "method", pattern: ["Ok", "Ok", "Missing", "Fail"] },
-  { name: "gone", pattern: ["Ok"], isGone: true },
+  { name: "method", cause: /\b500\b|INTERNAL/, pattern: ["Ok", "Ok", "Missing", "Fail"] },
+  { name: "gone", cause: /no (healthy |usable )?instance/, pattern: ["Ok"], isGone: true },
+  { name: "healthy", pattern: ["Ok", "Ok", "Missing"] },
 ];
 
 export const OUTCOME_CALLER_KINDS = ["agent", "gateway", "library"] as const;
 
-/** A test case with its own service: one combination of situation, protocol and kind of caller. */
+const TRAFFIC_SHAPES = ["steady", "bursts", "sparse"] as const;
+
+/** A test case with its own service: one combination of situation, protocol, kind of caller and traffic shape. */
 export interface OutcomeTestCase {
   readonly service: string;
   readonly situation: FailureSituation;
   readonly protocol: "http1" | "grpc";
   readonly way: (typeof OUTCOME_CALLER_KINDS)[number];
+  readonly shape: (typeof TRAFFIC_SHAPES)[number];
 }
 
 export function outcomeTestCasesOf(ways: readonly OutcomeTestCase["way"][]): OutcomeTestCase[] {
   return ways.flatMap((way) =>
     FAILURE_SITUATIONS.flatMap((situation) =>
-      (["http1", "grpc"] as const).map((protocol) => ({
-        service: `${situation.name}-${protocol}-${way}`,
-        situation,
-        protocol,
-        way,
-      })),
+      (["http1", "grpc"] as const).flatMap((protocol) =>
+        TRAFFIC_SHAPES.map((shape) => ({
+          // The name omits the situation, so that a view cannot appear to name the cause by naming the service.
+          service: `s${FAILURE_SITUATIONS.indexOf(situation)}-${protocol}-${way}-${shape}`,
+          situation,
+          protocol,
+          way,
+          shape,
+        })),
+      ),
     ),
   );
 }
