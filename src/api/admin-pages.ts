@@ -1,6 +1,8 @@
 import type { AgentView } from "../discovery/watch/agent-views.ts";
 import type { RolloutStatus } from "../gen/weir/v1/route.ts";
 import type { ClusterMember } from "../replication/cluster-status.ts";
+import type { LimitsSpec } from "../routing/core/limits/limit-spec.ts";
+import type { GuardSpec, MatchSpec } from "../routing/core/route-spec.ts";
 import type { EndpointState } from "../shared/core/endpoint.ts";
 import type { Instance } from "../shared/core/instance.ts";
 import type { ExplainedWeight } from "../shared/core/weight-source.ts";
@@ -55,6 +57,23 @@ export interface AdminPages {
     readonly routes: readonly RouteTrafficStats[];
     /** The number of routes omitted because they have the fewest requests. */
     readonly moreCount: number;
+  };
+  /** The service's Route and Limits, as this replica delivers them to agents. */
+  readonly "rules?": {
+    readonly rules: readonly {
+      readonly name: string;
+      /** Absent if the rule applies to every request. */
+      readonly matches?: readonly MatchSpec[] | undefined;
+      /** Empty if the rule responds with a redirect. Each share is from 0 to 1. */
+      readonly backends: readonly { readonly name: string; readonly share: number }[];
+      /** The names of the rule's other fields, such as `timeout` or `mirror`. */
+      readonly settings: readonly string[];
+    }[];
+    readonly guards: readonly (Pick<GuardSpec, "matches" | "except"> & {
+      readonly name: string;
+      readonly checks: readonly string[];
+    })[];
+    readonly limits: LimitsSpec;
   };
   readonly "tap?": Omit<TapBatch, "services">;
   /** Empty if the service has no policy. */

@@ -14,7 +14,7 @@ export interface OutputProbe {
 const SERVER_PAGES = [
   ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
   ...["/traffic", "/trends", "/gateways", "/prometheus/targets"],
-  ...["/instances", "/endpoints", "/traffic", "/policy", "/routes"].map(
+  ...["/instances", "/endpoints", "/traffic", "/policy", "/routes", "/rules"].map(
     (path) => `${path}?service=orders`,
   ),
 ];

@@ -27,6 +27,7 @@ import { InstancesTable, type OpenDialog } from "./instances-table.ts";
 import { OperationsTable } from "./operations-table.ts";
 import { NumericCell, StatusIcon, Table } from "./parts.ts";
 import { RoutesSection } from "./routes-view.ts";
+import { RulesSection } from "./rules-view.ts";
 import { TrafficChart } from "./traffic-chart.ts";
 
 const REFRESH_MS = 2_000;
@@ -98,6 +99,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
         ask: (verb, instance) => setChange(changeOf(verb, instance)),
       }),
     ]),
+    h(RulesSection, { query }),
     h("div", { class: "columns" }, [
       h(Neighbours, {
         title: "Called by",

@@ -153,6 +153,7 @@ export const ADMIN_PAGE_RIGHTS: Record<string, PermissionVerb | "open"> = {
   "/endpoints?service=orders": "watch",
   "/traffic": "list",
   "/routes?service=orders": "list",
+  "/rules?service=orders": "list",
   "/tap?service=orders&id=t": "tap",
   "/trends": "list",
   "/gateways": "list",

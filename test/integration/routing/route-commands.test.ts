@@ -72,6 +72,11 @@ test("`weir apply` warns about likely mistakes in a Route, and rejects an invali
   expect(JSON.parse(await page(mesh.adminAddress, "/routes?service=orders")).routes).toMatchObject([
     { rule: "beta", backend: "version=v2", failedShare: 0 },
   ]);
+  expect(JSON.parse(await page(mesh.adminAddress, "/rules?service=orders")).rules).toMatchObject([
+    { name: "beta", matches: [{ headers: { "x-beta": "1" } }] },
+    { name: "again", settings: ["timeout"] },
+    { name: "default", backends: [{ name: "version=v1", share: 1 }] },
+  ]);
 });
 
 test("a rollout without traffic is reported as stalled", async () => {

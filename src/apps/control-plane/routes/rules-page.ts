@@ -1,0 +1,36 @@
+import type { AdminPages } from "../../../api/admin-pages.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import { compiledRulesOf } from "../../../discovery/view-rules.ts";
+import { LIMITS_KIND } from "../../../routing/core/limits/limit-spec.ts";
+import { mandatoryFiltersOf } from "../../../routing/core/route-fields.ts";
+import type { CompiledRule } from "../../../routing/core/service-rules.ts";
+
+type RulesPage = AdminPages["rules?"];
+
+/** Builds the body of `/rules?service=NAME`. It omits the contents of filters, which can be large. */
+export function rulesPage(view: ServiceView | undefined): RulesPage {
+  const route = view && compiledRulesOf(view).rules;
+  const rules = route?.rules ?? [];
+  const hasCatchAll = rules.some(({ spec }) => spec.matches === undefined);
+  return {
+    rules: (route === undefined || hasCatchAll ? rules : [...rules, route.fallback]).map(ruleRow),
+    guards: (route?.guards ?? []).map(({ name, spec }) => ({
+      name,
+      matches: spec.matches,
+      except: spec.except,
+      checks: mandatoryFiltersOf(spec),
+    })),
+    limits: JSON.parse(view?.resources?.find(({ kind }) => kind === LIMITS_KIND)?.spec ?? "{}"),
+  };
+}
+
+function ruleRow({ name, spec, split }: CompiledRule): RulesPage["rules"][number] {
+  const backends = spec.redirect === undefined ? split.backends : [];
+  const totalWeight = split.backends.reduce((sum, { weight }) => sum + weight, 0);
+  return {
+    name,
+    matches: spec.matches,
+    backends: backends.map((one) => ({ name: one.name, share: one.weight / totalWeight })),
+    settings: Object.keys(spec).filter((key) => !["name", "matches", "backends"].includes(key)),
+  };
+}
