@@ -26,5 +26,7 @@ export interface ServerHostState {
    * `undefined` unless the cluster runs its own NATS servers. @param aliveIds the reachable replicas, including this
    * one
    */
-  readonly redundancy?: ((aliveIds: readonly string[]) => RedundancyStatus) | undefined;
+  readonly redundancy?:
+    | ((alive: readonly { id: string; address: string }[]) => RedundancyStatus)
+    | undefined;
 }

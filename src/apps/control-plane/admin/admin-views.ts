@@ -189,7 +189,7 @@ export class AdminViews {
       leader,
       waiting,
       strays,
-      redundancy: host.redundancy?.(alive.map(({ id }) => id)),
+      redundancy: host.redundancy?.(alive),
       orphanCount: orphans.orphans,
       unownedCount: orphans.unowned,
       bus: {

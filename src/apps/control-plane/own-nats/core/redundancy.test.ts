@@ -22,6 +22,7 @@ function cluster(machines: string, change: Partial<RedundancyInputs> = {}): Redu
       nats: { name: id, pin: "", address: `${machines[i]}:7400` },
     })),
     aliveIds: ids,
+    announced: new Map(ids.map((id, i) => [id, `${machines[i]}:7400`])),
     reports: new Map(ids.map((id) => [id, HEALTHY])),
     founder: "a",
     hasMoved: true,
@@ -178,3 +179,17 @@ test.each([
     expect(findDamagedCopy(copies)).toBe(name);
   },
 );
+
+test.each([
+  [{ b: "x:7400" }, /^wait, /],
+  [{ b: "x:7400", c: "y:7400" }, /^give b its former address back.*--alone/],
+])("replicas with the new addresses %o are not reported as blocked by a firewall", (moved, fix) => {
+  const announced = new Map(Object.entries(moved));
+  const unreachable = misses(...Object.keys(moved).map((id) => `${id}:7400`));
+  const { faults } = assessRedundancy(
+    cluster("abc", { announced, reports: reports({ a: unreachable }) }),
+  );
+  expect(faults).toHaveLength(announced.size);
+  expect(faults[0]?.description).toContain("has moved from b:7400 to x:7400");
+  expect(faults[0]?.fix).toMatch(fix);
+});

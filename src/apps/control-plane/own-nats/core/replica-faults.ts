@@ -7,6 +7,8 @@ export interface ReplicaFacts {
   readonly natsMembers: readonly NatsReplica[];
   /** The replicas whose heartbeats arrive over NATS. */
   readonly aliveIds: readonly string[];
+  /** The addresses that the replicas announce in their heartbeats, by replica id. */
+  readonly announced: ReadonlyMap<string, string>;
   /** The reports of the replicas that responded to a direct check, by certificate holder. */
   readonly reports: ReadonlyMap<string, PeerReport>;
   readonly founder: string;
@@ -36,7 +38,8 @@ export function findReplicaFaults(facts: ReplicaFacts, hasQuorum: boolean): Repl
     : !running.some(({ nats }) => nats.name === facts.founder);
   const faultsAt = (member: NatsReplica): ReplicaFault[] => {
     const { replicaId, holder } = member;
-    const own = reports.get(holder)?.fault ?? clockFault(member, facts);
+    const own =
+      reports.get(holder)?.fault ?? movedFault(member, facts) ?? clockFault(member, facts);
     if (own !== undefined) return [{ replicaId, ...own }];
     const toMember = failures.filter((one) => one.holder === holder);
     return [...new Set(toMember.map(({ address }) => address))].map((address) => {
@@ -49,6 +52,26 @@ export function findReplicaFaults(facts: ReplicaFacts, hasQuorum: boolean): Repl
     });
   };
   return [...new Set([...running, ...natsMembers])].flatMap(faultsAt);
+}
+
+/** Direct checks use the recorded address, so a replica that has moved would otherwise seem to be behind a firewall. */
+function movedFault(
+  member: NatsReplica,
+  { announced, natsMembers }: ReplicaFacts,
+): FaultDescription | undefined {
+  const hasNewAddress = ({ replicaId, nats }: NatsReplica): boolean =>
+    (announced.get(replicaId) || nats.address) !== nats.address;
+  if (!hasNewAddress(member)) return undefined;
+  const { replicaId, nats } = member;
+  const rebuild =
+    "stop the replica with the newest resources and run `weir init --cluster --alone --advertise ADDRESS` there";
+  const hasMajorityStayed = 2 * natsMembers.filter(hasNewAddress).length < natsMembers.length;
+  return {
+    description: `replica ${replicaId} has moved from ${nats.address} to ${announced.get(replicaId)}, and only a majority of replicas at their former addresses can record the new address`,
+    fix: hasMajorityStayed
+      ? `wait, and keep the other replicas running; if that is impossible, ${rebuild}`
+      : `give ${replicaId} its former address back, and then move one replica at a time; if that is impossible, ${rebuild}`,
+  };
 }
 
 /** A clock counts as wrong unless it agrees with a majority of the known clocks. */

@@ -59,7 +59,7 @@ export class OwnAddress {
     if (this.#isUsable) return undefined;
     const cause = this.#whyUnverified === "" ? "" : ` (${this.#whyUnverified})`;
     const rebuild =
-      "; if all machines have new addresses, stop the replica with the newest resources and run `weir init --cluster --alone --advertise ADDRESS` there";
+      "; if most machines have new addresses, stop the replica with the newest resources and run `weir init --cluster --alone --advertise ADDRESS` there";
     const restart = `restart ${replicaId} with an --advertise address that the other machines can reach${peers().length > 0 ? rebuild : ""}`;
     if (configured !== undefined)
       return {

@@ -33,7 +33,7 @@ export interface OwnNatsReplica {
   /** The advertised address, which can change while the replica runs. */
   readonly address: () => string;
   readonly isRevoked: (replicaId: string) => boolean;
-  readonly redundancy: (aliveIds: readonly string[]) => RedundancyStatus;
+  readonly redundancy: (alive: readonly { id: string; address: string }[]) => RedundancyStatus;
   readonly respond: (request: SignedMessage) => Promise<SignedMessage>;
 }
 
@@ -79,7 +79,7 @@ export async function startSelfManaged(
     // Every replica must join through the CA, so a replica that the CA does not list was revoked.
     isRevoked: (id) => !shared.current.authority.replicas.some((one) => one.replicaId === id),
     respond: (request) => protocol.respond(request, report),
-    redundancy(aliveIds) {
+    redundancy(alive) {
       const { authority } = shared.current;
       const { founder, hasMoved } = authority.nats as OwnNatsState;
       const { holder = "" } = authority.replicas.find((one) => shared.isOwn(one)) ?? {};
@@ -87,7 +87,8 @@ export async function startSelfManaged(
       const { groups, problem } = server;
       return assessRedundancy({
         natsMembers: natsReplicas(authority),
-        aliveIds,
+        aliveIds: alive.map(({ id }) => id),
+        announced: new Map(alive.map((one) => [one.id, one.address])),
         reports,
         founder,
         hasMoved,
