@@ -23,7 +23,7 @@ export interface ServerHostState {
       }
     | undefined;
   /**
-   * `undefined` unless the cluster runs its own NATS servers. @param aliveIds the reachable replicas, including this
+   * `undefined` unless the cluster runs its own NATS servers. @param alive the reachable replicas, including this
    * one
    */
   readonly redundancy?:

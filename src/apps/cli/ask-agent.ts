@@ -1,6 +1,7 @@
 import { type Command, Option } from "commander";
 import type { z } from "zod";
 import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
+import { parseJsonOrUndefined } from "../../shared/core/parse-json.ts";
 import { accessSettingsOf, type ConnectionOptions, parseHostPort } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 
@@ -36,12 +37,4 @@ export async function fetchAgentPage<T>(
   if (code !== undefined) throw new MeshError(code, `the agent at ${agent} says: ${body.trim()}`);
   const message = `what answers at ${agent} is no agent of this version (status ${status}): name the admin port of one with --agent`;
   throw new MeshError("PROTOCOL_VIOLATION", message);
-}
-
-export function parseJsonOrUndefined(body: string): unknown {
-  try {
-    return JSON.parse(body);
-  } catch {
-    return undefined;
-  }
 }

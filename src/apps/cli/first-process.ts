@@ -1,7 +1,6 @@
 import { accessSync, constants } from "node:fs";
+import type { Environment } from "../../shared/core/environment.ts";
 import { FORWARDED_SIGNALS, JOB_CONTROL_SIGNALS, STOP_SIGNALS } from "../../shared/core/signals.ts";
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 const SHELL = "/bin/sh";
 

@@ -1,7 +1,8 @@
 import { z } from "zod";
 import type { PortInspector } from "../../diagnosis/check-probe.ts";
 import { parseHostPort } from "../../shared/core/host-port.ts";
-import { DEFAULT_AGENT_ADMIN, parseJsonOrUndefined } from "./ask-agent.ts";
+import { parseJsonOrUndefined } from "../../shared/core/parse-json.ts";
+import { DEFAULT_AGENT_ADMIN } from "./ask-agent.ts";
 import {
   type AccessOptions,
   accessSettingsOf,

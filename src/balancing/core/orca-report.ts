@@ -1,3 +1,4 @@
+import { parseJsonOrUndefined } from "../../shared/core/parse-json.ts";
 import type { LoadReport, ServerLoadReport } from "./load-report.ts";
 
 /**
@@ -127,7 +128,7 @@ function isSeparator(code: number): boolean {
 
 /** Parses JSON such as `{"cpu_utilization": 0.5, "named_metrics": {"in_flight": 3}}`. Also accepts camelCase. */
 function readJson(text: string, metrics: OrcaMetrics): void {
-  for (const [key, value] of entriesOf(parsed(text))) {
+  for (const [key, value] of entriesOf(parseJsonOrUndefined(text))) {
     const name = key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
     if (typeof value !== "object") metrics.set(name, Number(value));
     for (const [metric, one] of entriesOf(value)) metrics.set(`${name}.${metric}`, Number(one));
@@ -136,14 +137,6 @@ function readJson(text: string, metrics: OrcaMetrics): void {
 
 function entriesOf(value: unknown): [string, unknown][] {
   return typeof value === "object" && value !== null ? Object.entries(value) : [];
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** The mean number of requests in a queue with that utilisation (M/M/1). */

@@ -1,4 +1,4 @@
-export type Environment = Readonly<Record<string, string | undefined>>;
+import type { Environment } from "./environment.ts";
 
 /** Loopback hosts, and cloud metadata services, which respond only to direct requests from the machine. */
 const NEVER_PROXIED = [

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { checkJsonLimits } from "../core/json-limits.ts";
+import { parseJsonOrUndefined } from "../core/parse-json.ts";
 import { invalidArgument } from "../core/violations.ts";
 import type { AdminHosts } from "./admin-hosts.ts";
 import type { AdminPostRequest } from "./admin-http.ts";
@@ -47,11 +48,7 @@ export async function readJsonObjectBody(
 
 function parsed(text: string): unknown {
   checkJsonLimits(text);
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return parseJsonOrUndefined(text);
 }
 
 function wrongBody(description: string): Error {

@@ -17,6 +17,7 @@ import {
   proxyFromEnvironment,
   usesEnvironmentProxy,
 } from "../network/proxy-tunnel.ts";
+import { basicAuthFromUrl } from "../network/url-login.ts";
 import type { ClientCertificate } from "../tls/certificates.ts";
 import { request as requestInPlaintext } from "./node-http.ts";
 
@@ -160,10 +161,8 @@ async function startRequest(
 }
 
 function forwardingOptions(proxy: URL, url: URL) {
-  const login = Buffer.from(decodeURIComponent(`${proxy.username}:${proxy.password}`));
-  const credentials = proxy.username && {
-    "proxy-authorization": `Basic ${login.toString("base64")}`,
-  };
+  const login = basicAuthFromUrl(proxy);
+  const credentials = login && { "proxy-authorization": login.authorization };
   return {
     hostname: withoutBrackets(proxy.hostname),
     port: proxy.port || 80,

@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { isatty } from "node:tty";
+import type { Environment } from "../core/environment.ts";
 import { MeshError } from "../core/mesh-error.ts";
 import { readTextFile } from "../files/text-file.ts";
 import { errorText } from "../network/error-text.ts";
@@ -45,8 +46,6 @@ export interface CredentialPlugin {
   readonly args?: readonly string[] | null | undefined;
   readonly env?: readonly { readonly name: string; readonly value: string }[] | null | undefined;
 }
-
-export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** @throws MeshError INVALID_ARGUMENT that names the file. */
 export function readCredentialFile(path: string): string {

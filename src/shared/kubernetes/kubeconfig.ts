@@ -3,12 +3,12 @@ import { homedir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
+import type { Environment } from "../core/environment.ts";
 import { joinHostPort } from "../core/host-port.ts";
 import { MeshError } from "../core/mesh-error.ts";
 import { PROXY_PORTS, proxyFromEnvironment } from "../network/proxy-tunnel.ts";
 import {
   type CredentialSource,
-  type Environment,
   type KubernetesAccess,
   pluginCredentials,
   readCredentialFile,

@@ -2,10 +2,12 @@ import { once } from "node:events";
 import { BlockList, connect, isIP, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { connect as connectTls } from "node:tls";
+import type { Environment } from "../core/environment.ts";
 import { type HostPort, joinHostPort, withoutBrackets } from "../core/host-port.ts";
 import { isThisMachine } from "../core/loopback.ts";
-import { type Environment, findNoProxyEntry } from "../core/proxy-variables.ts";
+import { findNoProxyEntry } from "../core/proxy-variables.ts";
 import { errorText } from "./error-text.ts";
+import { basicAuthFromUrl } from "./url-login.ts";
 
 /** The schemes that kubectl accepts, with their default ports. */
 export const PROXY_PORTS: Readonly<Record<string, number>> = {
@@ -81,7 +83,8 @@ export async function connectThroughProxy(
   const timer = setTimeout(giveUp, HANDSHAKE_MS).unref();
   const login = [proxy.username, proxy.password].map(decodeURIComponent);
   try {
-    await (proxy.protocol === "socks5:" ? askSocks : askHttp)(socket, target, login);
+    if (proxy.protocol === "socks5:") await askSocks(socket, target, login);
+    else await askHttp(socket, target, proxy);
     return socket;
   } catch (error) {
     socket.destroy();
@@ -91,10 +94,10 @@ export async function connectThroughProxy(
   }
 }
 
-async function askHttp(socket: Socket, { host, port }: HostPort, login: string[]): Promise<void> {
+async function askHttp(socket: Socket, { host, port }: HostPort, proxy: URL): Promise<void> {
   const address = joinHostPort(host, port);
-  const basic = Buffer.from(login.join(":")).toString("base64");
-  const credentials = login[0] ? `proxy-authorization: Basic ${basic}\r\n` : "";
+  const login = basicAuthFromUrl(proxy);
+  const credentials = login ? `proxy-authorization: ${login.authorization}\r\n` : "";
   socket.write(`CONNECT ${address} HTTP/1.1\r\nhost: ${address}\r\n${credentials}\r\n`);
   let head = "";
   while (!head.endsWith("\r\n\r\n") && head.length < MAX_HEAD_BYTES)

@@ -1,4 +1,5 @@
 import type { PlacedUpstream } from "../../../routing/core/upstream-places.ts";
+import type { Environment } from "../../../shared/core/environment.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import {
@@ -6,10 +7,7 @@ import {
   findNoProxyEntry,
   proxyVariables,
 } from "../../../shared/core/proxy-variables.ts";
-import type { CliContext } from "../context.ts";
 import { type AgentAddresses, urlScheme } from "./program-lines.ts";
-
-type Environment = CliContext["env"];
 
 export interface WrappingAgentInfo extends AgentAddresses {
   /** Whether the agent requires a token. Proxy variables are then not set, because they would expose the token. */

@@ -2,7 +2,7 @@ import { maskSecrets } from "../../../../shared/core/mask-secrets.ts";
 import { sendHttpRequest, unusedProxyAdvice } from "../../../../shared/http/http-request.ts";
 import { parseRetryAfterMs } from "../../../../shared/http/retry-after.ts";
 import { errorText } from "../../../../shared/network/error-text.ts";
-import { basicAuthFromUrl } from "../../url-login.ts";
+import { basicAuthFromUrl } from "../../../../shared/network/url-login.ts";
 import type { SendResult } from "../alarm-channel.ts";
 import { sanitizeLine } from "../core/notice-text.ts";
 

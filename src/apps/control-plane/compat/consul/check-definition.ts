@@ -2,8 +2,8 @@ import { z } from "zod";
 import type { ProbePlan } from "../../../../client/health-monitor.ts";
 import { withoutBrackets } from "../../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../../shared/core/loopback.ts";
+import { basicAuthFromUrl } from "../../../../shared/network/url-login.ts";
 import type { ProbeTarget } from "../../../../shared/probe/prober.ts";
-import { basicAuthFromUrl } from "../../url-login.ts";
 import { durationSchema, objectSchema, parseJsonBody, textSchema } from "./consul-json.ts";
 
 /** The maximum number of checks per service. Each check needs a timer and appears in every response. */

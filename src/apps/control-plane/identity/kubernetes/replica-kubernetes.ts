@@ -1,5 +1,5 @@
+import type { Environment } from "../../../../shared/core/environment.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
-import type { Environment } from "../../../../shared/kubernetes/credentials.ts";
 import { openKubernetes } from "../../../../shared/kubernetes/kubernetes-api.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { pause } from "../../../../shared/timing/pause.ts";

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { z } from "zod";
+import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
 import { createAdminServer } from "../../../../shared/http/admin-server.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { type Listener, listen } from "../../../../shared/listener/listen.ts";
@@ -71,9 +72,5 @@ async function respond(request: IncomingMessage, admit: Admit): Promise<HttpAnsw
 }
 
 function jsonOf(body: Buffer): unknown {
-  try {
-    return JSON.parse(body.toString());
-  } catch {
-    return undefined;
-  }
+  return parseJsonOrUndefined(body.toString());
 }

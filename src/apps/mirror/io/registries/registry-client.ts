@@ -1,6 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { Agent as TlsAgent } from "node:https";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
 import {
   clientSecureContext,
   type HttpRequest,
@@ -100,7 +101,7 @@ export class RegistryClient {
     });
     const [statusCode, text] = [answer.status, new TextDecoder().decode(answer.body)];
     if (statusCode >= 200 && statusCode < 300)
-      return { headers: answer.headers, json: parsed(text) };
+      return { headers: answer.headers, json: parseJsonOrUndefined(text) };
     const why = `answers ${statusCode}: ${text.trim().slice(0, QUOTED_CHARACTERS)}`;
     if (statusCode === 401 || statusCode === 403) throw this.#error("PERMISSION_DENIED", why);
     throw this.#error(statusCode === 404 ? "INSTANCE_NOT_FOUND" : "UNREACHABLE", why);
@@ -115,13 +116,5 @@ export class RegistryClient {
   #error(code: "UNREACHABLE" | "PERMISSION_DENIED" | "INSTANCE_NOT_FOUND", why: string): MeshError {
     const { name, url } = this.#access;
     return new MeshError(code, `${name} at ${url} ${why}`);
-  }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
+import { parseJsonOrUndefined } from "../../../../../shared/core/parse-json.ts";
 import { printableAscii } from "../../../../../shared/core/text.ts";
 import { clientSecureContext, sendHttpRequest } from "../../../../../shared/http/http-request.ts";
 import { parseRetryAfterMs } from "../../../../../shared/http/retry-after.ts";
@@ -106,16 +107,8 @@ export function createAcmeHttp(
     return {
       ...response,
       text,
-      json: jsonOf(text),
+      json: parseJsonOrUndefined(text),
       retryAfterMs: parseRetryAfterMs(response.headers),
     };
   };
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
