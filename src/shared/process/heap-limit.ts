@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 
@@ -18,7 +19,7 @@ export interface MemoryFacts {
   readonly machineBytes: number;
   /** The limit of the process's control group. Without a limit, it is 0 or more than `machineBytes`. */
   readonly containerBytes: number;
-  /** The resident memory outside the heap, such as Node's code and buffers. */
+  /** The resident memory outside the heap, such as buffers and thread stacks. */
   readonly otherBytes: number;
 }
 
@@ -37,15 +38,17 @@ export function readHeapLimit(): HeapLimit {
     nodeFlags: [process.env["NODE_OPTIONS"], ...process.execArgv].join(" "),
     machineBytes: totalmem(),
     containerBytes: process.constrainedMemory(),
-    otherBytes: Math.max(0, residentBytes() - heap.total_physical_size),
+    otherBytes: Math.max(0, anonymousBytes() - heap.total_physical_size),
   });
 }
 
-function residentBytes(): number {
+/** The resident memory without mapped files, such as Node's executable, whose pages the kernel can reclaim. */
+function anonymousBytes(): number {
   try {
-    return process.memoryUsage.rss();
+    const status = readFileSync("/proc/self/status", "utf8");
+    return Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1_024;
   } catch {
-    // On Linux the call opens a file, which fails when no descriptor is left. The status must still be served.
+    // Only Linux has this file, and opening it fails when no descriptor is left.
     return 0;
   }
 }
