@@ -86,7 +86,8 @@ export class StreamClient<Request> {
   }
 
   write(request: Request): void {
-    if (this.#isOver) return;
+    // A write after `finish` would break the stream, and the server would take a clean exit for a lost connection.
+    if (this.#isOver || this.#call.writableEnded) return;
     if (this.#unwritten >= MAX_UNWRITTEN) {
       const message = `the server took none of the last ${MAX_UNWRITTEN} messages`;
       this.end({ code: UNAVAILABLE, reason: "", message, retryAfterMs: undefined });
