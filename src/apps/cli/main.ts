@@ -67,7 +67,7 @@ async function withIdentity(addresses: readonly string[], settings: ControlPlane
   return identities.withIdentity(settings, {
     addresses,
     clock: systemClock,
-    log: await log("error"),
+    log: await log(),
   });
 }
 

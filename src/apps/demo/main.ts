@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { createProgramLog } from "../../shared/log/program-log.ts";
 import { devConfigFrom } from "../dev/config.ts";
 import { runDev } from "../dev/main.ts";
 import { Mesh } from "../library/main.ts";
@@ -31,8 +32,8 @@ export async function runDemo(
   tell: (text: string) => void,
   sceneMs = SCENE_MS,
 ): Promise<RunningDemo> {
-  // Logs would interrupt the text of the demo.
-  process.env["WEIR_LOG_LEVEL"] ??= "silent";
+  // Routine log lines would interrupt the text of the demo.
+  process.env["WEIR_LOG_LEVEL"] ??= "warn";
   const stateDir = mkdtempSync(join(tmpdir(), "weir-demo-"));
   const flags = {
     serverListen: ANY_PORT,
@@ -44,7 +45,8 @@ export async function runDemo(
     devConfigFrom({ flags: { ...flags, stateDir }, env: {} }),
     softwareVersion,
   );
-  const mesh = await Mesh.connect({ controlPlane: [dev.server.grpcAddress] });
+  const log = createProgramLog({ env: process.env, name: "demo", format: "text" });
+  const mesh = await Mesh.connect({ controlPlane: [dev.server.grpcAddress], log });
   const agentUrl = `http://${dev.agent.listenAddress}`;
   const stopProcesses = new Set<() => void>();
 

@@ -54,6 +54,6 @@ function formattedLog(
     name,
     hasColours,
     now: () => new Date(),
-    write: (line) => lines.write(prefixed(line)),
+    write: (line, isUrgent) => lines.write(prefixed(line), isUrgent),
   });
 }

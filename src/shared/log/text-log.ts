@@ -15,8 +15,8 @@ export interface TextLogOptions {
   readonly name: string;
   readonly hasColours: boolean;
   readonly now: () => Date;
-  /** Receives one line without a line end. */
-  readonly write: (line: string) => void;
+  /** Receives one line without a line end. `isUrgent` is true for warnings and errors. */
+  readonly write: (line: string, isUrgent: boolean) => void;
 }
 
 /** Creates a log with short lines, such as `17:49:02 agent  WARN the instance is unhealthy  instance=default/a/1`. */
@@ -28,7 +28,10 @@ export function createTextLog({ level, name, hasColours, now, write }: TextLogOp
     const isLoud = own === "warn" || own === "error";
     const line = `${isLoud ? `${own.toUpperCase()} ` : ""}${message}${detailsOf(fields)}`;
     const text = `${time} ${name}  ${line}`.replace(CONTROL, " ");
-    write(hasColours && isLoud ? styleText(COLOURS[own], text, { validateStream: false }) : text);
+    write(
+      hasColours && isLoud ? styleText(COLOURS[own], text, { validateStream: false }) : text,
+      isLoud,
+    );
   };
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }

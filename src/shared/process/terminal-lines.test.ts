@@ -40,3 +40,12 @@ test("a background process keeps its last hundred log lines, and counts the drop
   expect(written.split("\n").slice(0, 2)).toEqual(["(2 earlier lines)", "3"]);
   expect(written).toMatch(/\n102\n$/);
 });
+
+test("a background program writes warnings immediately, and still holds routine lines back", () => {
+  isInForeground = false;
+  lines.write("routine");
+  lines.write("warning", true);
+  expect(written).toBe("warning\n");
+  lines.flush();
+  expect(written).toBe("warning\nroutine\n");
+});

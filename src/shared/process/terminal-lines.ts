@@ -14,7 +14,7 @@ export interface TerminalBufferOptions {
 
 /**
  * Log lines for a shared terminal. A program in the background (`weir agent &`) would write into the output
- * of other commands, so it holds its latest lines back until it is in the foreground again.
+ * of other commands, so it holds its routine lines back until it is in the foreground again.
  */
 export class TerminalLogBuffer {
   readonly #options: TerminalBufferOptions;
@@ -26,7 +26,12 @@ export class TerminalLogBuffer {
     this.#options = options;
   }
 
-  write(line: string): void {
+  /** @param isUrgent writes the line immediately, even in the background */
+  write(line: string, isUrgent = false): void {
+    if (isUrgent) {
+      this.#options.write(`${line}\n`);
+      return;
+    }
     this.#held.push(line);
     if (this.#held.length > MAX_HELD) {
       this.#held.shift();
