@@ -97,7 +97,8 @@ export class TlsDialer {
           peer?.identity.id === wanted
             ? peer.whyDistrusted(trust, Date.now())
             : `it is ${peer?.identity.id ?? "no member of the mesh"}, and not ${wanted}; its agent must join with a token for that service`;
-        if (why !== undefined || peer === undefined) return new Error(why);
+        if (why !== undefined || peer === undefined)
+          return Object.assign(new Error(why), { code: "CERT_REJECTED" });
         verified(own, peer);
         return undefined;
       },

@@ -125,7 +125,12 @@ export const FAILURE_RESPONSES: Readonly<Record<FailedAttemptEnd, Failure>> = {
   "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
 };
 
+/** Matches the code of a certificate or TLS error, with which `errorText` ends the description of an attempt. */
+const TLS_ERROR_CODE = /\((?:ERR_TLS_|ERR_SSL_|UNABLE_TO_|\w*CERT)\w*\)$/;
+
 interface AttemptHistory {
+  /** Whether the endpoint's agent denied access. */
+  readonly isDenied: boolean;
   readonly attempts: number;
   readonly history: string;
   /** The host, if it is outside the mesh. */
@@ -134,16 +139,23 @@ interface AttemptHistory {
 
 export function describeFailedRequest(
   end: FailedAttemptEnd,
-  { attempts, history, outside }: AttemptHistory,
+  story: AttemptHistory,
   decision: RoutingDecision | undefined,
 ): string {
   const { status, what } = FAILURE_RESPONSES[end];
+  const { attempts, history } = story;
   const tried = attempts === 1 ? "" : ` after ${attempts} attempts`;
-  const advice =
-    outside !== undefined && end === "connect-failed"
-      ? `The host is outside the mesh. ${outsideHostAdvice(outside)}`
-      : failureAdvice(end, decision);
+  const advice = end === "connect-failed" ? connectAdvice(story) : failureAdvice(end, decision);
   return `${status}: ${what}${tried}: ${history}. ${advice}`;
+}
+
+function connectAdvice({ history, outside, isDenied }: AttemptHistory): string {
+  if (outside !== undefined) return `The host is outside the mesh. ${outsideHostAdvice(outside)}`;
+  if (isDenied)
+    return "The instance's agent denied access. Check the caller's identity and the service's access rules.";
+  if (TLS_ERROR_CODE.test(history))
+    return "The port is open, but the TLS handshake failed. Check the certificate and TLS settings of the instance or its agent.";
+  return FAILURE_RESPONSES["connect-failed"].advice;
 }
 
 /** For a timeout, names the rule that overrode the service's timeout, if any. */

@@ -10,6 +10,7 @@ import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
 import {
+  PROTOCOL_MISMATCH_RESULT,
   parseRefusalCause,
   type RequestResult,
   SUCCESS_RESULT,
@@ -400,6 +401,7 @@ export class ProxiedRequest implements AttemptListener {
 
   #outcomeOf(end: AttemptEndReason, status: number, nowMs: number): AttemptOutcome {
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
+    if (this.#connection?.isProtocolMismatch) return "failure";
     if (mayBeDeadlineMiss(end, status) && this.#exchange.isDelayed) return "cancelled";
     const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
     return outcome === "failure" && this.#wasCut ? "cancelled" : outcome;
@@ -514,7 +516,12 @@ export class ProxiedRequest implements AttemptListener {
     if (failure.status === 0)
       return void this.#finish(status, failure.reason, nowMs, wasCut ? SUCCESS_RESULT : undefined);
     const outside = this.#route === undefined ? this.#exchange.host : undefined;
-    const story = { attempts: this.#attempts, history: this.#history, outside };
+    const story = {
+      attempts: this.#attempts,
+      history: this.#history,
+      outside,
+      isDenied: refusal?.cause === "access",
+    };
     this.fail(
       failure.status,
       failure.reason,
@@ -535,7 +542,7 @@ export class ProxiedRequest implements AttemptListener {
     recordSentRequest(this.#context, this.#exchange, {
       status,
       reason,
-      known,
+      known: this.#connection?.isProtocolMismatch ? PROTOCOL_MISMATCH_RESULT : known,
       route: this.#route,
       called: this.called,
       chosen: this.#service,

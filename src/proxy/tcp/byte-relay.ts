@@ -1,12 +1,12 @@
 import type { Socket } from "node:net";
 import { errorText } from "../../shared/network/error-text.ts";
-import { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
 import { isDisconnected, resetSocket } from "../connections/reset-socket.ts";
 import { readTunnelBytes } from "../connections/socket-reader.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "../connections/socket-writer.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";
+import { TcpMeter } from "./tcp-meter.ts";
 
 /** How long an endpoint has to read the remaining data after the client has closed gracefully. */
 const MAX_FINAL_READ_MS = 30_000;
@@ -21,7 +21,7 @@ export type RelayEnd = Extract<AttemptEndReason, "responded" | "truncated" | "cl
 
 /** Copies bytes in both directions, each until its sender closes it. A failure of one side is passed to the other. */
 export class ByteRelay implements ConnectionUser {
-  readonly meter = new ConnectionMeter();
+  readonly meter = new TcpMeter();
   readonly #client: Socket;
   readonly #connection: EndpointConnection;
   readonly #ended: (end: RelayEnd, detail: string) => void;

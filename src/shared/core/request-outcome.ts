@@ -26,6 +26,10 @@ export interface RequestResult {
 export const SUCCESS_RESULT: RequestResult = { outcome: "success", cause: "" };
 export const ABANDONED_RESULT: RequestResult = { outcome: "abandoned", cause: "" };
 export const NO_INSTANCE_RESULT: RequestResult = { outcome: "no_response", cause: "no instance" };
+export const PROTOCOL_MISMATCH_RESULT: RequestResult = {
+  outcome: "no_response",
+  cause: "protocol mismatch",
+};
 export const TIMEOUT_RESULT: RequestResult = { outcome: "no_response", cause: "timeout" };
 
 /** An inbound listener names the cause of its refusal in this header, which the caller's agent removes. */

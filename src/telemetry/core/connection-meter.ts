@@ -31,6 +31,8 @@ export interface MeteredConnection {
    * sent nothing.
    */
   readonly isAnswered: boolean;
+  /** Whether the instance's agent expected HTTP, and rejected the client's protocol. */
+  readonly isProtocolMismatch?: boolean;
   readonly closeEvent: CloseEvent | undefined;
 }
 
