@@ -5,6 +5,7 @@ import type { LimitsSpec } from "../routing/core/limits/limit-spec.ts";
 import type { GuardSpec, MatchSpec } from "../routing/core/route-spec.ts";
 import type { EndpointState } from "../shared/core/endpoint.ts";
 import type { Instance } from "../shared/core/instance.ts";
+import type { ReportedStatus } from "../shared/core/status-report.ts";
 import type { ExplainedWeight } from "../shared/core/weight-source.ts";
 import type { TrafficEvidence } from "../telemetry/core/health/main-cause.ts";
 import type { ConnectionStats } from "../telemetry/core/recent-connections.ts";
@@ -25,6 +26,9 @@ export interface AdminPages {
   readonly status: ServerStatus & ServerResources;
   readonly members: { readonly members: readonly ClusterMember[] };
   readonly agents: readonly AgentView[];
+  /** The problems that the agents of all replicas report. */
+  readonly reported: ReportedStatus;
+  readonly "reported?": ReportedStatus;
   readonly events: readonly MeshEvent[];
   readonly alarms: Omit<AlarmReport, "alarms"> & {
     /** The alarms that are currently firing. */

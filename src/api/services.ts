@@ -9,6 +9,7 @@ import * as registry from "../gen/weir/v1/registry.ts";
 import { ResourceServiceService } from "../gen/weir/v1/resource.ts";
 import { RightsServiceService } from "../gen/weir/v1/rights.ts";
 import { RolloutServiceService, RouteServiceService } from "../gen/weir/v1/route.ts";
+import { StatusServiceService } from "../gen/weir/v1/status.ts";
 import { TapServiceService } from "../gen/weir/v1/tap.ts";
 import { WeightServiceService } from "../gen/weir/v1/weight.ts";
 import { CLUSTER_MESSAGE } from "../replication/cluster-status.ts";
@@ -107,6 +108,7 @@ export const GRPC_SERVICES = {
   rights: { definition: RightsServiceService, methods: {} },
   rollouts: { definition: RolloutServiceService, methods: {} },
   routes: { definition: RouteServiceService, methods: {} },
+  status: { definition: StatusServiceService, methods: {} },
   taps: { definition: TapServiceService, methods: { tap: { read: tapBatchFromWire } } },
   weights: { definition: WeightServiceService, methods: {} },
 };

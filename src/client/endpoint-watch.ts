@@ -9,6 +9,7 @@ import type {
 import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../shared/core/names.ts";
+import type { LocalStatus } from "../shared/core/status-report.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { Destination } from "../shared/grpc/client/destination.ts";
 import { repeatEvery } from "../shared/timing/repeat.ts";
@@ -23,6 +24,7 @@ import {
   ConnectionLoop,
   type ConnectionState,
 } from "./connection-loop.ts";
+import { StatusSender } from "./status-sender.ts";
 import type {
   AgentHello,
   ServiceSubscription,
@@ -77,6 +79,8 @@ export interface EndpointWatchOptions extends ConnectionDependencies {
   /** The version vector of the endpoints that the client already has. Default: none. */
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
+  /** Called repeatedly, with whether all replicas read status reports. */
+  readonly onSharesStatus?: (isShared: boolean) => void;
   /** Answers a tap query. The returned promise must not reject. */
   readonly onTap?: ((question: AgentTapRequest) => Promise<AgentTapResponse>) | undefined;
   /** Called after each successful connect and each failure. */
@@ -92,6 +96,7 @@ export class EndpointWatch {
   /** Services whose draining endpoints were reported on the current stream. */
   readonly #introduced = new Set<ServiceKey>();
   readonly #batcher = new ReportBatcher();
+  readonly #status = new StatusSender();
   #hello: AgentHello;
   #stream: WatchStream | undefined;
   #epoch = 0;
@@ -211,6 +216,15 @@ export class EndpointWatch {
     if (demands.length > 0) this.#stream?.reportDemand?.(demands);
   }
 
+  /**
+   * @param read returns the agent's current status; called only while connected
+   * @returns whether a report was sent
+   */
+  reportStatus(read: () => LocalStatus): boolean {
+    if (this.#stream === undefined || !this.#loop.isConnected) return false;
+    return this.#status.send(this.#stream, read());
+  }
+
   #open(destination: Destination, events: ConnectionEvents): { close(): void } {
     const hello = { ...this.#hello, seen: this.#seen.list() };
     const stream = this.#options.source.open(destination, hello, {
@@ -228,6 +242,7 @@ export class EndpointWatch {
         this.#lastUpdateAtMs = this.#options.clock.nowMs();
         events.alive();
       },
+      sharesStatus: (isShared) => this.#options.onSharesStatus?.(isShared),
       limits: (limits) => this.#options.onLimits?.(limits),
       tap: (question) =>
         void this.#options.onTap?.(question).then((one) => stream.answerTap?.(one)),

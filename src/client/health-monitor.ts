@@ -47,12 +47,21 @@ export interface HealthMonitorOptions {
   readonly onResult?: (result: ProbeResult) => void;
 }
 
+export interface LastCheck {
+  readonly target: ProbeTarget;
+  readonly health: Health;
+  /** `undefined` before the first result. */
+  readonly detail: string | undefined;
+}
+
 interface Watched {
   readonly plan: ProbePlan;
   readonly abort: AbortController;
   readonly addedAtMs: number;
   state: ProbeState;
   hasReported: boolean;
+  /** The detail of the latest result that agrees with `state`. */
+  detail?: string;
   lastSentAtMs: number;
   cancelTimer: () => void;
 }
@@ -99,6 +108,18 @@ export class HealthMonitor {
     return healthIn(this.#watched.get(instanceKey)?.state ?? STARTING_PROBE_STATE);
   }
 
+  /** Returns the probe's target, and the latest result that explains the instance's health. */
+  lastCheckOf(instanceKey: string): LastCheck | undefined {
+    const watched = this.#watched.get(instanceKey);
+    return (
+      watched && {
+        target: watched.plan.target,
+        health: healthIn(watched.state),
+        detail: watched.detail,
+      }
+    );
+  }
+
   stop(): void {
     for (const instanceKey of [...this.#watched.keys()]) this.remove(instanceKey);
   }
@@ -140,8 +161,10 @@ export class HealthMonitor {
     const isNews = hasReported ? watched.state.isHealthy !== before.isHealthy : !isTolerated;
     watched.hasReported ||= isNews;
     this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
-    if (watched.hasReported && result.ok === watched.state.isHealthy)
+    if (watched.hasReported && result.ok === watched.state.isHealthy) {
+      watched.detail = result.detail;
       this.#options.onResult?.(result);
+    }
     // Calls `onChange` last, because the callback may remove the instance.
     if (isNews) onChange(instanceKey, healthIn(watched.state), result.detail);
   }

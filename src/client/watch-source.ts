@@ -6,6 +6,7 @@ import type {
 } from "../discovery/core/update.ts";
 import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
 import type { Locality } from "../shared/core/instance.ts";
+import type { StatusReport } from "../shared/core/status-report.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { StreamEnd } from "../shared/grpc/stream-end.ts";
@@ -57,6 +58,8 @@ export interface WatchListener {
   update(update: WatchUpdate): void;
   /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
   heartbeat(reportSeconds?: number): void;
+  /** Called after the welcome and each heartbeat, with whether all replicas read status reports. */
+  sharesStatus?(isShared: boolean): void;
   limits?(limits: LimitShares): void;
   tap?(question: AgentTapRequest): void;
   /** Called when the server rejects some subscriptions. The stream stays open. */
@@ -82,6 +85,7 @@ export interface WatchStream {
   reportInFlight(reports: readonly InFlightReport[]): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand?(demands: readonly LimitDemand[]): void;
+  reportStatus?(report: StatusReport): void;
   answerTap?(answer: AgentTapResponse): void;
   heartbeat(sequence: number): void;
   /** Announces that this agent sends no more requests, so that drains stop waiting for it. The stream then ends. */

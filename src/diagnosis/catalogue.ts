@@ -12,6 +12,7 @@ import { ROLLOUT_RULES } from "./rollout-rules.ts";
 import { type DiagnosisRule, toSentence } from "./rule.ts";
 import { SERVER_RULES } from "./server-rules.ts";
 import { SERVICE_RULES } from "./service-rules.ts";
+import { STATUS_RULES } from "./status-rules.ts";
 import { TCP_RULES } from "./tcp-rules.ts";
 import { TRAFFIC_RULES } from "./traffic-rules.ts";
 import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
@@ -27,6 +28,7 @@ const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...SERVICE_RULES,
   ...ACCESS_RULES,
   ...TCP_RULES,
+  ...STATUS_RULES,
   ...FLEET_RULES,
   ...XDS_RULES,
   ...XDS_POLICY_RULES,

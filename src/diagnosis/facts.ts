@@ -8,6 +8,7 @@ import type {
 } from "../api/control-plane-api.ts";
 import type { ClusterSummary } from "../replication/cluster-status.ts";
 import type { CertificateState } from "../shared/core/gateway-report.ts";
+import type { ReportedStatus } from "../shared/core/status-report.ts";
 import type { CaExpiryStatus } from "../shared/core/trust.ts";
 import type { TrafficIncidents } from "../telemetry/core/health/service-health.ts";
 import type { CertificateFacts } from "./check-probe.ts";
@@ -31,6 +32,8 @@ export interface MeshFacts {
   readonly services: readonly ServiceFacts[] | undefined;
   readonly alarms: AlarmReport | undefined;
   readonly callers: readonly ServiceCallers[] | undefined;
+  /** The problems that agents report; `undefined` if the server is too old to collect them. */
+  readonly reported?: ReportedStatus | undefined;
   /** Replicas that use a copy of another replica's key; `undefined` without a CA. */
   readonly clonedReplicaIds?: readonly string[] | undefined;
   readonly sharedHolders?: readonly string[] | undefined;

@@ -5,6 +5,7 @@ import { formatCountOf } from "../shared/core/counted.ts";
 import type { ServiceDefaults } from "../shared/core/instance.ts";
 import { KUBE_POD_KEY } from "../shared/core/kubernetes-metadata.ts";
 import { DEFAULT_NAMESPACE } from "../shared/core/names.ts";
+import { describeHealthCheck, findInstanceReport } from "../shared/core/status-report.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
 import { kubectlCommandFor } from "./pods.ts";
 import { abbreviateList, type DiagnosisRule, type RuleViolation, weirCommand } from "./rule.ts";
@@ -70,12 +71,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
           { what: "The service has no instance left, but clients still send requests.", fix: list },
         ];
       const what = `The service has ${formatCountOf(instances.length, "instance")} and none is healthy: ${abbreviateList(instanceIdsOf(instances))}.`;
-      return [
-        {
-          what,
-          fix: probeAdvice(list, instances[0]),
-        },
-      ];
+      return [explainUnhealthy(what, list, instances, facts)];
     }),
   },
   {
@@ -86,10 +82,14 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     find: ofInstances((service, facts) => {
       const { instances } = service;
       const sick = instances.filter((instance) => !isUsable(instance));
-      return when(sick.length > 0 && sick.length < instances.length, () => ({
-        what: `The service has unhealthy instances (${sick.length} of ${instances.length}): ${abbreviateList(instanceIdsOf(sick))}.`,
-        fix: probeAdvice(weirCommand(facts, `endpoints ${cliServiceName(service)}`), sick[0]),
-      }));
+      return when(sick.length > 0 && sick.length < instances.length, () =>
+        explainUnhealthy(
+          `The service has unhealthy instances (${sick.length} of ${instances.length}): ${abbreviateList(instanceIdsOf(sick))}.`,
+          weirCommand(facts, `endpoints ${cliServiceName(service)}`),
+          sick,
+          facts,
+        ),
+      );
     }),
   },
   {
@@ -255,6 +255,27 @@ function inWords({
   policy: string;
 }): string {
   return `${protocol}/${policy || "the agent's policy"}`;
+}
+
+/**
+ * Adds the result of a failing health check to a finding, if an agent has reported one.
+ * @param list the command that lists the service's instances
+ */
+function explainUnhealthy(
+  what: string,
+  list: string,
+  sick: readonly InstanceFacts[],
+  { reported }: MeshFacts,
+): Omit<RuleViolation, "subject"> {
+  for (const one of sick) {
+    const check = findInstanceReport(reported, one.instance)?.healthCheck;
+    if (check === undefined || check.isPassing) continue;
+    return {
+      what: `${what} The health check of ${one.instance.id} reports: ${describeHealthCheck(check)}.`,
+      fix: `${kubectlCommandFor(one, "describe pod") ?? list}    # then repair the application, or correct its health check`,
+    };
+  }
+  return { what, fix: probeAdvice(list, sick[0]) };
 }
 
 function probeAdvice(list: string, sick: InstanceFacts | undefined): string {

@@ -4,6 +4,7 @@ import {
   SOURCE_LOOPBACK,
 } from "../shared/core/agent-labels.ts";
 import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
+import { describeMismatch, findInstanceReport } from "../shared/core/status-report.ts";
 import { quoteUntrusted } from "../shared/core/text.ts";
 import type { InstanceFacts } from "./facts.ts";
 import { abbreviateList, type DiagnosisRule } from "./rule.ts";
@@ -38,9 +39,18 @@ export const TCP_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "A TCP or TLS service is registered as HTTP",
     why: "Agents expect HTTP on the port, so the clients of the service hang or receive an HTTP error.",
-    find: perServiceCheck(({ instances = [] }) => {
-      const wrong = instances.filter(({ instance }) => instance.metadata.has(NOT_HTTP_LABEL));
-      const evidence = wrong[0]?.instance.metadata.get(NOT_HTTP_LABEL);
+    find: perServiceCheck(({ instances = [] }, { reported }) => {
+      const mismatched = reported && {
+        ...reported,
+        instances: reported.instances.filter((one) => one.protocolMismatch),
+      };
+      const evidenceOf = ({ instance }: InstanceFacts): string | undefined => {
+        const mismatch = findInstanceReport(mismatched, instance)?.protocolMismatch;
+        // Older agents send no status, and set a label instead.
+        return mismatch ? describeMismatch(mismatch) : instance.metadata.get(NOT_HTTP_LABEL);
+      };
+      const wrong = instances.filter((one) => evidenceOf(one) !== undefined);
+      const evidence = wrong[0] && evidenceOf(wrong[0]);
       if (evidence === undefined) return [];
       return [
         {

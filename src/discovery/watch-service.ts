@@ -1,6 +1,7 @@
 import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
 import type { Locality, Metadata } from "../shared/core/instance.ts";
 import type { MeshError } from "../shared/core/mesh-error.ts";
+import type { StatusReport } from "../shared/core/status-report.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { ReplicaAddress } from "../shared/grpc/client/destination.ts";
 import type { Principal } from "../shared/listener/authorizer.ts";
@@ -88,6 +89,7 @@ export interface WatchSession {
   applied(applied: EndpointListAck): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand(demands: readonly LimitDemand[]): void;
+  reportStatus?(report: StatusReport): void;
   answerTap(answer: AgentTapResponse): void;
   /** Called when the stream can accept messages again after back-pressure. */
   writable(): void;
@@ -101,6 +103,8 @@ export interface WatchService {
   readonly heartbeatIntervalMs: number;
   /** The replicas that clients may connect to, including this one; empty if no addresses are configured. */
   readonly peers: () => readonly ReplicaAddress[];
+  /** Whether all known replicas read status reports. */
+  sharesStatus(): boolean;
   /**
    * Opens a session. Each subscription requires the caller's `watch` permission for the service.
    * @throws MeshError INVALID_ARGUMENT, LIMIT_REACHED or DRAINING.

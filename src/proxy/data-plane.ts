@@ -5,6 +5,7 @@ import { ControlPlaneClient } from "../client/control-plane-client.ts";
 import type { EndpointWatch } from "../client/endpoint-watch.ts";
 import { HealthMonitor, type ProbePlan } from "../client/health-monitor.ts";
 import { InstanceAddressFinder } from "../client/instance-locator.ts";
+import { buildInstanceReport } from "../client/instance-report.ts";
 import type { AgentSnapshotStore } from "../client/last-known-good.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
@@ -23,6 +24,7 @@ import {
   STARTING_PROBE_STATE,
 } from "../shared/core/probe-state.ts";
 import { parseSpiffeId } from "../shared/core/spiffe-id.ts";
+import type { LocalStatus } from "../shared/core/status-report.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { Prober, ViaAgentProber } from "../shared/probe/prober.ts";
@@ -105,6 +107,9 @@ export class DataPlane {
   #watch: Uplink | undefined;
   #registrations: RegistrationClient | undefined;
   readonly #traffic = new TrafficReporter();
+  #needsLegacyStatus = false;
+  #hasReportedEarly = false;
+  #saveError = "";
   #cancelTraffic: () => void = () => undefined;
 
   /** The cached result of `caller`, which rules may need for every request. */
@@ -160,7 +165,7 @@ export class DataPlane {
       clock,
       random,
       prober,
-      onChange: (key, health, detail) => this.#registrations?.healthChanged(key, health, detail),
+      onChange: (key, health, detail) => this.setHealth(key, health, detail),
     });
   }
 
@@ -171,6 +176,11 @@ export class DataPlane {
   /** Monotonic time of the last message from a control plane; `undefined` before the first. */
   get lastHeardAtMs(): number | undefined {
     return this.#watch?.lastHeardAtMs;
+  }
+
+  /** Whether a replica is too old to read status reports, and learns of problems only from labels and failed calls. */
+  get needsLegacyStatus(): boolean {
+    return this.#needsLegacyStatus;
   }
 
   readonly limitsOf = (service: ServiceKey) => this.table.entry(service)?.upstream.limits;
@@ -198,7 +208,16 @@ export class DataPlane {
     this.#watch = (this.#deps.openUplink ?? directUplink)(
       { table: this.table, limits, onReportsDropped },
       (parts) => {
-        const options = { ...parts, seen: this.#seen, onConnection, onTap: taps?.answer };
+        const options = {
+          ...parts,
+          seen: this.#seen,
+          onConnection,
+          onTap: taps?.answer,
+          onSharesStatus: (isShared: boolean) => {
+            this.#setLegacyStatus(!isShared);
+            this.#reportStatusEarly();
+          },
+        };
         this.#announced = { hello, watch: this.#client.watch(hello, options) };
         return this.#announced.watch;
       },
@@ -224,6 +243,8 @@ export class DataPlane {
         return this.#options.config.operations ? all : all.map(withoutOperations);
       });
       this.#watch?.reportDemand(() => limits.takeDemand());
+      this.#announced?.watch.reportStatus(() => this.#status());
+      this.#hasReportedEarly = false;
       this.table.forgetUnused();
       this.table.applyHeld();
       this.#caller = undefined;
@@ -294,9 +315,10 @@ export class DataPlane {
     this.#subscribe();
   }
 
-  /** Sets the health of an instance that reports its own health instead of being probed. */
+  /** Sets an instance's health, as its health check or the application itself reports it. */
   setHealth(key: string, health: Health, detail: string): void {
     this.#registrations?.healthChanged(key, health, detail);
+    if (health === "unhealthy") this.#reportStatusEarly();
   }
 
   /** Deregisters one instance. Resolves when a server has confirmed it, or after 2 s. */
@@ -338,6 +360,36 @@ export class DataPlane {
       .map((key) => `nothing is known of ${key} yet (${server})`);
     const knowsNothing = subscribeAll && !isConnected && this.table.size === 0;
     return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
+  }
+
+  #status(): LocalStatus {
+    const { status } = this.#options;
+    // Keep the first of consecutive errors, because each retry names another temporary file and would cause a report.
+    const { failure } = this.#saver;
+    this.#saveError = failure === undefined ? "" : this.#saveError || failure.message;
+    return {
+      instances: this.instances().flatMap(
+        (view) =>
+          buildInstanceReport(
+            view,
+            this.#monitor.lastCheckOf(view.key),
+            status?.mismatchOf(view.key),
+          ) ?? [],
+      ),
+      closedPorts: status?.closedPorts() ?? [],
+      saveError: this.#saveError,
+    };
+  }
+
+  /** Sends at most one report between two periodic reports, so that a cause arrives together with its failure. */
+  #reportStatusEarly(): void {
+    this.#hasReportedEarly ||= this.#announced?.watch.reportStatus(() => this.#status()) === true;
+  }
+
+  #setLegacyStatus(isNeeded: boolean): void {
+    if (isNeeded === this.#needsLegacyStatus) return;
+    this.#needsLegacyStatus = isNeeded;
+    this.#options.status?.onLegacyChange();
   }
 
   #findMachineAddress(network: LocalNetwork): void {

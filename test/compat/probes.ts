@@ -13,7 +13,7 @@ export interface OutputProbe {
 /** Omits `/findings`, which contacts the machine's default ports. `weir check` prints the same findings. */
 const SERVER_PAGES = [
   ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
-  ...["/traffic", "/trends", "/gateways", "/prometheus/targets"],
+  ...["/traffic", "/trends", "/gateways", "/reported", "/prometheus/targets"],
   ...["/instances", "/endpoints", "/traffic", "/policy", "/routes", "/rules"].map(
     (path) => `${path}?service=orders`,
   ),

@@ -16,6 +16,7 @@ import * as registry from "../../src/gen/weir/v1/registry.ts";
 import * as resource from "../../src/gen/weir/v1/resource.ts";
 import * as rights from "../../src/gen/weir/v1/rights.ts";
 import * as route from "../../src/gen/weir/v1/route.ts";
+import * as status from "../../src/gen/weir/v1/status.ts";
 import * as tap from "../../src/gen/weir/v1/tap.ts";
 import * as traffic from "../../src/gen/weir/v1/traffic.ts";
 import * as types from "../../src/gen/weir/v1/types.ts";
@@ -51,6 +52,7 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...identity,
     ...rights,
     ...route,
+    ...status,
     ...tap,
     ...weight,
   },
@@ -68,6 +70,7 @@ const THEIRS = loadSync(
     "weir/v1/route.proto",
     "weir/v1/gateway.proto",
     "weir/v1/peer.proto",
+    "weir/v1/status.proto",
     "weir/v1/tap.proto",
     "weir/v1/weight.proto",
     "weir/replication/v1/replication.proto",

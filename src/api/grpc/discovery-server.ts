@@ -184,6 +184,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     }
     const isDataPlane = hello.role === WatcherRole.WATCHER_ROLE_DATA_PLANE;
     this.confirmsHalfClose = isDataPlane;
+    this.readsSharesStatus = hello.capabilities.includes("status");
     this.#session = this.watches.open(
       this.#caller,
       {
@@ -223,6 +224,8 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     } else if (message.$case === "demands") {
       const demands = message.value.demands.slice(0, MAX_DEMANDS) as LimitDemand[];
       session.reportDemand(demands.filter(({ key }) => LIMIT_KEY.test(key)));
+    } else if (message.$case === "status") {
+      session.reportStatus?.(message.value);
     } else if (message.$case === "tap") session.answerTap(tapResponseFromWire(message.value));
   }
 

@@ -11,6 +11,8 @@ import { msToDuration } from "../../shared/wire/duration.ts";
 /** Writes the responses that `Watch` and `WatchEndpoints` have in common. Both encode them identically. */
 export class WatchWriter implements WatchSink {
   protected readonly watches: WatchService;
+  /** Whether the client has the capability `status`. */
+  protected readsSharesStatus = false;
   readonly #call: OutgoingStream<Uint8Array>;
   #heartbeats = 0;
 
@@ -31,7 +33,11 @@ export class WatchWriter implements WatchSink {
     const trafficReportSeconds = reportSeconds > 1 ? reportSeconds : undefined;
     this.write({
       $case: "heartbeat",
-      value: { sequence: BigInt(++this.#heartbeats), trafficReportSeconds },
+      value: {
+        sequence: BigInt(++this.#heartbeats),
+        trafficReportSeconds,
+        sharesStatus: this.#sharesStatus,
+      },
     });
   }
 
@@ -56,8 +62,13 @@ export class WatchWriter implements WatchSink {
         heartbeatInterval: msToDuration(heartbeatIntervalMs),
         replicas: [...peers()],
         capabilities: [...REPLICA_CAPABILITIES],
+        sharesStatus: this.#sharesStatus,
       },
     });
+  }
+
+  get #sharesStatus(): boolean | undefined {
+    return this.readsSharesStatus ? this.watches.sharesStatus() : undefined;
   }
 
   /** @returns false on backpressure */

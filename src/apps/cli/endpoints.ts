@@ -1,7 +1,16 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { InstanceListing } from "../../api/control-plane-api.ts";
+import { formatCountOf } from "../../shared/core/counted.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
 import { formatAddress, type Metadata, NO_METADATA } from "../../shared/core/instance.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import {
+  describeHealthCheck,
+  describeMismatch,
+  findInstanceReport,
+  type ReportedStatus,
+} from "../../shared/core/status-report.ts";
+import { unlessUnimplemented } from "./cluster-of.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
@@ -51,17 +60,41 @@ export function defineEndpoints(command: Command, context: CliContext): void {
     .action(async (text: string, options: EndpointsOptions) => {
       const { namespace, service } = parseServiceArgument(context, options, text);
       const label = options.label ?? NO_METADATA;
-      const { list, decided } = await withApi(context, options, async (api) => ({
-        list: await waitForHealthyInstances(context.clock, options.wait ?? 0, async () => {
+      const { list, decided, reported } = await withApi(context, options, async (api) => {
+        const fetchReported = () =>
+          unlessUnimplemented(api.status.getReportedStatus({ namespace, service }));
+        const list = await waitForHealthyInstances(context.clock, options.wait ?? 0, async () => {
           const request = { namespace, service, metadata: label };
           return (await api.registry.listInstances(request)).instances;
-        }),
-        decided: await fetchOperatorPolicies(api, namespace),
-      }));
+        }).catch(async (error: unknown) => {
+          if (
+            error instanceof MeshError &&
+            error.code === "SERVICE_NOT_FOUND" &&
+            options.output !== "json"
+          )
+            sayProblems(context, [], await fetchReported());
+          throw error;
+        });
+        return {
+          list,
+          decided: await fetchOperatorPolicies(api, namespace),
+          reported: await fetchReported(),
+        };
+      });
       const operatorPolicy = decided.of({ namespace, service }) ?? null;
       if (options.output === "json") {
-        printJson(context, { namespace, service, operatorPolicy, endpoints: list.map(asJson) });
-      } else if (list.length > 0) {
+        const endpoints = list.map((listing) => asJson(listing, reported));
+        const closedPorts = reported?.closedPorts ?? [];
+        printJson(context, {
+          namespace,
+          service,
+          operatorPolicy,
+          endpoints,
+          ...(closedPorts.length > 0 && { closedPorts }),
+        });
+        return;
+      }
+      if (list.length > 0) {
         context.terminal.out(formatTable(COLUMNS, list, context.terminal.hasColours));
         if (operatorPolicy !== null) {
           context.terminal.say(`balanced by ${operatorPolicy}, as set by an operator`);
@@ -70,7 +103,31 @@ export function defineEndpoints(command: Command, context: CliContext): void {
         const which = label.size > 0 ? ` with ${formatPairs(label)}` : "";
         context.terminal.say(`${namespace}/${service} has no instances${which}`);
       }
+      sayProblems(context, list, reported);
     });
+}
+
+/** Prints the problems that agents report about the listed instances and about calls to the service. */
+function sayProblems(
+  { terminal }: CliContext,
+  list: readonly InstanceListing[],
+  reported: ReportedStatus | undefined,
+): void {
+  for (const { instance } of list) {
+    const { healthCheck, protocolMismatch } = findInstanceReport(reported, instance) ?? {};
+    if (instance.health === "unhealthy" && healthCheck?.isPassing === false)
+      terminal.say(`${instance.id} is unhealthy: ${describeHealthCheck(healthCheck)}`);
+    if (protocolMismatch !== undefined)
+      terminal.say(
+        `${instance.id} is registered as HTTP, but its ${describeMismatch(protocolMismatch)}; register it with --protocol tcp`,
+      );
+  }
+  for (const { agentId, address, reason } of reported?.closedPorts ?? [])
+    terminal.say(`agent ${agentId} refuses connections at ${address}: ${reason}`);
+  for (const { service, count, source } of reported?.unknownNames ?? [])
+    terminal.say(
+      `${formatCountOf(count, "call")} to ${service} failed within two minutes${source && `; one caller is ${source}`}`,
+    );
 }
 
 function countOf(text: string): number {
@@ -84,8 +141,9 @@ function addressOf({ instance }: InstanceListing): string {
 }
 
 /** The JSON output format is stable. */
-function asJson(listing: InstanceListing): object {
+function asJson(listing: InstanceListing, reported: ReportedStatus | undefined): object {
   const { instance, registeredAtMs } = listing;
+  const { healthCheck, protocolMismatch } = findInstanceReport(reported, instance) ?? {};
   return {
     id: instance.id,
     registrationId: instance.registrationId,
@@ -94,6 +152,8 @@ function asJson(listing: InstanceListing): object {
     ports: instance.ports,
     state: listing.state,
     health: instance.health,
+    healthCheck,
+    protocolMismatch,
     isDraining: listing.isDraining,
     weight: instance.weight,
     effectiveWeight: listing.effectiveWeight,

@@ -43,6 +43,7 @@ import { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
 import { hasSeenPosition, storePositions } from "./resources/store-position.ts";
 import { followRights } from "./rights/follow-rights.ts";
+import { StatusReports } from "./status/status-reports.ts";
 import { MeshTraffic, type TrafficPeers } from "./traffic/traffic.ts";
 
 export interface ControlPlaneOptions {
@@ -172,6 +173,7 @@ export function assembleReplica(
     resources,
     delivery,
     storeHealth,
+    statusReports: statusReportsOf(options, cluster),
     rights: followRights(options, delivery, registry),
     replica,
   };
@@ -225,6 +227,15 @@ function resourcesOf(
 function limitsOf(options: ControlPlaneOptions, discovery: Discovery, hearsAll: () => boolean) {
   const isComplete = (): boolean => discovery.isComplete && hearsAll();
   return new LimitDivider({ ...options, isComplete, peers: options.cluster });
+}
+
+function statusReportsOf(
+  options: ControlPlaneOptions,
+  cluster: Cluster | undefined,
+): StatusReports {
+  const isReadByAll = (): boolean =>
+    (cluster?.releases.waitingFor("status")?.replicaIds.length ?? 0) === 0;
+  return new StatusReports({ ...options, isReadByAll, peers: options.cluster });
 }
 
 function trafficPeers(cluster: ClusterOptions | undefined): TrafficPeers | undefined {

@@ -16,6 +16,7 @@ import { rights } from "./rights/feature.ts";
 import { rollouts } from "./rollouts/feature.ts";
 import { routes } from "./routes/feature.ts";
 import { serviceAccess } from "./service-access/feature.ts";
+import { status } from "./status/feature.ts";
 import { taps } from "./taps/feature.ts";
 import { weights } from "./weights/feature.ts";
 import { xds } from "./xds/feature.ts";
@@ -73,6 +74,7 @@ const FEATURES = {
   backups,
   gateways,
   taps,
+  status,
   alarms,
   compat,
 } satisfies Record<string, Feature>;

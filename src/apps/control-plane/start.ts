@@ -26,6 +26,7 @@ import { startLeaderWork } from "./resources/leader-work.ts";
 import type { Resources } from "./resources/resources.ts";
 import { Guard, type GuardOptions } from "./rights/guard.ts";
 import type { Rights } from "./rights/rights.ts";
+import type { StatusReports } from "./status/status-reports.ts";
 import type { MeshTraffic } from "./traffic/traffic.ts";
 
 /** Agents are asked to leave this long before streams end, so that they do not all reconnect at once. */
@@ -49,6 +50,7 @@ export interface ControlPlane extends StepResults<"assemble"> {
   readonly admin: AdminViews;
   readonly resources: Resources;
   readonly traffic: MeshTraffic;
+  readonly statusReports: StatusReports;
   readonly rights: Rights;
   readonly features: OpenedFeatures;
   /** Moves client streams to a replica that has newly joined the cluster. */
@@ -77,7 +79,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const ends = [
     storeHealth.start(),
     parts.delivery.stop,
-    ...[traffic, rights, limits].map((part) => part.start()),
+    ...[traffic, rights, limits, parts.statusReports].map((part) => part.start()),
   ];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;

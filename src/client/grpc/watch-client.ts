@@ -20,6 +20,7 @@ import { prepareStream, StreamClient } from "../../shared/grpc/client/stream-cli
 import { durationToMs } from "../../shared/wire/duration.ts";
 import { localityToWire } from "../../shared/wire/parts.ts";
 import { positionToWire } from "../../shared/wire/positions.ts";
+import { statusReportToWire } from "../../shared/wire/status-report.ts";
 import { tapResponseToWire } from "../../telemetry/wire/tap.ts";
 import { trafficToWire } from "../../telemetry/wire/traffic.ts";
 import type { AgentHello, WatchListener, WatchSource, WatchStream } from "../watch-source.ts";
@@ -98,6 +99,7 @@ function receive(
       const { replicaId, epoch, heartbeatInterval, replicas } = message.value;
       const heartbeatIntervalMs = durationToMs(heartbeatInterval) || DEFAULT_HEARTBEAT_MS;
       listener.welcome({ replicaId, epoch: Number(epoch), heartbeatIntervalMs, replicas });
+      listener.sharesStatus?.(message.value.sharesStatus === true);
       return;
     }
     case "update": {
@@ -107,6 +109,7 @@ function receive(
     }
     case "heartbeat":
       listener.heartbeat(message.value.trafficReportSeconds);
+      listener.sharesStatus?.(message.value.sharesStatus === true);
       return;
     case "limits":
       listener.limits?.(message.value as unknown as LimitShares);
@@ -180,6 +183,9 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
     },
     reportDemand(demands) {
       stream.write({ message: { $case: "demands", value: { demands: [...demands] } } });
+    },
+    reportStatus(report) {
+      stream.write({ message: { $case: "status", value: statusReportToWire(report) } });
     },
     answerTap(answer) {
       stream.write({ message: { $case: "tap", value: tapResponseToWire(answer) } });

@@ -13,7 +13,7 @@ export const APP_PORTS_LABEL = "weir-ports";
 export const SOURCE_ADDRESS_LABEL = "weir-source";
 export const SOURCE_LOOPBACK = "loopback";
 
-/** The label for a port that is registered as HTTP but uses another protocol. Its value includes the evidence. */
+/** Describes a port that is registered as HTTP but uses another protocol, for replicas that read no status reports. */
 export const NOT_HTTP_LABEL = "weir-not-http";
 
 /** Adds the labels that have a value and fit, so that an instance at the metadata limit still registers. */

@@ -19,6 +19,7 @@ export const REPLICA_FEATURES = {
   "counted-guards": "the protection of Access, BackendTls and Rights from clients of NATS",
   "automatic-rollouts": "a Policy with `rollout`",
   tap: "tapping the agents of all replicas, and a grant of `tap`",
+  status: "showing the status of every agent at every replica",
 } as const;
 
 export type ReplicaCapability = keyof typeof REPLICA_FEATURES;
@@ -33,6 +34,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
  * `route-backends`: reads `managedBy` in a `Route`, and a backend's `port` and `status`.
  * `route-filters`: supports the kind `FilteredRoute`, regex groups in paths, and rate limits per JWT claim.
  * `route-guards`: reads the kind `GuardedRoute`.
+ * `status`: reads `shares_status` in the welcome and in heartbeats.
  * `tap`, which only `weir agent` and `weir gateway` add: responds to tap requests.
  */
 export const AGENT_CAPABILITIES: readonly string[] = [
@@ -43,6 +45,7 @@ export const AGENT_CAPABILITIES: readonly string[] = [
   "route-backends",
   "route-filters",
   "route-guards",
+  "status",
 ];
 
 /** The limit on stored capabilities, because a peer controls the list. It is far more than any release has. */

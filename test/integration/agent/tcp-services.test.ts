@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
@@ -159,8 +159,9 @@ test.each([
   expect(() => agentConfigFrom({ flags: { upstream }, env: {} })).toThrow(message);
 });
 
-test("an agent labels an instance with weir-not-http if its HTTP port speaks another protocol [full]", async () => {
+test("for older replicas, an agent labels an instance with weir-not-http if its HTTP port speaks another protocol [full]", async () => {
   const mesh = await aMeshWithIdentities();
+  vi.spyOn(mesh.plane.statusReports, "isReadByAll").mockReturnValue(false);
   const port = await greeter("220 ready\r\n");
   const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));
   await waitUntil(async () =>

@@ -41,6 +41,7 @@ export function healthyFacts(): CheckFacts {
       isWeir: true,
     },
     agents: [anAgent()],
+    reported: { instances: [], closedPorts: [], saveErrors: [], unknownNames: [] },
     services: [aService([anInstanceListing({ id: "a" }), anInstanceListing({ id: "b" })])],
     agent: {
       address: "127.0.0.1:15000",

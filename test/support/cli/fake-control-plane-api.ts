@@ -40,6 +40,14 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   taps: ControlPlaneApi["taps"] = {
     tap: () => Promise.reject(new MeshError("UNIMPLEMENTED", "no such call")),
   };
+  status: ControlPlaneApi["status"] = {
+    getReportedStatus: async () => ({
+      instances: [],
+      closedPorts: [],
+      saveErrors: [],
+      unknownNames: [],
+    }),
+  };
   readonly backups = {} as ControlPlaneApi["backups"];
   readonly gateways = {} as ControlPlaneApi["gateways"];
   readonly registrations: Registration[] = [];

@@ -68,7 +68,7 @@ export async function openApplication(
   cleanup.defer(() => upstreams?.stop());
   const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
   const servicePorts = new ServicePortManager(
-    proxy.plane.table,
+    proxy.plane,
     systemClock,
     log,
     first.keepTcpPortsOpen,

@@ -9,7 +9,7 @@ import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import { agentConfigFrom } from "../config.ts";
 import { ServicePortManager } from "./service-ports.ts";
 
-function aPortWithoutInstances(keepsOpen: boolean) {
+function aPortWithoutInstances(keepsOpen: boolean, needsLegacyStatus = true) {
   const [clock, config] = [new FakeClock(), agentConfigFrom({ flags: {}, env: {} })];
   const table = new ServiceTable({
     clock,
@@ -24,7 +24,8 @@ function aPortWithoutInstances(keepsOpen: boolean) {
   });
   table.subscribe("default", "db");
   const setAccepting = vi.fn(async () => {});
-  const stop = new ServicePortManager(table, clock, quietLog, keepsOpen).follow({
+  const ports = new ServicePortManager({ table, needsLegacyStatus }, clock, quietLog, keepsOpen);
+  const stop = ports.follow({
     address: "db:5432",
     service: serviceKey("default", "db"),
     destination: {},
@@ -37,10 +38,10 @@ function aPortWithoutInstances(keepsOpen: boolean) {
     clock.advance(ms);
     return reporter.take(table.upstreams(), "");
   };
-  return { setAccepting, stop, reportAfter };
+  return { ports, setAccepting, stop, reportAfter };
 }
 
-test("a closed local port of a TCP service is reported as failed calls, so that alarms can fire", () => {
+test("a closed local port of a TCP service is reported to older replicas as failed calls, so that alarms can fire", () => {
   const { setAccepting, stop, reportAfter } = aPortWithoutInstances(false);
   expect(setAccepting.mock.calls).toEqual([[false]]);
   const report = reportAfter(60_000);
@@ -53,4 +54,12 @@ test("a closed local port of a TCP service is reported as failed calls, so that 
 test("with keepTcpPortsOpen, the port of a service without instances stays open", () => {
   const { setAccepting, reportAfter } = aPortWithoutInstances(true);
   expect([setAccepting.mock.calls, reportAfter(60_000)]).toEqual([[], []]);
+});
+
+test("a closed local port appears in the status, and counts no failed calls", () => {
+  const { ports, reportAfter } = aPortWithoutInstances(false, false);
+  expect(ports.closedPorts()).toMatchObject([
+    { service: "default/db", address: "db:5432", isServiceUp: false },
+  ]);
+  expect(reportAfter(60_000)).toEqual([]);
 });

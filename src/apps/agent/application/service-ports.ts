@@ -1,16 +1,17 @@
+import type { DataPlane } from "../../../proxy/data-plane.ts";
 import {
   hasUsableDestination,
   portForNewConnection,
   whyNoDestination,
 } from "../../../proxy/upstream/destination.ts";
 import type { ServiceTable } from "../../../proxy/upstream/service-table.ts";
-import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
 import type { CallDestination } from "../../../routing/core/port-choice.ts";
 import { portOf } from "../../../shared/core/host-port.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { NO_INSTANCE_RESULT } from "../../../shared/core/request-outcome.ts";
+import type { ClosedPort } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
@@ -19,8 +20,10 @@ import type { ServicePort } from "./service-port.ts";
 /** How often the agent tries to reopen a port that another process has taken. */
 const RETRY_MS = 1_000;
 
-/** A closed port records one failed call per interval to trigger alarms, as the agent cannot see refused connections. */
+/** For replicas that read no status reports, a closed port records one failed call per interval to trigger alarms. */
 const FAILURE_EVERY_MS = 10_000;
+
+type Plane = Pick<DataPlane, "table" | "needsLegacyStatus">;
 
 interface PortState {
   /** Whether the service uses TCP. The value is kept after the last instance deregisters. */
@@ -40,6 +43,7 @@ interface PortState {
  * take an accepted connection as proof that the server is up.
  */
 export class ServicePortManager {
+  readonly #plane: Plane;
   readonly #table: ServiceTable;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -47,9 +51,10 @@ export class ServicePortManager {
   readonly #ports = new Map<ServicePort, PortState>();
 
   /** @param keepsOpen the setting `keepTcpPortsOpen` */
-  constructor(table: ServiceTable, clock: Clock, log: Log, keepsOpen: boolean) {
+  constructor(plane: Plane, clock: Clock, log: Log, keepsOpen: boolean) {
     this.#keepsOpen = keepsOpen;
-    this.#table = table;
+    this.#plane = plane;
+    this.#table = plane.table;
     this.#clock = clock;
     this.#log = log;
   }
@@ -81,6 +86,24 @@ export class ServicePortManager {
     return closed;
   }
 
+  closedPorts(): ClosedPort[] {
+    return [...this.#ports].flatMap(([port, { isAccepting, problem }]) => {
+      const reason = isAccepting ? problem : this.#whyClosed(port);
+      if (reason === undefined) return [];
+      const endpoints = this.#table.entry(port.service)?.set.endpoints() ?? [];
+      const isServiceUp = isAccepting || endpoints.some(({ state }) => state === "healthy");
+      return { service: port.service, address: port.address, reason, isServiceUp };
+    });
+  }
+
+  #whyClosed({ service, destination }: ServicePort): string {
+    const entry = this.#table.entry(service);
+    if (entry === undefined || entry.origin === "waiting")
+      return `no instance of ${service} is known yet`;
+    const { upstream } = entry;
+    return whyNoDestination(upstream, destination, upstream.candidates[0]) ?? upstream.whyEmpty();
+  }
+
   #update(port: ServicePort, state: PortState): void {
     const entry = this.#table.entry(port.service);
     const upstream = entry?.origin === "waiting" ? undefined : entry?.upstream;
@@ -98,7 +121,7 @@ export class ServicePortManager {
         : repeatEvery(this.#clock, FAILURE_EVERY_MS, () => this.#countFailure(port));
       void this.#apply(port, state);
     }
-    if (upstream !== undefined) this.#logChange(port, state, upstream);
+    if (upstream !== undefined) this.#logChange(port, state);
   }
 
   #notePort(port: ServicePort, state: PortState, { name, protocol }: Port): void {
@@ -113,17 +136,15 @@ export class ServicePortManager {
       );
   }
 
-  #logChange(port: ServicePort, state: PortState, upstream: UpstreamService): void {
+  #logChange(port: ServicePort, state: PortState): void {
     const { isAccepting } = state;
     if (state.isRefusalLogged === !isAccepting) return;
     state.isRefusalLogged = !isAccepting;
     const fields = { listen: port.address, service: port.service };
     if (isAccepting) this.#log.info(fields, "the port accepts connections again");
     else {
-      const why =
-        whyNoDestination(upstream, port.destination, upstream.candidates[0]) ?? upstream.whyEmpty();
       this.#log.warn(
-        { ...fields, why },
+        { ...fields, why: this.#whyClosed(port) },
         "the port refuses connections until its service has a usable instance",
       );
     }
@@ -131,7 +152,7 @@ export class ServicePortManager {
 
   #countFailure({ service }: ServicePort): void {
     const stats = this.#table.entry(service)?.upstream.stats;
-    if (stats === undefined) return;
+    if (stats === undefined || !this.#plane.needsLegacyStatus) return;
     stats.unavailable += 1;
     stats.requests.add("", "", NO_INSTANCE_RESULT, 0);
   }

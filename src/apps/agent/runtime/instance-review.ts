@@ -1,10 +1,8 @@
+import { isDeepStrictEqual } from "node:util";
 import { type InboundInstance, inboundLabels } from "../../../proxy/inbound-address.ts";
-import {
-  NOT_HTTP_LABEL,
-  SOURCE_ADDRESS_LABEL,
-  SOURCE_LOOPBACK,
-} from "../../../shared/core/agent-labels.ts";
+import { SOURCE_ADDRESS_LABEL, SOURCE_LOOPBACK } from "../../../shared/core/agent-labels.ts";
 import type { HostPort } from "../../../shared/core/host-port.ts";
+import { describeMismatch, type ProtocolMismatch } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 
@@ -34,7 +32,7 @@ export interface CheckedInstance {
 export class InstanceSetupChecker {
   /** The address at which the health check reached the application. */
   located: Pick<InboundInstance, "probe" | "programHost"> | undefined;
-  #notHttp: string | undefined;
+  #mismatch: ProtocolMismatch | undefined;
   readonly #instance: CheckedInstance;
   readonly #deps: SetupCheckDependencies;
   readonly #abort = new AbortController();
@@ -49,7 +47,11 @@ export class InstanceSetupChecker {
   get labels(): Record<string, string | undefined> {
     const { programHost } = this.located ?? {};
     const placed = { ...this.#instance.placed, ...(programHost !== undefined && { programHost }) };
-    return { ...inboundLabels(placed), [NOT_HTTP_LABEL]: this.#notHttp };
+    return inboundLabels(placed);
+  }
+
+  get mismatch(): ProtocolMismatch | undefined {
+    return this.#mismatch;
   }
 
   /** Schedules the first check, once the instance is registered and healthy. Only the first call has an effect. */
@@ -81,17 +83,17 @@ export class InstanceSetupChecker {
     if (this.#abort.signal.aborted) return;
     if (found !== undefined)
       this.#cancel = clock.after(AGAIN_AFTER_MS, () => void this.#checkProtocol());
-    if (found === this.#notHttp) return;
-    this.#notHttp = found;
+    if (isDeepStrictEqual(found, this.#mismatch)) return;
+    this.#mismatch = found;
     this.#instance.changed();
     if (found !== undefined)
       log.warn(
         { instance: this.#instance.placed.key },
-        `the instance is registered as HTTP, but its ${found}. Register a TCP or TLS service with --protocol tcp`,
+        `the instance is registered as HTTP, but its ${describeMismatch(found)}. Register a TCP or TLS service with --protocol tcp`,
       );
   }
 
-  async #findOtherProtocol(): Promise<string | undefined> {
+  async #findOtherProtocol(): Promise<ProtocolMismatch | undefined> {
     const { placed, hasServed } = this.#instance;
     const host = this.located?.probe?.target.host;
     // Only TCP-probed ports are tested: an HTTP probe already proves HTTP, and `probe: none` forbids any connection.
@@ -102,7 +104,7 @@ export class InstanceSetupChecker {
     for (const [index, { port, protocol }] of placed.instance.ports.entries()) {
       if (protocol !== "http1" || hasServed(index)) continue;
       const why = await this.#deps.whyNotHttp({ host, port }, maySend, this.#abort.signal);
-      if (why !== undefined) return `port ${port} ${why}`;
+      if (why !== undefined) return { port, evidence: why };
     }
     return undefined;
   }

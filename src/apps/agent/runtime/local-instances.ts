@@ -7,7 +7,7 @@ import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { InboundListenerSpec } from "../../../proxy/inbound-listener-spec.ts";
 import { InboundPorts } from "../../../proxy/inbound-ports.ts";
 import type { InboundPathOptions } from "../../../proxy/request/inbound-path.ts";
-import { withAgentLabels } from "../../../shared/core/agent-labels.ts";
+import { NOT_HTTP_LABEL, withAgentLabels } from "../../../shared/core/agent-labels.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../../../shared/core/mesh-tls.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import {
@@ -15,6 +15,7 @@ import {
   type OutcomeCounts,
   REQUEST_OUTCOMES,
 } from "../../../shared/core/request-outcome.ts";
+import { describeMismatch, type ProtocolMismatch } from "../../../shared/core/status-report.ts";
 import type { BindOptions, OpenListener } from "../../../shared/listener/listener.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { pause } from "../../../shared/timing/pause.ts";
@@ -101,6 +102,17 @@ export class LocalInstances {
   /** Returns the inbound traffic statistics since the previous call of this method. */
   takeServed(): ServiceTraffic[] {
     return [...this.#served].flatMap(({ ports }) => ports.takeServed());
+  }
+
+  mismatchOf(key: string): ProtocolMismatch | undefined {
+    return this.#current.get(key)?.review.mismatch;
+  }
+
+  /** Adds or removes the labels from which older replicas learn of protocol mismatches. */
+  relabelMismatches(): void {
+    if (this.#left !== undefined) return;
+    for (const served of this.#current.values())
+      if (served.review.mismatch !== undefined) this.#relabel(served);
   }
 
   /** @returns a function that updates the registrations; call it at the commit, after the data plane has started */
@@ -208,7 +220,9 @@ export class LocalInstances {
       enforcesRules: () => this.#plane.security?.gateOf(serviceOf(placed)).enforcesRules === true,
       hasServed: (index) =>
         (ports.listeners[index]?.handler.counter.requests.totals.success ?? 0) > 0,
-      changed: () => this.#relabel(served),
+      changed: () => {
+        if (this.#plane.needsLegacyStatus) this.#relabel(served);
+      },
     };
     const served: ServedInstance = {
       configured,
@@ -244,7 +258,11 @@ export class LocalInstances {
     const marked = speaksMeshTls(placed.instance)
       ? withMeshTlsMark(instance.metadata)
       : instance.metadata;
-    const metadata = withAgentLabels(marked, review.labels);
+    const mismatch = this.#plane.needsLegacyStatus ? review.mismatch : undefined;
+    const metadata = withAgentLabels(marked, {
+      ...review.labels,
+      [NOT_HTTP_LABEL]: mismatch && describeMismatch(mismatch),
+    });
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 

@@ -6,6 +6,7 @@ import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { hasPortChanged, portOf } from "../../../shared/core/host-port.ts";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { ClosedPort } from "../../../shared/core/status-report.ts";
 import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
@@ -40,6 +41,7 @@ export interface ProxyDependencies
 export interface ProxyStatusSource {
   whyNotReady?(): readonly string[];
   closedUpstreams?(): ReadonlyMap<ServiceKey, boolean>;
+  closedPorts?(): readonly ClosedPort[];
   certificates?(): readonly { readonly name: string; readonly expiresAtMs: number }[];
 }
 
@@ -91,6 +93,11 @@ export class MeshProxy {
         taps: {
           served: () => this.instances.services(),
           answer: (question) => taps.answer(question),
+        },
+        status: {
+          closedPorts: () => this.#statusSources.flatMap((source) => source.closedPorts?.() ?? []),
+          mismatchOf: (key) => this.instances.mismatchOf(key),
+          onLegacyChange: () => this.instances.relabelMismatches(),
         },
         onRegistration: (view) => this.instances.registrationChanged(view),
       },

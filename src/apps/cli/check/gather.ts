@@ -89,6 +89,7 @@ export async function gatherCheckFacts(
     services: plane.services,
     alarms: plane.alarms,
     callers: plane.callers,
+    reported: plane.reported,
     clonedReplicaIds: plane.clonedReplicaIds,
     sharedHolders: plane.sharedHolders,
     agent,
@@ -107,6 +108,7 @@ interface PlaneFacts
     | "services"
     | "alarms"
     | "callers"
+    | "reported"
     | "clonedReplicaIds"
     | "sharedHolders"
   > {
@@ -136,6 +138,9 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
     facts.alarms = await gatherAlarms(api, question.namespace);
     const callers = api.admin.listCallers({ namespace: question.namespace, service: "" });
     facts.callers = (await unlessUnimplemented(callers))?.services;
+    facts.reported = await unlessUnimplemented(
+      api.status.getReportedStatus({ namespace: question.namespace, service: "" }),
+    );
     if (question.target.usesTls) Object.assign(facts, await gatherClones(api));
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;

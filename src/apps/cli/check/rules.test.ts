@@ -25,6 +25,7 @@ import { KUBERNETES_FAULT_CASES } from "../../../../test/support/check/kubernete
 import { NATS_FAULT_CASES } from "../../../../test/support/check/nats-faults.ts";
 import { SERVER_FAULT_CASES } from "../../../../test/support/check/server-faults.ts";
 import { SERVICE_FAULT_CASES } from "../../../../test/support/check/services-faults.ts";
+import { STATUS_FAULT_CASES } from "../../../../test/support/check/status-faults.ts";
 import type { Finding } from "../../../api/finding.ts";
 import { evaluateDiagnosisRules } from "../../../diagnosis/rule.ts";
 import type { CheckFacts } from "./facts.ts";
@@ -40,6 +41,7 @@ const FAULTS = [
   ...AGENT_FAULT_CASES,
   ...ALARM_FAULT_CASES,
   ...ACCESS_FAULT_CASES,
+  ...STATUS_FAULT_CASES,
   ...KUBERNETES_FAULT_CASES,
 ];
 

@@ -9,6 +9,7 @@ import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/resource-service.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
+import type { StatusReports } from "../status/status-reports.ts";
 import type { MeshTraffic } from "../traffic/traffic.ts";
 import type { ServiceWeights } from "../weights/weights.ts";
 import { AdminAccess } from "./admin-access.ts";
@@ -36,6 +37,7 @@ export interface AccessOptions {
   readonly drains: DrainWaiter;
   readonly admin: AdminViews;
   readonly traffic: MeshTraffic;
+  readonly statusReports: StatusReports;
   readonly weights: ServiceWeights;
 }
 
@@ -43,7 +45,7 @@ export function createGuardedServices(guard: Guard, options: AccessOptions): Gua
   return {
     guard,
     registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
-    watches: new WatchAccess(guard, options.watches),
+    watches: new WatchAccess(guard, options.watches, options.statusReports),
     resources: guardResources(guard, options.resources, options.drains),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic, options.discovery),

@@ -14,7 +14,8 @@ import type {
 import type { LimitDemand } from "../../../routing/core/limits/limit-spec.ts";
 import { checkBatchLimit } from "../../../shared/core/batch-limit.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
-import { isInstanceId, type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { isInstanceId, isName, type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { type StatusReport, sanitizeStatus } from "../../../shared/core/status-report.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { ReplicaAddress } from "../../../shared/grpc/client/destination.ts";
@@ -23,6 +24,7 @@ import type { AgentTapResponse } from "../../../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
+import type { StatusInbox, StatusReports } from "../status/status-reports.ts";
 
 /** Long enough for a UUID. The length is limited because a drain message lists up to 1,000 agents. */
 const MAX_RUN_ID_LENGTH = 64;
@@ -34,14 +36,20 @@ export class WatchAccess implements WatchService {
   readonly peers: () => readonly ReplicaAddress[];
   readonly #guard: Guard;
   readonly #watches: WatchSessions;
+  readonly #statusReports: StatusReports;
 
-  constructor(guard: Guard, watches: WatchSessions) {
+  constructor(guard: Guard, watches: WatchSessions, statusReports: StatusReports) {
     this.replicaId = watches.replicaId;
     this.epoch = watches.epoch;
     this.heartbeatIntervalMs = watches.heartbeatIntervalMs;
     this.peers = watches.peers;
     this.#guard = guard;
     this.#watches = watches;
+    this.#statusReports = statusReports;
+  }
+
+  sharesStatus(): boolean {
+    return this.#statusReports.isReadByAll();
   }
 
   open(caller: Principal, hello: Omit<WatchHello, "peer">, sink: WatchSink): WatchSession {
@@ -65,7 +73,8 @@ export class WatchAccess implements WatchService {
     const mayServe = (key: string) => this.#guard.may(caller, "register", key as ServiceKey);
     const served = hello.served?.filter(mayServe) ?? [];
     const open = () => this.#watches.open({ ...hello, ...bound, served, peer: caller.peer }, sink);
-    return new GuardedWatch(this.#guard, caller, sink, open);
+    const inbox = this.#statusReports.open(hello.agentId, bound ? bound.runId : runId);
+    return new GuardedWatch(this.#guard, caller, sink, inbox, open);
   }
 }
 
@@ -73,14 +82,22 @@ class GuardedWatch implements WatchSession {
   readonly #guard: Guard;
   readonly #caller: Principal;
   readonly #sink: WatchSink;
+  readonly #inbox: StatusInbox;
   readonly #session: WatchSession;
   readonly #release: () => void;
   readonly #decisions: WatchAccessDecisions;
 
-  constructor(guard: Guard, caller: Principal, sink: WatchSink, open: () => WatchSession) {
+  constructor(
+    guard: Guard,
+    caller: Principal,
+    sink: WatchSink,
+    inbox: StatusInbox,
+    open: () => WatchSession,
+  ) {
     this.#guard = guard;
     this.#caller = caller;
     this.#sink = sink;
+    this.#inbox = inbox;
     this.#decisions = new WatchAccessDecisions(guard, caller, (error) => sink.end(error));
     [this.#session, this.#release] = guard.hold(this.#decisions, open);
   }
@@ -154,6 +171,25 @@ class GuardedWatch implements WatchSession {
     this.#session.reportDemand(demands);
   }
 
+  /** Accepts only the instances that the agent may register, and the ports of services that the agent may watch. */
+  reportStatus(report: StatusReport): void {
+    const { instances, closedPorts, saveError } = sanitizeStatus(report);
+    const may = (verb: "register" | "watch", service: string): boolean => {
+      const names = service.split("/", 3);
+      return (
+        names.length === 2 &&
+        names.every(isName) &&
+        this.#guard.may(this.#caller, verb, service as ServiceKey)
+      );
+    };
+    this.#inbox.report({
+      sequence: report.sequence,
+      instances: instances.filter(({ service }) => may("register", service)),
+      closedPorts: closedPorts.filter(({ service }) => may("watch", service)),
+      saveError,
+    });
+  }
+
   answerTap(answer: AgentTapResponse): void {
     this.#session.answerTap(answer);
   }
@@ -164,6 +200,7 @@ class GuardedWatch implements WatchSession {
 
   closed(isGoodbye: boolean): void {
     this.#release();
+    this.#inbox.closed(isGoodbye);
     this.#session.closed(isGoodbye);
   }
 }

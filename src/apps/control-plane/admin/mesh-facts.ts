@@ -11,6 +11,7 @@ import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
 import { reportServiceCallers } from "../service-access/service-callers.ts";
+import { collectReportedStatus, type StatusSource } from "../status/reported-status.ts";
 import type { MeshTraffic } from "../traffic/traffic.ts";
 import type { ServiceWeights } from "../weights/weights.ts";
 import type { AdminViews } from "./admin-views.ts";
@@ -18,7 +19,7 @@ import type { AdminViews } from "./admin-views.ts";
 /** The address that CLI commands use when `--server` is omitted. */
 const DEFAULT_ADDRESS = "127.0.0.1:7400";
 
-export interface MeshFactsSource {
+export interface MeshFactsSource extends StatusSource {
   readonly admin: AdminViews;
   readonly replica: RegistryReplica;
   readonly discovery: Discovery;
@@ -59,6 +60,7 @@ export function collectMeshFacts(
     agents: admin.allAgents(),
     services,
     alarms,
+    reported: collectReportedStatus(plane),
     get callers() {
       return services.map(({ callers }) => callers);
     },

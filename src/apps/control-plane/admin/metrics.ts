@@ -6,6 +6,8 @@ import { lostLines } from "../../../shared/log/lost-lines.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
 import { addRightsMetrics } from "../rights/rights-metrics.ts";
+import { writeStatusMetrics } from "../status/status-metrics.ts";
+import type { StatusReports } from "../status/status-reports.ts";
 import type { MeshTraffic } from "../traffic/traffic.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import type { AdminViews } from "./admin-views.ts";
@@ -22,11 +24,12 @@ export interface ServerMetricsSource {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly rights: Rights;
+  readonly statusReports: StatusReports;
   readonly traffic: Pick<MeshTraffic, "store" | "clock">;
 }
 
 export function renderServerMetrics(
-  { replica, admin, watches, xds, traffic, rights }: ServerMetricsSource,
+  { replica, admin, watches, xds, traffic, rights, statusReports }: ServerMetricsSource,
   status: ServerStatus,
 ): string {
   const text = new MetricsBuilder();
@@ -35,6 +38,7 @@ export function renderServerMetrics(
     { labels: { version: status.softwareVersion }, value: 1 },
   ]);
   writeInstanceMetrics(text, replica.registry.services);
+  writeStatusMetrics(text, statusReports);
   addRightsMetrics(text, rights);
   text.gauge("weir_registry_services", "Known services.", one(status.serviceCount));
   text.gauge("weir_watch_streams", "Open Watch streams.", one(status.watchCount));

@@ -23,6 +23,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { Duration } from "../../google/protobuf/duration.ts";
+import { StatusReport } from "./status.ts";
 import { TapAnswer, TapQuestion } from "./tap.ts";
 import { TrafficReport } from "./traffic.ts";
 import { Endpoint, Locality, RemovalReason, ReplicaAddress, Service } from "./types.ts";
@@ -137,6 +138,9 @@ export interface WatchRequest {
     | //
     /** In simple mode, confirms an endpoint list. This message replaces `acknowledge` and `in_flight`. */
     { $case: "applied"; value: ListApplied }
+    | //
+    /** Reports the agent's status on each new stream and after each change, at most twice per second. */
+    { $case: "status"; value: StatusReport }
     | undefined;
 }
 
@@ -376,7 +380,11 @@ export interface WatchHeartbeat {
    * A server with many agents sets this field to ask for one traffic report in this number of seconds, instead of one
    * per second. An agent may ignore the request.
    */
-  trafficReportSeconds?: number | undefined;
+  trafficReportSeconds?:
+    | number
+    | undefined;
+  /** The current value of `WatchWelcome.shares_status`, which changes during an upgrade of the replicas. */
+  sharesStatus?: boolean | undefined;
 }
 
 /** A message from the server on a Watch stream. The first message is `welcome`. */
@@ -479,6 +487,8 @@ export interface WatchWelcome {
   replicas: ReplicaAddress[];
   /** The optional protocol features that the replica supports. */
   capabilities: string[];
+  /** True if all known replicas read `StatusReport`. The field is set only for agents with the capability `status`. */
+  sharesStatus?: boolean | undefined;
 }
 
 /** The removal of an endpoint. */
@@ -740,6 +750,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
       case "applied":
         ListApplied.encode(message.message.value, writer.uint32(82).fork()).join();
         break;
+      case "status":
+        StatusReport.encode(message.message.value, writer.uint32(90).fork()).join();
+        break;
     }
     return writer;
   },
@@ -835,6 +848,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             }
 
             message.message = { $case: "applied", value: ListApplied.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.message = { $case: "status", value: StatusReport.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -2053,7 +2074,7 @@ export const ReportInFlight: MessageFns<ReportInFlight> = {
 };
 
 function createBaseWatchHeartbeat(): WatchHeartbeat {
-  return { sequence: 0n, trafficReportSeconds: undefined };
+  return { sequence: 0n, trafficReportSeconds: undefined, sharesStatus: undefined };
 }
 
 export const WatchHeartbeat: MessageFns<WatchHeartbeat> = {
@@ -2066,6 +2087,9 @@ export const WatchHeartbeat: MessageFns<WatchHeartbeat> = {
     }
     if (message.trafficReportSeconds !== undefined) {
       writer.uint32(16).uint32(message.trafficReportSeconds);
+    }
+    if (message.sharesStatus !== undefined) {
+      writer.uint32(24).bool(message.sharesStatus);
     }
     return writer;
   },
@@ -2097,6 +2121,14 @@ export const WatchHeartbeat: MessageFns<WatchHeartbeat> = {
             }
 
             message.trafficReportSeconds = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sharesStatus = reader.bool();
             continue;
           }
         }
@@ -2556,7 +2588,14 @@ export const SubscriptionsRefused: MessageFns<SubscriptionsRefused> = {
 };
 
 function createBaseWatchWelcome(): WatchWelcome {
-  return { replicaId: "", epoch: 0n, heartbeatInterval: undefined, replicas: [], capabilities: [] };
+  return {
+    replicaId: "",
+    epoch: 0n,
+    heartbeatInterval: undefined,
+    replicas: [],
+    capabilities: [],
+    sharesStatus: undefined,
+  };
 }
 
 export const WatchWelcome: MessageFns<WatchWelcome> = {
@@ -2578,6 +2617,9 @@ export const WatchWelcome: MessageFns<WatchWelcome> = {
     }
     for (const v of message.capabilities) {
       writer.uint32(42).string(v!);
+    }
+    if (message.sharesStatus !== undefined) {
+      writer.uint32(48).bool(message.sharesStatus);
     }
     return writer;
   },
@@ -2633,6 +2675,14 @@ export const WatchWelcome: MessageFns<WatchWelcome> = {
             }
 
             message.capabilities.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.sharesStatus = reader.bool();
             continue;
           }
         }

@@ -20,7 +20,7 @@ export const DEFAULT_SHARD = "0";
  * - `traffic`: request statistics. `limits`: demand for shared rate limits. `weights`: automatic weight factors.
  * - `gateways`: the names of connected gateways. `gateway-reports`: their reports.
  * - `consul`: TTL reports for the replica that runs the check. `resources`: digests of the active resources.
- * - `alarms`: problems that only one replica sees, and sent notifications.
+ * - `alarms`: problems that only one replica sees, and sent notifications. `status`: the agents' status reports.
  */
 export type SubjectKind =
   | "delta"
@@ -35,6 +35,7 @@ export type SubjectKind =
   | "gateways"
   | "gateway-reports"
   | "limits"
+  | "status"
   | "tap"
   | "weights";
 

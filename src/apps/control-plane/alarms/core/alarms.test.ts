@@ -17,6 +17,7 @@ import {
   CHECK_TIME_MS,
   healthyFacts,
 } from "../../../../../test/support/check/facts.ts";
+import { withClosedPort } from "../../../../../test/support/check/status-faults.ts";
 import type { MeshFacts, ServiceMeasurements } from "../../../../diagnosis/facts.ts";
 import { ALARM_RULES } from "../alarm-rules.ts";
 import type { AlarmNotice } from "./alarm.ts";
@@ -153,6 +154,16 @@ test.each<[string, Partial<MeshFacts>, string]>([
     "60 +service-unknown odrers",
   ],
   ["latency", withService({ incidents: { slow: INCIDENT } }), "300 +service-slow orders"],
+  [
+    "a closed port of a missing service",
+    changed(withClosedPort("db", false)),
+    "30 +service-without-endpoints db",
+  ],
+  [
+    "a closed port of a healthy service",
+    changed(withClosedPort("orders", true)),
+    "60 +service-port-closed orders",
+  ],
   ["an agent that is gone", LOST, "60 +agent-stale agent web"],
   [
     "an agent that hangs",

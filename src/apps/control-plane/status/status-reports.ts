@@ -1,0 +1,183 @@
+import { z } from "zod";
+import {
+  EMPTY_STATUS,
+  hasInstanceProblem,
+  type LocalStatus,
+  type StatusReport,
+} from "../../../shared/core/status-report.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { BroadcastTopic, type TopicPeers } from "../topic.ts";
+
+/** Changed reports are sent to the other replicas at this interval, however often an agent reports. */
+const SHARE_MS = 1_000;
+
+/** How often an unchanged report is repeated, for replicas that missed it. Most agents have no problem to report. */
+const REPEAT_MS = { withProblem: 5_000, withoutProblem: 30_000 };
+
+/** A report expires after this many missed repetitions, which gives its agent time to reach another replica. */
+const MISSED_REPEATS = 6;
+
+/** The limit on the memory for all reports, in characters of JSON. A typical report has about 400. */
+const MAX_TOTAL_SIZE = 32 * 2 ** 20;
+
+const DROP_WARNING_INTERVAL_MS = 60_000;
+
+const text = z.string();
+const sharedSchema = z.object({
+  agentId: text,
+  runId: text,
+  report: z.object({
+    sequence: z.number(),
+    instances: z.array(
+      z.object({
+        service: text,
+        instanceId: text,
+        registrationId: text,
+        healthCheck: z.object({ target: text, isPassing: z.boolean(), result: text }).optional(),
+        protocolMismatch: z.object({ port: z.number(), evidence: text }).optional(),
+      }),
+    ),
+    closedPorts: z.array(
+      z.object({ service: text, address: text, reason: text, isServiceUp: z.boolean() }),
+    ),
+    saveError: text,
+  }),
+});
+
+interface AgentReport {
+  readonly agentId: string;
+  readonly runId: string;
+  readonly report: StatusReport;
+}
+
+/** Receives the reports of one Watch stream. */
+export interface StatusInbox {
+  report(report: StatusReport): void;
+  closed(isGoodbye: boolean): void;
+}
+
+interface Entry {
+  readonly message: AgentReport;
+  readonly size: number;
+  readonly repeatMs: number;
+  /** The open stream at this replica that delivered the report. A report without a stream expires. */
+  inbox: StatusInbox | undefined;
+  isShared: boolean;
+  refreshedAtMs: number;
+}
+
+export interface StatusReportsOptions {
+  readonly replicaId: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly peers?: TopicPeers | undefined;
+  /** Whether all known replicas read status reports. */
+  readonly isReadByAll: () => boolean;
+}
+
+/** The latest status report of each agent at any replica. Reports bypass the registry, so they cause no endpoint updates. */
+export class StatusReports {
+  readonly isReadByAll: () => boolean;
+  readonly #options: StatusReportsOptions;
+  readonly #topic: BroadcastTopic<AgentReport>;
+  readonly #entries = new Map<string, Entry>();
+  #size = 0;
+  #droppedCount = 0;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: StatusReportsOptions) {
+    this.isReadByAll = options.isReadByAll;
+    this.#options = options;
+    this.#topic = new BroadcastTopic<AgentReport>("status", sharedSchema, options);
+  }
+
+  /** @returns a function that stops sharing reports with the other replicas */
+  start(): () => void {
+    const unsubscribe = this.#topic.subscribe((message) => this.#keep(message, undefined));
+    const stop = repeatEvery(this.#options.clock, SHARE_MS, () => this.#shareAndExpire());
+    return () => {
+      stop();
+      unsubscribe();
+    };
+  }
+
+  /** @param runId includes the caller's identity, so that no other identity can replace the agent's report */
+  open(agentId: string, runId: string): StatusInbox {
+    const inbox: StatusInbox = {
+      report: (report) => this.#keep({ agentId, runId, report }, inbox),
+      closed: (isGoodbye) => {
+        const key = keyOf({ agentId, runId });
+        const last = this.#entries.get(key);
+        if (last?.inbox !== inbox) return;
+        if (isGoodbye) inbox.report({ ...EMPTY_STATUS, sequence: last.message.report.sequence });
+        (this.#entries.get(key) ?? last).inbox = undefined;
+      },
+    };
+    return inbox;
+  }
+
+  all(): AgentReport[] {
+    return Array.from(this.#entries.values(), ({ message }) => message);
+  }
+
+  /** @param inbox `undefined` for a report from another replica */
+  #keep(message: AgentReport, inbox: StatusInbox | undefined): void {
+    const key = keyOf(message);
+    const former = this.#entries.get(key);
+    // The agent's previous replica repeats an outdated report until that replica notices the broken stream.
+    if (former !== undefined && message.report.sequence < former.message.report.sequence) return;
+    this.#delete(key);
+    const size = JSON.stringify(message).length;
+    if (this.#size + size > MAX_TOTAL_SIZE) {
+      this.#countDropped();
+      return;
+    }
+    this.#size += size;
+    this.#entries.set(key, {
+      message,
+      size,
+      repeatMs: hasProblem(message.report) ? REPEAT_MS.withProblem : REPEAT_MS.withoutProblem,
+      inbox,
+      isShared: inbox === undefined,
+      refreshedAtMs: this.#options.clock.nowMs(),
+    });
+  }
+
+  #shareAndExpire(): void {
+    const nowMs = this.#options.clock.nowMs();
+    for (const [key, entry] of this.#entries) {
+      const ageMs = nowMs - entry.refreshedAtMs;
+      if (!entry.isShared || (entry.inbox !== undefined && ageMs >= entry.repeatMs)) {
+        entry.isShared = true;
+        entry.refreshedAtMs = nowMs;
+        this.#topic.publish(entry.message);
+      } else if (ageMs >= MISSED_REPEATS * entry.repeatMs) this.#delete(key);
+    }
+  }
+
+  #delete(key: string): void {
+    this.#size -= this.#entries.get(key)?.size ?? 0;
+    this.#entries.delete(key);
+  }
+
+  #countDropped(): void {
+    const { clock, log } = this.#options;
+    this.#droppedCount += 1;
+    if (clock.nowMs() - this.#warnedAtMs < DROP_WARNING_INTERVAL_MS) return;
+    this.#warnedAtMs = clock.nowMs();
+    log.warn(
+      { dropped: this.#droppedCount },
+      `the agents' status reports exceed ${MAX_TOTAL_SIZE / 2 ** 20} MiB, so further reports are dropped`,
+    );
+  }
+}
+
+function keyOf({ agentId, runId }: Omit<AgentReport, "report">): string {
+  return `${agentId} ${runId}`;
+}
+
+function hasProblem({ instances, closedPorts, saveError }: LocalStatus): boolean {
+  return saveError !== "" || closedPorts.length > 0 || instances.some(hasInstanceProblem);
+}

@@ -1,0 +1,126 @@
+/** The status that agents report to the control plane. `proto/weir/v1/status.proto` documents the fields. */
+import { printableAscii, truncateText } from "./text.ts";
+
+/** These limits keep a report well below the 1 MiB of a NATS message. */
+const MAX_ENTRIES = 100;
+const MAX_TEXT_LENGTH = 300;
+
+export interface HealthCheckReport {
+  readonly target: string;
+  readonly isPassing: boolean;
+  readonly result: string;
+}
+
+export interface ProtocolMismatch {
+  readonly port: number;
+  readonly evidence: string;
+}
+
+export interface InstanceReport {
+  readonly service: string;
+  readonly instanceId: string;
+  readonly registrationId: string;
+  readonly healthCheck?: HealthCheckReport | undefined;
+  readonly protocolMismatch?: ProtocolMismatch | undefined;
+}
+
+export interface ClosedPort {
+  readonly service: string;
+  readonly address: string;
+  readonly reason: string;
+  readonly isServiceUp: boolean;
+}
+
+export interface LocalStatus {
+  readonly instances: readonly InstanceReport[];
+  readonly closedPorts: readonly ClosedPort[];
+  readonly saveError: string;
+}
+
+export interface StatusReport extends LocalStatus {
+  readonly sequence: number;
+}
+
+/** The combined reports of all agents. */
+export interface ReportedStatus {
+  readonly instances: readonly InstanceReport[];
+  readonly closedPorts: readonly (ClosedPort & { readonly agentId: string })[];
+  readonly saveErrors: readonly { readonly agentId: string; readonly error: string }[];
+  readonly unknownNames: readonly {
+    readonly service: string;
+    readonly count: number;
+    readonly source: string;
+  }[];
+}
+
+export const EMPTY_STATUS: LocalStatus = { instances: [], closedPorts: [], saveError: "" };
+
+export function hasInstanceProblem({ healthCheck, protocolMismatch }: InstanceReport): boolean {
+  return healthCheck?.isPassing === false || protocolMismatch !== undefined;
+}
+
+/** Orders the instances so that a limit on their number drops the healthy instances first. */
+export function problemsFirst(instances: readonly InstanceReport[]): InstanceReport[] {
+  return [
+    ...instances.filter(hasInstanceProblem),
+    ...instances.filter((one) => !hasInstanceProblem(one)),
+  ];
+}
+
+/** Limits the size of a status, and makes its texts safe to show in terminals and notifications. */
+export function sanitizeStatus({ instances, closedPorts, saveError }: LocalStatus): LocalStatus {
+  return {
+    instances: problemsFirst(instances).slice(0, MAX_ENTRIES).map(sanitizeInstance),
+    closedPorts: closedPorts
+      .slice(0, MAX_ENTRIES)
+      .map(({ service, address, reason, isServiceUp }) => ({
+        service,
+        address: sanitizeText(address),
+        reason: sanitizeText(reason),
+        isServiceUp,
+      })),
+    saveError: sanitizeText(saveError),
+  };
+}
+
+function sanitizeInstance(report: InstanceReport): InstanceReport {
+  const { healthCheck: check, protocolMismatch: mismatch } = report;
+  return {
+    service: report.service,
+    instanceId: sanitizeText(report.instanceId),
+    registrationId: sanitizeText(report.registrationId),
+    healthCheck: check && {
+      ...check,
+      target: sanitizeText(check.target),
+      result: sanitizeText(check.result),
+    },
+    protocolMismatch: mismatch && { ...mismatch, evidence: sanitizeText(mismatch.evidence) },
+  };
+}
+
+/** Removes the user information and the query of URLs, because both often hold credentials. */
+function sanitizeText(text: string): string {
+  const redacted = text.replace(/:\/\/[^\s/]*@/g, "://").replace(/\?\S+/g, "");
+  return truncateText(printableAscii(redacted.slice(0, MAX_TEXT_LENGTH + 1)), MAX_TEXT_LENGTH);
+}
+
+/** Finds an instance's report. The report of an earlier process with the same instance id does not match. */
+export function findInstanceReport(
+  status: ReportedStatus | undefined,
+  instance: Readonly<Record<"namespace" | "service" | "id" | "registrationId", string>>,
+): InstanceReport | undefined {
+  return status?.instances.find(
+    ({ service, instanceId, registrationId }) =>
+      registrationId === instance.registrationId &&
+      instanceId === instance.id &&
+      service === `${instance.namespace}/${instance.service}`,
+  );
+}
+
+export function describeHealthCheck({ target, result }: HealthCheckReport): string {
+  return `${result || "no reason given"} (${target || "set by the application"})`;
+}
+
+export function describeMismatch({ port, evidence }: ProtocolMismatch): string {
+  return `port ${port} ${evidence}`;
+}

@@ -1,0 +1,27 @@
+import type * as wire from "../../gen/weir/v1/status.ts";
+import type { InstanceReport, ReportedStatus, StatusReport } from "../core/status-report.ts";
+
+export function statusReportToWire(report: StatusReport): wire.StatusReport {
+  return {
+    ...report,
+    instances: report.instances.map(instanceToWire),
+    closedPorts: [...report.closedPorts],
+  };
+}
+
+export function reportedStatusToWire(status: ReportedStatus): wire.GetReportedStatusResponse {
+  return {
+    instances: status.instances.map(instanceToWire),
+    closedPorts: [...status.closedPorts],
+    saveErrors: [...status.saveErrors],
+    unknownNames: [...status.unknownNames],
+  };
+}
+
+function instanceToWire({
+  healthCheck,
+  protocolMismatch,
+  ...ids
+}: InstanceReport): wire.InstanceReport {
+  return { ...ids, healthCheck, protocolMismatch };
+}

@@ -1,0 +1,40 @@
+import type { ReportedStatus } from "../../../src/shared/core/status-report.ts";
+import type { CheckFaultCase, FactsChange } from "./changes.ts";
+
+function withReported(of: Partial<ReportedStatus>): FactsChange {
+  return (well) => ({ ...well, reported: well.reported && { ...well.reported, ...of } });
+}
+
+export function withClosedPort(name: string, isServiceUp: boolean): FactsChange {
+  const port = { agentId: "web-1", address: "127.0.0.1:5432", reason: "the reason" };
+  return withReported({ closedPorts: [{ ...port, service: `default/${name}`, isServiceUp }] });
+}
+
+export const STATUS_FAULT_CASES: readonly CheckFaultCase[] = [
+  {
+    id: "upstream-closed",
+    change: withClosedPort("db", false),
+    says: /5432 of agent web-1: the reason/,
+    mends: /weir endpoints db/,
+  },
+  {
+    id: "service-port-closed",
+    change: withClosedPort("orders", true),
+    says: /5432 of agent web-1: the reason/,
+    mends: /weir endpoints orders/,
+  },
+  {
+    id: "agent-cannot-save",
+    change: withReported({ saveErrors: [{ agentId: "web-1", error: "the disk is full" }] }),
+    says: /disk is full/,
+    mends: /--state-dir/,
+  },
+  {
+    id: "unknown-name-called",
+    change: withReported({
+      unknownNames: [{ service: "default/odrers", count: 1, source: "default/web" }],
+    }),
+    says: /1 call failed .* default.web/,
+    mends: /weir services/,
+  },
+];
