@@ -6,8 +6,10 @@ import {
   sortedAgents,
 } from "../model/agents.ts";
 import { formatCount, formatSeconds, NO_VALUE } from "../model/format-stats.ts";
+import { callerProblems, instanceProblems } from "../model/reported.ts";
 import { usePolled } from "../polled.ts";
 import { NumericCell, StatusIcon, Table } from "./parts.ts";
+import { ReportedProblems } from "./reported-problems.ts";
 import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
 const REFRESH_MS = 3_000;
@@ -35,6 +37,7 @@ const REPLICA_TITLES = [
 export function AgentsView() {
   const { answer: agents, problem } = usePolled("agents", REFRESH_MS);
   const members = usePolled("members", REFRESH_MS).answer?.members;
+  const reported = usePolled("reported", REFRESH_MS).answer;
   const late = agents?.filter((agent) => agentStateLabel(agent).urgency !== "fine").length ?? 0;
   return [
     h("div", { class: "bar" }, [
@@ -47,6 +50,10 @@ export function AgentsView() {
     ]),
     problem?.status === 403 &&
       h("p", { class: "quiet" }, `You do not have permission to list agents: ${problem.message}`),
+    reported &&
+      h(ReportedProblems, {
+        problems: [...callerProblems(reported), ...reported.instances.flatMap(instanceProblems)],
+      }),
     members !== undefined && members.length > 0 && h(Replicas, { members }),
     agents?.length === 0 && h(NoAgents, {}),
     agents !== undefined &&
@@ -114,7 +121,7 @@ function ReplicaRow({ member }: { member: ClusterMemberRow }) {
 
 function NoAgents() {
   return h("section", { class: "empty" }, [
-    h("h2", {}, "No agent is connected"),
+    h("h2", {}, "No agent is connected to this replica"),
     h("p", {}, "Run an agent next to each application to load-balance its requests:"),
     h("pre", {}, "weir agent --service orders --port 8080 -- COMMAND"),
   ]);

@@ -1,4 +1,5 @@
 import { h } from "preact";
+import type { InstanceReport } from "../../shared/core/status-report.ts";
 import {
   format4xxShare,
   formatLatency,
@@ -12,6 +13,7 @@ import {
   type ServiceTraffic,
   type TrafficStatsJson,
 } from "../model/mesh.ts";
+import { instanceProblems } from "../model/reported.ts";
 import { successShare } from "../model/sorting.ts";
 import { instanceStateLabel } from "../model/trouble.ts";
 import { RateCell } from "./connections-table.ts";
@@ -40,11 +42,18 @@ export type OpenDialog = (verb: keyof typeof VERBS | "weight", instance: Instanc
 interface InstancesTableProps {
   readonly instances: readonly InstancePageRow[];
   readonly endpoints: ServiceTraffic["endpoints"];
+  readonly reports: readonly InstanceReport[];
   readonly isLoading: boolean;
   readonly ask: OpenDialog;
 }
 
-export function InstancesTable({ instances, endpoints, isLoading, ask }: InstancesTableProps) {
+export function InstancesTable({
+  instances,
+  endpoints,
+  reports,
+  isLoading,
+  ask,
+}: InstancesTableProps) {
   if (isLoading) return h("p", { class: "quiet" }, "Loading…");
   if (instances.length === 0) {
     return h(
@@ -54,34 +63,47 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }: Instanc
     );
   }
   const stats = new Map(endpoints.map((one) => [one.id, instanceStats(one)]));
+  const reportOf = ({ id, registrationId }: InstancePageRow): InstanceReport | undefined =>
+    reports.find((one) => one.instanceId === id && one.registrationId === registrationId);
   return sortableTable({
     label: "Instances",
     columns: COLUMNS,
     kind: "instances",
     rows: instances.map((instance) => ({ instance, stats: stats.get(instance.id) ?? {} })),
-    row: (row) => h(InstanceRow, { key: row.instance.id, ...row, ask }),
+    row: (row) =>
+      h(InstanceRow, { key: row.instance.id, ...row, report: reportOf(row.instance), ask }),
   });
 }
 
 type InstanceRowProps = {
   instance: InstancePageRow;
   stats: Partial<TrafficStatsJson> | undefined;
+  report: InstanceReport | undefined;
   ask: OpenDialog;
 };
 
-function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
+function InstanceRow({ instance, stats = {}, report, ask }: InstanceRowProps) {
   const { id, state, effective, priority, leaseRemainingMs } = instance;
   const { urgency, word, why } = instanceStateLabel(
     { ...instance, weight: effective.weight },
     stats,
   );
+  const causes = (report ? instanceProblems(report) : []).map(({ cause }) => cause);
+  const check = report?.healthCheck;
+  const isExplained = state === "unhealthy" && check?.isPassing === false;
+  const reasons = why === "" || isExplained ? causes : [why, ...causes];
   const toggle = state === "draining" ? "undrain" : "drain";
   return h("tr", {}, [
-    h("th", { scope: "row" }, [id, " ", h("span", { class: "address" }, addressText(instance))]),
-    h("td", { class: "state" }, [
-      h(StatusIcon, { urgency }),
+    h("th", { scope: "row" }, [
+      id,
+      " ",
+      priority !== 0 && [h(BackupBadge, { priority }), " "],
+      h("span", { class: "address" }, addressText(instance)),
+    ]),
+    h("td", { class: "state", title: check?.target && `${check.target}: ${check.result}` }, [
+      h(StatusIcon, { urgency: urgency === "fine" && causes.length > 0 ? "warning" : urgency }),
       word,
-      why !== "" && [" ", h("span", { class: "why" }, why)],
+      reasons.map((reason) => [" ", h("span", { class: "why" }, reason)]),
     ]),
     h(RateCell, { row: stats }),
     h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(stats)),
@@ -104,7 +126,6 @@ function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
         },
         `${effective.weight}`,
       ),
-      priority !== 0 && `, backup ${priority}`,
     ]),
     h(NumericCell, { label: "Lease" }, formatSeconds(leaseRemainingMs)),
     h("td", { class: "labels" }, h(Labels, { labels: labelsOf(instance) })),
@@ -113,6 +134,11 @@ function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
       h(Action, { verb: "evict", instance, ask }),
     ]),
   ]);
+}
+
+function BackupBadge({ priority }: { priority: number }) {
+  const title = `Priority ${priority}: callers prefer instances with a lower priority number.`;
+  return h("span", { class: "backup", title }, priority === 1 ? "Backup" : `Backup ${priority}`);
 }
 
 /** Longer lists of labels are collapsed, to limit the height of the row. */

@@ -18,6 +18,7 @@ import {
   shortServiceName,
   type TrafficStatsJson,
 } from "../model/mesh.ts";
+import { callerProblems } from "../model/reported.ts";
 import { summarizeProblems } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
 import { BalancingSection } from "./balancing.ts";
@@ -26,6 +27,7 @@ import { ConnectionsTable, RateCell } from "./connections-table.ts";
 import { InstancesTable, type OpenDialog } from "./instances-table.ts";
 import { OperationsTable } from "./operations-table.ts";
 import { NumericCell, StatusIcon, Table } from "./parts.ts";
+import { ReportedProblems } from "./reported-problems.ts";
 import { RoutesSection } from "./routes-view.ts";
 import { RulesSection } from "./rules-view.ts";
 import { TrafficChart } from "./traffic-chart.ts";
@@ -67,6 +69,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
   const query = new URLSearchParams({ namespace, service: name }).toString();
   const traffic = usePolled("traffic?", REFRESH_MS, query);
   const instances = usePolled("instances?", REFRESH_MS, query);
+  const reported = usePolled("reported?", REFRESH_MS, query).answer;
   const [change, setChange] = useState<OperatorChange | undefined>(undefined);
   const trouble = summarizeProblems(service);
   return [
@@ -86,6 +89,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
       { class: "summary classes" },
       formatStatusClasses(service).map((text) => h("span", {}, text)),
     ),
+    reported && h(ReportedProblems, { problems: callerProblems(reported) }),
     h(ConnectionsTable, { endpoints: traffic.answer?.endpoints ?? [] }),
     h(Charts, { traffic: traffic.answer, period }),
     h(OperationsTable, { operations: traffic.answer?.operations ?? [] }),
@@ -95,6 +99,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
       h(InstancesTable, {
         instances: instances.answer ?? [],
         endpoints: traffic.answer?.endpoints ?? [],
+        reports: reported?.instances ?? [],
         isLoading: instances.answer === undefined,
         ask: (verb, instance) => setChange(changeOf(verb, instance)),
       }),
