@@ -51,7 +51,7 @@ export async function drainInstance(
     others.tellIfNeeded(lease, answer);
     if (answer === "away") await pause(clock, RECONNECT_CHECK_MS);
     else report = answer;
-    if (report !== undefined && isOver(report)) break;
+    if (report !== undefined && isDrainOver(report)) break;
   }
   others.close();
   return report && { ...report, waitedMs: clock.nowMs() - (deadlineMs - budgetMs) };
@@ -133,7 +133,7 @@ async function isConnected(plane: DrainContext, clock: Clock, leftMs: number): P
 const IDLE_REASONS: ReadonlySet<string> = new Set(["last-endpoint", "not-settled"]);
 
 /** Whether to stop waiting: the drain is safe, or the instance is the last endpoint and has no requests. */
-function isOver({ outcome, pending }: DrainReport): boolean {
+export function isDrainOver({ outcome, pending }: DrainReport): boolean {
   if (outcome === "safe") return true;
   const isLast = pending.some(({ reason }) => reason === "last-endpoint");
   return isLast && pending.every(({ reason }) => IDLE_REASONS.has(reason));

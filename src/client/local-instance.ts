@@ -23,6 +23,8 @@ export interface LocalInstance {
   readonly otherProgramHost?: string;
   /** For an instance without a probe: whether to make one test connection to find where the program listens. */
   readonly isLookedFor?: boolean;
+  /** If set, every drain of the instance announces a replacement, for which callers wait at most this long. */
+  readonly restartHoldMs?: number;
 }
 
 /** The fields of an instance that can change without a new process or address. */

@@ -1,7 +1,9 @@
-import type { Health } from "../shared/core/instance.ts";
+import { withAgentLabels } from "../shared/core/agent-labels.ts";
+import type { Health, Metadata } from "../shared/core/instance.ts";
 import { withMachineTag } from "../shared/core/machine-tag.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
 import type { RegistrationWarning } from "../shared/core/registration-warning.ts";
+import { RESTART_HOLD_LABEL } from "../shared/core/restart-hold.ts";
 import type { LeaseIdentifier, Registration } from "./attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
@@ -40,6 +42,8 @@ export interface LocalRegistration {
   /** `ErrorInfo.reason` of the last refusal; `""` after a successful registration. */
   reason: string;
   warnings: readonly RegistrationWarning[];
+  /** How long callers should wait for a replacement. It is above 0 only while a restart is announced. */
+  holdMs: number;
 }
 
 export interface RegistrationView {
@@ -72,6 +76,7 @@ export function newLocalRegistration(
     detail: "",
     reason: "",
     warnings: [],
+    holdMs: 0,
   };
 }
 
@@ -115,12 +120,25 @@ export function leaseOfRegistration({ local, registrationId }: LocalRegistration
   return { namespace, service, instanceId: id, registrationId };
 }
 
+export function metadataToRegister({ local, holdMs }: LocalRegistration): Metadata {
+  const { metadata } = local.instance;
+  return holdMs === 0
+    ? metadata
+    : withAgentLabels(metadata, { [RESTART_HOLD_LABEL]: String(holdMs) });
+}
+
 export function toRegistrationRequest(
   registration: LocalRegistration,
   nowMs: number,
 ): Registration {
   const { local, registrationId, generation, health, leaseToken } = registration;
-  const instance = { ...local.instance, registrationId, generation, health };
+  const instance = {
+    ...local.instance,
+    metadata: metadataToRegister(registration),
+    registrationId,
+    generation,
+    health,
+  };
   const unansweredMs = nowMs - (registration.unansweredSinceMs ?? nowMs);
   return {
     instance,

@@ -1,6 +1,7 @@
 import { Backoff } from "../shared/core/backoff.ts";
 import type { Health } from "../shared/core/instance.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
+import { RESTART_HOLD_LABEL } from "../shared/core/restart-hold.ts";
 import type { Destination } from "../shared/grpc/client/destination.ts";
 import { repeatEvery } from "../shared/timing/repeat.ts";
 import { PropagationTracker } from "./announcements.ts";
@@ -25,6 +26,7 @@ import {
   type LocalRegistration,
   leaseOfRegistration,
   MAX_REGISTER_BATCH,
+  metadataToRegister,
   newLocalRegistration,
   REGISTRATION_END_MESSAGES,
   type RegistrationStatus,
@@ -138,6 +140,19 @@ export class RegistrationClient {
     entry.local = withLabelsOf(entry.local, labels);
     if (isInSession(entry)) this.#become(entry, "away");
     this.#registerAway();
+  }
+
+  /** Tells callers how long to wait for the instance's replacement once it drains. 0 withdraws the announcement. */
+  announceRestart(key: string, holdMs: number): void {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return;
+    entry.holdMs = holdMs;
+    if (holdMs > 0 && !metadataToRegister(entry).has(RESTART_HOLD_LABEL))
+      this.#options.log.warn(
+        { instance: key },
+        "callers cannot hold requests during this restart, because the instance's metadata has no room for another label",
+      );
+    this.relabel(key, entry.local);
   }
 
   /**

@@ -174,7 +174,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     id: "single-instance",
     severity: "info",
     title: "A service has only one instance",
-    why: "While the only instance is down or restarting, every request to the service fails.",
+    why: "While the only instance is down, every request to the service fails. During a restart, requests wait or fail.",
     find: perServiceCheck((service, facts) =>
       when(service.instanceCount === 1, () => ({
         what: "The service has only one instance.",

@@ -247,6 +247,7 @@ export class DataPlane {
       this.#hasReportedEarly = false;
       this.table.forgetUnused();
       this.table.applyHeld();
+      this.table.expireRestarts(clock.nowMs());
       this.#caller = undefined;
     });
   }
@@ -299,6 +300,10 @@ export class DataPlane {
     this.#registrations?.relabel(key, labels);
   }
 
+  announceRestart(key: string, holdMs: number): void {
+    this.#registrations?.announceRestart(key, holdMs);
+  }
+
   /** Applies new routes, subscriptions and service settings to subsequent requests. */
   reconfigure(
     changes: Required<
@@ -340,6 +345,7 @@ export class DataPlane {
   /** Leaves the control plane and saves the known endpoints. Stop accepting requests first. */
   async stop(): Promise<void> {
     this.#cancelTraffic();
+    this.table.expireRestarts(Number.POSITIVE_INFINITY);
     this.security?.stop();
     await this.#watch?.stop();
     this.#ejections.stop();

@@ -15,12 +15,13 @@ import {
 import { parseLocalInstances } from "../../proxy/local-instances.ts";
 import { type DataPlaneConfig, toWatchPlan } from "../../proxy/settings.ts";
 import { dataPlaneShape } from "../../proxy/settings-schema.ts";
-import { flagField } from "../../shared/config/fields.ts";
+import { boundedDuration, flagField } from "../../shared/config/fields.ts";
 import { parseSettings, settingsError } from "../../shared/config/parse-settings.ts";
 import { filePathField } from "../../shared/config/security-fields.ts";
 import { idField, nameField } from "../../shared/config/word-fields.ts";
 import type { Locality } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import { MAX_RESTART_HOLD_MS } from "../../shared/core/restart-hold.ts";
 
 const meshSchema = z.strictObject({
   ...dataPlaneShape,
@@ -82,9 +83,11 @@ export function meshConfigFrom(
   return { ...given, ...toWatchPlan(given) };
 }
 
-const registrationSchema = inboundInstanceSchema
-  .omit({ id: true })
-  .extend({ id: idField.optional() });
+const registrationSchema = inboundInstanceSchema.omit({ id: true }).extend({
+  id: idField.optional(),
+  // How long callers hold requests for a replacement after the service's last instance has closed. Default: not at all.
+  restartHold: boundedDuration({ minMs: 0, maxMs: MAX_RESTART_HOLD_MS }).optional(),
+});
 
 /** The options of an instance, as in an entry of `instances` in an agent's settings file. */
 export type InstanceOptions = z.input<typeof registrationSchema>;
@@ -129,6 +132,7 @@ export function localInstanceFrom(
   if (local === undefined) throw new MeshError("INTERNAL", "no instance came of the options");
   return {
     ...applyInboundSettings(local, entry),
+    ...(settings.restartHold !== undefined && { restartHoldMs: settings.restartHold }),
     isLookedFor: settings.probe === undefined && local.addressChoice !== undefined,
   };
 }

@@ -1,5 +1,6 @@
 import type { DrainReport } from "../../api/control-plane-api.ts";
-import { type DrainDependencies, drainInstance } from "../../client/drain-instance.ts";
+import { drainForRestart } from "../../client/drain-for-restart.ts";
+import type { DrainDependencies } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import type { DataPlane } from "../../proxy/data-plane.ts";
@@ -114,7 +115,13 @@ export class OwnRegistrations {
   }
 
   async #remove({ local }: Registration, budgetMs: number): Promise<DrainReport | undefined> {
-    const report = await drainInstance(this.#plane, local, this.#deps, budgetMs);
+    const report = await drainForRestart(
+      this.#plane,
+      local,
+      this.#deps,
+      budgetMs,
+      local.restartHoldMs ?? 0,
+    );
     await this.#forget(local.key, budgetMs);
     return report;
   }

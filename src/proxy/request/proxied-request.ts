@@ -65,6 +65,12 @@ export interface ProxiedRequestContext extends SentRequestContext {
   ended(): void;
 }
 
+/**
+ * The pause after which a held request looks for an endpoint again. It grows with the number of held requests. That
+ * limits the checks to about 5,000 per second, and spares the new instance from receiving all requests at once.
+ */
+const HOLD_PAUSE = { minMs: 50, perRequestMs: 0.2 };
+
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
 /** One request through the agent, with all of its attempts. */
@@ -334,11 +340,45 @@ export class ProxiedRequest implements AttemptListener {
     const handling = this.#handling;
     this.#service = service;
     this.#attempts += 1;
+    this.#setAttemptDeadline(handling, nowMs);
+    if (handling?.fault === undefined) this.#send(service, nowMs);
+    else this.#inject(handling.fault, service, nowMs);
+  }
+
+  #setAttemptDeadline(handling: RequestHandling | undefined, nowMs: number): void {
     this.#attemptEndsAtMs = this.#deadlineAtMs;
     if (handling?.attemptTimeoutMs !== undefined)
       this.#attemptEndsAtMs = Math.min(this.#deadlineAtMs, nowMs + handling.attemptTimeoutMs);
-    if (handling?.fault === undefined) this.#send(service, nowMs);
-    else this.#inject(handling.fault, service, nowMs);
+  }
+
+  /** Delays the current attempt while the service's last instance is being replaced. */
+  #hold(service: UpstreamService, heldAtMs: number): void {
+    const { clock } = this.#context;
+    const pauseMs = Math.floor(HOLD_PAUSE.minMs + HOLD_PAUSE.perRequestMs * service.heldCount);
+    service.heldCount += 1;
+    clock.after(Math.min(pauseMs, Math.ceil(this.#deadlineAtMs - heldAtMs)), () => {
+      service.heldCount -= 1;
+      const nowMs = clock.nowMs();
+      // A request whose client has given up is never sent, because the client may already have repeated it.
+      if (nowMs >= this.#deadlineAtMs || this.#exchange.seemsAbandoned === true) {
+        const why = `the last instance of ${service.key} was not replaced in time for this request; check the instance, or raise the timeout`;
+        this.#failUnsent(service, why);
+        return;
+      }
+      // Route again, because a fallback may have recovered, or the replacement may belong to another subset.
+      this.#service =
+        this.#routing?.rerouteForRetry(service, this.#tried ?? NOTHING_TRIED, nowMs) ?? service;
+      this.#setAttemptDeadline(this.#handling, nowMs);
+      this.#send(this.#service, nowMs);
+    });
+  }
+
+  /** Ends a request whose current attempt found no endpoint. */
+  #failUnsent(service: UpstreamService, why: string): void {
+    service.stats.unavailable += 1;
+    this.#attempts -= 1;
+    this.#routing?.count("failure", 0);
+    this.fail(503, "UH", `503: ${why}.`);
   }
 
   #inject(fault: InjectedFault, service: UpstreamService, beganAtMs: number): void {
@@ -372,13 +412,11 @@ export class ProxiedRequest implements AttemptListener {
     const load = this.#choose(service, nowMs);
     const target = load && this.#targetOf(service, load);
     if (load === undefined || target === undefined) {
-      service.stats.unavailable += 1;
-      this.#attempts -= 1;
-      this.#routing?.count("failure", 0);
+      if (service.isHolding) return void this.#hold(service, nowMs);
       const why =
         whyNoDestination(service, this.#route?.destination, load) ??
         explainUnroutable(service, decision);
-      this.fail(503, "UH", `503: ${why}.`);
+      this.#failUnsent(service, why);
       return;
     }
     // The attempt is counted before connecting, so that concurrent picks see the added load.

@@ -372,3 +372,45 @@ test("an overloaded gateway responds with 503 instead of redirecting to HTTPS", 
   });
   expect(statuses).toEqual([308, 503]);
 });
+
+function restarting() {
+  const setup = pathTo(0);
+  const metadata = new Map([["weir-hold", "30000"]]);
+  const stopping = { ...endpointAtPort("old", 80), state: "draining", metadata } as const;
+  setup.service.restarts.update([stopping], setup.clock.nowMs());
+  setup.service.update([stopping]);
+  return { ...setup, stopping };
+}
+
+test("a held request goes to the replacement with the rest of its timeout, unless its client has left", () => {
+  const { path, service, clock } = restarting();
+  const waiting = new ScriptedExchange([], "POST");
+  const abandoned = Object.assign(new ScriptedExchange([], "POST"), { seemsAbandoned: false });
+  path.handle(waiting);
+  path.handle(abandoned);
+  clock.advance(400);
+  abandoned.seemsAbandoned = true;
+  service.update([endpointAtPort("new", 81)]);
+  clock.advance(50);
+  expect([waiting.timeouts, abandoned.targets, path.inFlight]).toEqual([[550], [], 0]);
+});
+
+test("held requests use at most half of the in-flight limit, and fail at their timeout", () => {
+  const { build, service, clock } = restarting();
+  const path = build({ maxInFlight: 4 });
+  const exchanges = Array.from({ length: 3 }, () => new ScriptedExchange([]));
+  const reasons = () => exchanges.map(({ rejected }) => rejected?.reason);
+  for (const exchange of exchanges) path.handle(exchange);
+  clock.advance(999);
+  expect(reasons()).toEqual([undefined, undefined, "UO"]);
+  clock.advance(1);
+  expect([reasons(), service.openCount]).toEqual([["UH", "UH", "UO"], 0]);
+});
+
+test("a backup is preferred to holding", () => {
+  const { path, service, stopping } = restarting();
+  service.update([stopping, { ...endpointAtPort("backup", 81), priority: 1 }]);
+  const exchange = new ScriptedExchange([]);
+  path.handle(exchange);
+  expect(exchange.targets).toEqual([expect.stringContaining("backup")]);
+});

@@ -228,7 +228,7 @@ export class OutboundRequestHandler
     const service = this.#table.lookup(route.namespace, route.service);
 
     // The in-flight limit is checked before waiting, because waiting requests also use memory.
-    const ownInFlight = service === undefined ? this.#waiting : service.stats.inFlight;
+    const ownInFlight = service === undefined ? this.#waiting : service.openCount;
     if (exchange.isShed || !this.#hasRoom(ownInFlight)) {
       request.called = service;
       exchange.ownHeaders = service?.rules?.ownHeaders;
@@ -316,9 +316,9 @@ export class OutboundRequestHandler
     return ownInFlight <= this.#maxInFlight - this.#inFlight;
   }
 
-  whyFull({ key, stats }: UpstreamService): string | undefined {
-    if (this.#hasRoom(stats.inFlight)) return undefined;
-    return tooManyInFlightMessage(splitServiceKey(key), stats.inFlight, this.#maxInFlight);
+  whyFull({ key, openCount }: UpstreamService): string | undefined {
+    if (this.#hasRoom(openCount)) return undefined;
+    return tooManyInFlightMessage(splitServiceKey(key), openCount, this.#maxInFlight);
   }
 
   wait(

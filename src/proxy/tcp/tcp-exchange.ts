@@ -80,6 +80,10 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
     return this.#relay?.meter.receivedBytes ?? 0;
   }
 
+  get seemsAbandoned(): boolean {
+    return this.#client.socket.destroyed;
+  }
+
   header(): string {
     return "";
   }

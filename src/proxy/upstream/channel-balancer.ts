@@ -95,6 +95,10 @@ class BalancedService implements ChannelService, RoutedCallContext {
     return this.#isOverdue ? "overdue" : "waiting";
   }
 
+  get isHolding(): boolean {
+    return this.#entry.upstream.isHolding;
+  }
+
   endpoints(): Iterable<ChannelEndpoint> {
     return this.#byLoad.values();
   }

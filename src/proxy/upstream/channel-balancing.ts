@@ -69,6 +69,8 @@ export interface CallRoute {
   readonly decision: RoutingDecision;
   /** Whether the call is routed to another service whose endpoints are not yet known. */
   readonly isWaiting: boolean;
+  /** Whether a call that finds no endpoint waits, because the last instance is being replaced. */
+  readonly isHolding: boolean;
 
   /** Like `ChannelService.pick`. @param mayLeave allows another backend if all endpoints of this one are unreachable */
   pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined;
@@ -101,6 +103,8 @@ export interface EndedCall {
 export interface ChannelService {
   readonly key: ServiceKey;
   readonly state: ChannelServiceState;
+  /** Whether a call that finds no endpoint waits, because the last instance is being replaced. */
+  readonly isHolding: boolean;
 
   /** Returns all registered endpoints in any state, including those of services that the routing rules refer to. */
   endpoints(): Iterable<ChannelEndpoint>;

@@ -36,7 +36,7 @@ export function portForNewConnection(
   destination: CallDestination = {},
 ): Port | undefined {
   const [any] = service.loads;
-  const { endpoint } =
+  const { endpoint = service.restarts.awaited } =
     service.loadOf(destination.instance ?? "") ?? service.candidates[0] ?? any ?? {};
   return (
     endpoint &&

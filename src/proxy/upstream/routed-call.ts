@@ -51,6 +51,10 @@ export class RoutedCall implements CallRoute {
     return this.#isUndecided;
   }
 
+  get isHolding(): boolean {
+    return this.#routing.service?.isHolding === true;
+  }
+
   pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined {
     const { clock, random } = this.#called;
     const nowMs = clock.nowMs();

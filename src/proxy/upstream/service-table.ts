@@ -254,6 +254,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const result = entry.set.apply(update, epoch);
     const wasWaiting = entry.origin === "waiting";
     if (result.changed) {
+      entry.upstream.restarts.update(entry.set.endpoints(), this.#options.clock.nowMs());
       entry.upstream.update(entry.set.endpoints());
       this.#options.sessionDrains?.follow(entry.upstream);
       this.#reportForbidden(entry);
@@ -279,6 +280,15 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   applyHeld(): void {
     for (const [entry, { content, epoch }] of this.#older.due(this.#options.clock.nowMs()))
       this.#applyRecord(entry, content, epoch);
+  }
+
+  /** Stops holding requests for replacements that have not arrived by `nowMs`. Call about once a second. */
+  expireRestarts(nowMs: number): void {
+    for (const { key, upstream } of this.#entries.values()) {
+      if (!upstream.restarts.expire(nowMs)) continue;
+      upstream.selectAgain();
+      this.#changed(key);
+    }
   }
 
   #applyRecord(
@@ -335,7 +345,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const isNeeded =
       this.#followers.has(key) ||
       (this.#waiters.get(key)?.size ?? 0) > 0 ||
-      (this.#entries.get(key)?.upstream.stats.inFlight ?? 0) > 0 ||
+      (this.#entries.get(key)?.upstream.openCount ?? 0) > 0 ||
       this.#options.isConfigured?.(key) === true;
     if (isNeeded) return false;
     this.#entries.delete(key);

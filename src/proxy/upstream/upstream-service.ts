@@ -18,6 +18,7 @@ import { invariant } from "../../shared/core/invariant.ts";
 import { isForeignLoopback } from "../../shared/core/machine-tag.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
+import { RestartTracker } from "../core/restart-tracker.ts";
 import { RetryBudget } from "../core/retry-budget.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
@@ -43,6 +44,9 @@ export class UpstreamService {
   readonly retryBudget: RetryBudget;
   /** The TLS configuration. Call `selectAgain` after changing it. */
   readonly transport: Transport;
+  readonly restarts = new RestartTracker();
+  /** The number of requests that wait for the replacement of the last instance. */
+  heldCount = 0;
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;
@@ -97,6 +101,16 @@ export class UpstreamService {
 
   get candidates(): readonly EndpointLoad[] {
     return this.#whole.candidates;
+  }
+
+  /** Whether requests that find no endpoint wait, because the last instance is being replaced. */
+  get isHolding(): boolean {
+    return this.restarts.awaited !== undefined;
+  }
+
+  /** The number of requests that count towards the in-flight limit. */
+  get openCount(): number {
+    return this.stats.inFlight + this.heldCount;
   }
 
   /** See `EndpointBalancer.usable`. */
@@ -161,6 +175,7 @@ export class UpstreamService {
     }
     this.#whole.select(this.#allowed(), this.subset);
     this.#whole.version += 1;
+    this.restarts.selected(this.candidates.length > 0);
     this.#scores.update(this.candidates);
     this.onSelected?.();
   }
@@ -350,7 +365,7 @@ export class UpstreamService {
     const { endpoint, isUnreachable, keepsSessions } = load;
     const { state } = endpoint;
     if (isUnreachable || state === "unhealthy" || !this.allows(endpoint)) return false;
-    return state !== "draining" || keepsSessions;
+    return state !== "draining" || (keepsSessions && !this.isHolding);
   }
 
   sessionsEnded(load: EndpointLoad): void {
@@ -387,8 +402,10 @@ export class UpstreamService {
 
   #allowed(): EndpointLoad[] {
     const loads = [...this.#byId.values()];
-    if (this.#forbidden === undefined) return loads;
-    return loads.filter(({ endpoint }) => this.allows(endpoint));
+    if (this.#forbidden === undefined && !this.restarts.hasAnnouncements) return loads;
+    return loads.filter(
+      ({ endpoint }) => this.allows(endpoint) && !this.restarts.isStopping(endpoint),
+    );
   }
 
   #loadFor(endpoint: Endpoint, former: EndpointLoad | undefined): EndpointLoad {

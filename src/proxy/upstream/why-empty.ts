@@ -11,12 +11,15 @@ interface Service {
   readonly settings: { readonly port?: string };
   readonly loads: Iterable<EndpointLoad>;
   readonly candidates: readonly EndpointLoad[];
+  readonly isHolding: boolean;
   readonly forbidden: Endpoint | undefined;
   targetOf(endpoint: Endpoint, traffic: "http", port?: string): AttemptTarget | undefined;
 }
 
 export function explainNoEndpoints(service: Service): string {
   const { key, candidates, forbidden } = service;
+  if (service.isHolding)
+    return `the last instance of ${key} is restarting, and its replacement is not healthy yet; check the instance, or raise the timeout`;
   const portless = candidates.find(({ endpoint }) => !service.targetOf(endpoint, "http"));
   if (portless !== undefined) {
     const { id, ports } = portless.endpoint;

@@ -27,6 +27,8 @@ export interface RoutingContext<Request> extends RuleChoiceContext<Request> {
   rulesOf(service: ServiceKey): ServiceRules | undefined;
   /** Whether a backend has a healthy instance. */
   canServe(backend: Backend): boolean;
+  /** Whether requests to a backend wait for the replacement of its last instance. Default: they do not. */
+  isHolding?(backend: Backend): boolean;
   /**
    * @param field `header:NAME` or `cookie:NAME`, as in `sticky`
    * @returns `""` if the request lacks the field
@@ -195,8 +197,15 @@ function backendOf<Request>(
   const isEligible = (one: Backend): boolean =>
     (!failsWhenEmpty || one.origin === first.origin) && facts.canServe(one);
   const other = chooseBackend(backends, key, random, isEligible);
-  if (other !== undefined || failsWhenEmpty || first.service !== service) return other ?? first;
-  return chooseBackend(fallback.split.backends, key, random, isEligible) ?? whole;
+  if (other !== undefined || failsWhenEmpty) return other ?? first;
+  const last =
+    first.service === service
+      ? (chooseBackend(fallback.split.backends, key, random, isEligible) ?? whole)
+      : first;
+  // A backend that is restarting is a better choice than one that is down.
+  const isHolding = (one: Backend): boolean => facts.isHolding?.(one) === true;
+  if (!backends.some(isHolding) || isHolding(last) || facts.canServe(last)) return last;
+  return chooseBackend(backends, key, random, isHolding) ?? last;
 }
 
 /** Merges the handling of two rules. The second rule wins, because it is closer to the instances. */

@@ -149,6 +149,7 @@ function endpointView(
 
 function whyNot(load: EndpointLoad, upstream: UpstreamService, nowMs: number): string {
   if (!upstream.allows(load.endpoint)) return explainForbidden(load.endpoint, upstream);
+  if (upstream.restarts.isStopping(load.endpoint)) return "it is stopping for a restart";
   return whyNotCandidate(load, upstream.candidates[0], nowMs).why;
 }
 

@@ -157,13 +157,13 @@ export class ServicePortManager {
     stats.requests.add("", "", NO_INSTANCE_RESULT, 0);
   }
 
-  /** Whether the service, or any service to which its routes lead, has a usable instance. */
+  /** Whether the service, or any service to which its routes lead, has a usable instance or is restarting. */
   #hasInstance({ service, destination }: ServicePort): boolean {
     const keys = new Set([service]);
     for (const key of keys) {
       const upstream = this.#table.entry(key)?.upstream;
       if (upstream === undefined) continue;
-      if (hasUsableDestination(upstream, destination)) return true;
+      if (upstream.isHolding || hasUsableDestination(upstream, destination)) return true;
       for (const other of upstream.rules?.others ?? []) keys.add(other);
     }
     return false;

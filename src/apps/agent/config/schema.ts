@@ -22,6 +22,7 @@ import {
   wholeNumberField,
 } from "../../../shared/config/word-fields.ts";
 import { hostPartOfId } from "../../../shared/core/names.ts";
+import { MAX_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../../shared/core/signals.ts";
 import { traceFields } from "./traces.ts";
 
@@ -155,6 +156,11 @@ export const agentSchema = z.strictObject({
     boundedDuration({ minMs: 0, maxMs: 600_000 }).default(20_000),
     "<duration> at shutdown, maximum time to wait for other agents to stop sending requests to the application",
     RELOADABLE,
+  ),
+  restartHold: setting(
+    boundedDuration({ minMs: 0, maxMs: MAX_RESTART_HOLD_MS }).optional(),
+    "<duration> when the last instance of a service shuts down, maximum time for which callers hold new requests until a replacement is healthy",
+    { default: "30s in a systemd service, otherwise 0s", ...RELOADABLE },
   ),
   closeTimeout: setting(
     boundedDuration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),

@@ -249,7 +249,9 @@ export class ProgramManager {
     const failed = (err: unknown): void =>
       this.#deps.log.error({ err }, "a removed program did not stop cleanly");
     change.onCommit(() =>
-      this.#track(proxy.leave().finally(closePorts).finally(cleanup.close).catch(failed)),
+      this.#track(
+        proxy.leave(undefined, 0).finally(closePorts).finally(cleanup.close).catch(failed),
+      ),
     );
     change.onRetire(() => portsClosed.promise);
   }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { type DrainDependencies, drainInstance } from "../../../client/drain-instance.ts";
+import { drainForRestart } from "../../../client/drain-for-restart.ts";
+import { type DrainDependencies, isDrainOver } from "../../../client/drain-instance.ts";
 import type { LocalInstance } from "../../../client/local-instance.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { DataPlane } from "../../../proxy/data-plane.ts";
@@ -179,11 +180,11 @@ export class LocalInstances {
   }
 
   /** Drains and deregisters all instances. Only the first call has an effect. */
-  leave(drainMs: number): Promise<void> {
+  leave(drainMs: number, holdMs: number): Promise<void> {
     const leave = async (): Promise<void> => {
       for (const { review } of this.#served) review.stop();
       const drains = Array.from(this.#current.values(), (one) =>
-        this.#drain(one.configured, drainMs),
+        this.#drain(one.configured, drainMs, holdMs),
       );
       await Promise.all([...drains, ...this.#removals]);
       await this.#plane.deregister();
@@ -282,19 +283,25 @@ export class LocalInstances {
     const lacksSuccessor = (): boolean => successors.length > 0 && !successors.some(isServing);
     while (lacksSuccessor() && this.#left === undefined && clock.nowMs() < endMs)
       await pause(clock, HANDOVER.checkMs);
-    await this.#drain(local, drainDeadline);
+    await this.#drain(local, drainDeadline, 0);
     await this.#plane.remove(local.key);
     for (const one of this.#withKey(local.key)) void this.#close(one);
   }
 
-  async #drain(local: InboundInstance, drainMs: number): Promise<void> {
+  async #drain(local: InboundInstance, drainMs: number, defaultHoldMs: number): Promise<void> {
     const { log } = this.#deps;
-    const report = await drainInstance(this.#plane, local, this.#deps, drainMs);
+    const holdMs = local.restartHoldMs ?? defaultHoldMs;
+    const report = await drainForRestart(this.#plane, local, this.#deps, drainMs, holdMs);
     if (report === undefined) return;
     const fields = { instance: local.key, waitedMs: Math.round(report.waitedMs) };
     const pending = report.pending.map(({ agentId, detail }) => `${agentId}: ${detail}`);
     if (report.outcome === "safe")
       log.info(fields, "the instance is drained: no agent sends requests to it any more");
+    else if (holdMs > 0 && isDrainOver(report))
+      log.info(
+        { ...fields, holdMs },
+        "the last instance of the service is idle, and leaves for a restart",
+      );
     else
       log.warn(
         { ...fields, pending },

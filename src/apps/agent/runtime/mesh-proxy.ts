@@ -224,9 +224,13 @@ export class MeshProxy {
   /**
    * Drains and deregisters the local instances, but keeps serving requests. Only the first call has an effect.
    * @param drainMs 0 for instances that have already exited
+   * @param holdMs how long callers wait for a replacement; 0 for instances that will not return
    */
-  leave(drainMs = this.#config.drainDeadline): Promise<void> {
-    return this.instances.leave(drainMs);
+  leave(
+    drainMs = this.#config.drainDeadline,
+    holdMs = this.#config.restartHold ?? 0,
+  ): Promise<void> {
+    return this.instances.leave(drainMs, holdMs);
   }
 
   /** Closes the request and inbound ports immediately, and resolves when their connections have ended. */

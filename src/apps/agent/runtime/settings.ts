@@ -14,6 +14,7 @@ export interface ProxyConfig
   /** The complete URL for spans; `undefined` for none. */
   readonly traces: string | undefined;
   readonly drainDeadline: number;
+  readonly restartHold?: number | undefined;
   readonly closeTimeout: number;
   /** Whether the default request timeout is off for host names that the settings do not list. See `DataPlaneConfig`. */
   readonly sparesUndeclared?: boolean;

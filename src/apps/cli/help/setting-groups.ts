@@ -87,6 +87,7 @@ const GROUPS = {
     ],
     Application: [
       "drainDeadline",
+      "restartHold",
       "closeTimeout",
       "stop*",
       "forwardSighup",

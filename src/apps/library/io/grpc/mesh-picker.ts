@@ -48,7 +48,8 @@ export class MeshPicker implements experimental.Picker {
     const { route, request } = callFromPickArgs(args) ?? {};
     if (route !== undefined) return this.#pickByRule(route, args);
     const first = this.#service.pick(NOTHING_TRIED, request);
-    if (first === undefined) return refusal(this.#service.whyEmpty(), false);
+    if (first === undefined)
+      return this.#service.isHolding ? QUEUED : refusal(this.#service.whyEmpty(), false);
     return this.#call(first, args) ?? this.#pickAmongReady(args) ?? this.#noneReady();
   }
 
@@ -61,7 +62,7 @@ export class MeshPicker implements experimental.Picker {
     const call = (endpoint: ChannelEndpoint | undefined) =>
       endpoint && this.#call(endpoint, args, route);
     const first = route.pick(NOTHING_TRIED, true);
-    if (first === undefined) return refusal(route.whyEmpty(), false);
+    if (first === undefined) return route.isHolding ? QUEUED : refusal(route.whyEmpty(), false);
     const ready = call(first) ?? call(route.pick(unready, false));
     if (ready !== undefined) return ready;
     if (leaves.get(first)?.getConnectivityState() === State.CONNECTING) return QUEUED;

@@ -129,6 +129,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     return this.#wasSent && this.#body?.isAwaited !== true;
   }
 
+  get seemsAbandoned(): boolean {
+    return this.aborted;
+  }
+
   header(name: string): string {
     return headerValue(this.#options.headers, name);
   }

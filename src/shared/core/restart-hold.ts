@@ -1,0 +1,20 @@
+import type { Endpoint } from "./endpoint.ts";
+
+/**
+ * The label of a stopping instance that expects a replacement. Its value is the number of milliseconds for which
+ * callers may hold requests. Replicas of every release pass labels on, and older agents ignore this one.
+ */
+export const RESTART_HOLD_LABEL = "weir-hold";
+
+/** Most applications restart within this time, and a service that was stopped for good soon fails fast again. */
+export const DEFAULT_RESTART_HOLD_MS = 30_000;
+
+/** Callers apply this limit too, because any registration can set the label. */
+export const MAX_RESTART_HOLD_MS = 300_000;
+
+/** Returns how long callers may wait for the endpoint's replacement; 0 if the endpoint announces none. */
+export function restartHoldMsOf({ state, metadata }: Endpoint): number {
+  if (state !== "draining") return 0;
+  const holdMs = Number(metadata.get(RESTART_HOLD_LABEL));
+  return holdMs > 0 ? Math.min(holdMs, MAX_RESTART_HOLD_MS) : 0;
+}
