@@ -4,14 +4,14 @@ import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO_ADDRESS, LOOPBACK } from "../client/own-address.ts";
 import { MESH_DOMAIN } from "../routing/core/match.ts";
 import type { SettingViolation } from "../shared/config/parse-settings.ts";
-import { withoutBrackets, withoutPort } from "../shared/core/host-port.ts";
+import { parseHostPort, withoutBrackets, withoutPort } from "../shared/core/host-port.ts";
 import type { Address, Locality, Port, ServiceDefaults } from "../shared/core/instance.ts";
 import { NO_METADATA } from "../shared/core/instance.ts";
 import type { InstanceId, RegistrationId } from "../shared/core/names.ts";
 import { readStatusRanges } from "../shared/core/status-ranges.ts";
 import { instanceViolations } from "../shared/core/validate-instance.ts";
 import type { ProbeTarget } from "../shared/probe/prober.ts";
-import type { InstanceSettings } from "./settings-schema.ts";
+import { DEFAULT_PORT_NAME, type InstanceSettings } from "./settings-schema.ts";
 
 type ProbeSettings = NonNullable<InstanceSettings["probe"]>;
 
@@ -76,7 +76,7 @@ function localInstance(
   };
 }
 
-function addressOf(text: string): Address {
+export function addressOf(text: string): Address {
   if (text.startsWith("unix:")) return { kind: "unix", value: text.slice("unix:".length) };
   if (text.startsWith("/")) return { kind: "unix", value: text };
   const bare = withoutBrackets(text);
@@ -87,7 +87,7 @@ function portsOf({ port, ports, defaults }: InstanceSettings, address: Address):
   if (ports !== undefined) return [...ports];
   const protocol = defaults?.protocol ?? "http1";
   if (port === undefined && address.kind !== "unix") return [];
-  return [{ name: "http", port: port ?? 0, protocol }];
+  return [{ name: DEFAULT_PORT_NAME, port: port ?? 0, protocol }];
 }
 
 function defaultsOf({ defaults }: InstanceSettings): ServiceDefaults | undefined {
@@ -131,32 +131,23 @@ function violationsOf(
   entry: InstanceSettings,
   path: readonly PropertyKey[],
 ): SettingViolation[] {
+  const joined = instance.address.kind === "hostname" && parseHostPort(instance.address.value);
+  if (joined) {
+    const description = `must not include a port; write "address: ${joined.host}" and "port: ${joined.port}"`;
+    return [{ path: [...path, "address"], description }];
+  }
   const found: SettingViolation[] = [];
-  const { probe } = entry;
   if (entry.port !== undefined && entry.ports !== undefined) {
     found.push({ path: [...path, "port"], description: "set port or ports, not both" });
   }
   if (instance.ports.length === 0) {
     found.push({
       path: [...path, "port"],
-      description: "set the port that the instance listens on",
+      description: "is missing; set the port that the instance listens on",
     });
     return found;
   }
-  const kinds = [probe?.http, probe?.grpc, probe?.tcp || undefined, probe?.none || undefined];
-  if (kinds.filter((kind) => kind !== undefined).length > 1) {
-    found.push({ path: [...path, "probe"], description: "set one of http, tcp, grpc and none" });
-  }
-  if (probe?.http === undefined && (probe?.tls ?? probe?.headers) !== undefined) {
-    found.push({ path: [...path, "probe"], description: "tls and headers need http" });
-  }
-  if (probe?.http === undefined && probe?.statuses !== undefined) {
-    found.push({ path: [...path, "probe"], description: "statuses needs http" });
-  }
-  if (instance.address.kind === "unix" && probe !== undefined && probe.none !== true) {
-    const description = "unix sockets cannot be probed yet; set { none: true }";
-    found.push({ path: [...path, "probe"], description });
-  }
+  found.push(...probeViolations(entry, instance.address, path));
   const whole = {
     ...instance,
     registrationId: "new" as RegistrationId,
@@ -168,6 +159,29 @@ function violationsOf(
     // Convert the protobuf field path to a settings path; the two are nearly identical.
     const steps = field.split(/[.[\]]+/).slice(1);
     found.push({ path: [...path, ...steps.filter((step) => step !== "")], description });
+  }
+  return found;
+}
+
+function probeViolations(
+  { probe }: InstanceSettings,
+  address: Address,
+  path: readonly PropertyKey[],
+): SettingViolation[] {
+  const found: SettingViolation[] = [];
+  const kinds = [probe?.http, probe?.grpc, probe?.tcp || undefined, probe?.none || undefined];
+  if (kinds.filter((kind) => kind !== undefined).length > 1) {
+    found.push({ path: [...path, "probe"], description: "set one of http, tcp, grpc and none" });
+  }
+  if (probe?.http === undefined && (probe?.tls ?? probe?.headers) !== undefined) {
+    found.push({ path: [...path, "probe"], description: "tls and headers need http" });
+  }
+  if (probe?.http === undefined && probe?.statuses !== undefined) {
+    found.push({ path: [...path, "probe"], description: "statuses needs http" });
+  }
+  if (address.kind === "unix" && probe !== undefined && probe.none !== true) {
+    const description = "unix sockets cannot be probed yet; set { none: true }";
+    found.push({ path: [...path, "probe"], description });
   }
   return found;
 }

@@ -78,6 +78,27 @@ export const probeSchema = z.strictObject({
 
 const port = wholeNumberField(1, 65_535);
 
+/** The name of an instance's only port, unless the settings give it another name. */
+export const DEFAULT_PORT_NAME = "http";
+
+const ports = z
+  .array(
+    z.strictObject({
+      name: nameField.optional(),
+      port,
+      protocol: enumField(PROTOCOLS).default("http1"),
+    }),
+  )
+  .min(1)
+  .transform((all, context) =>
+    all.map(({ name, ...rest }, i) => {
+      const message = "is missing; each of several ports needs a name, such as http or admin";
+      if (name === undefined && all.length > 1)
+        context.addIssue({ code: "custom", path: [i, "name"], message });
+      return { name: name ?? DEFAULT_PORT_NAME, ...rest };
+    }),
+  );
+
 /** A local instance in an agent's configuration file or in a program's options. */
 export const instanceSchema = z.strictObject({
   service: serviceField,
@@ -85,12 +106,7 @@ export const instanceSchema = z.strictObject({
   // An address, or `auto`. Default: 127.0.0.1 if the control plane runs on this machine, otherwise `auto`.
   address: z.string().min(1).optional(),
   port: port.optional(),
-  ports: z
-    .array(
-      z.strictObject({ name: nameField, port, protocol: enumField(PROTOCOLS).default("http1") }),
-    )
-    .min(1)
-    .optional(),
+  ports: ports.optional(),
   weight: wholeNumberField(0, 10_000).default(100),
   priority: wholeNumberField(0, 127).default(0),
   // The lease is renewed after each third of its duration, so two heartbeats may be lost.

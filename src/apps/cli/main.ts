@@ -191,14 +191,16 @@ const context: CliContext = {
       { clock: systemClock, random: Math.random, log: await log() },
     ),
   network: async () => (await import("../../shared/network/local-network.ts")).systemNetwork,
-  testAlarms: async (path, cluster) =>
-    (await import("../control-plane/alarms/io/alarm-channels.ts")).sendTestAlarm(
-      {
-        path,
-        text: await readText(path),
-      },
+  async testAlarms(path, cluster) {
+    const file = { path, text: await readText(path) };
+    const { alarmSettingsWarnings } = await import("../control-plane/alarms/settings-warnings.ts");
+    for (const warning of alarmSettingsWarnings(file))
+      context.terminal.say(`weir: ${warning}`, "warn");
+    return (await import("../control-plane/alarms/io/alarm-channels.ts")).sendTestAlarm(
+      file,
       cluster,
-    ),
+    );
+  },
   readText,
   readDocuments: async (path, maxMib) =>
     (await import("./resources/io/source-files.ts")).readSourceFiles(path, maxMib),

@@ -41,10 +41,10 @@ test.each([
   [edge("routes: [{ service: a, path: b }]"), /routes\.0\.path.*must begin with \//],
   [edge("route: [{ service: a }]"), /route.*did you mean "routes"/],
   ['{ gateway: edge, listen: "80", routes: [{ service: a }] }', /listen.*ADDRESS:PORT/],
-  [edge("escaped_slashes: allow, routes: [{ service: a }]"), /escaped_slashes.*"keep"/],
+  [edge("escaped_slashes: allow, routes: [{ service: a }]"), /escaped_slashes.*one of .*keep/],
   [
     edge("underscores_in_headers: true, routes: [{ service: a }]"),
-    /underscores_in_headers.*"allow"/,
+    /underscores_in_headers.*one of .*allow/,
   ],
   [edge("escaped_slash: keep, routes: [{ service: a }]"), /did you mean "escaped_slashes"/],
   ["", /holds no gateway; write "gateway: edge"/],

@@ -33,7 +33,6 @@ type GatewayDocument = z.infer<typeof schema>;
 const GATEWAY: DocumentKind<GatewayDocument> = {
   name: "a gateway",
   schema,
-  fields: [schema, certificate, route].flatMap(({ shape }) => Object.keys(shape)),
   example: '"gateway: edge", "listen: 0.0.0.0:8080" and "routes: [{ service: orders }]"',
 };
 

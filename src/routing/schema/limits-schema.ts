@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isHashKeySource } from "../../balancing/core/balancing.ts";
 import { boundedDuration } from "../../shared/config/fields.ts";
-import { wholeNumberField } from "../../shared/config/word-fields.ts";
+import { requiredTextField, wholeNumberField } from "../../shared/config/word-fields.ts";
 import { formatExactDuration } from "../../shared/core/duration-text.ts";
 import { isName } from "../../shared/core/names.ts";
 import { claimKeyOf, type LimitsSpec } from "../core/limits/limit-spec.ts";
@@ -14,9 +14,9 @@ const NO_RATE = { error: "must be a number of 0.001..10000000" };
 
 const rate = z
   .strictObject({
-    name: z
-      .string({ error: "is missing; refusals and metrics name the limit" })
-      .refine(isName, { error: "must be 1 to 63 of a-z, 0-9 and hyphens" }),
+    name: requiredTextField("refusals and metrics name the limit").refine(isName, {
+      error: "must be 1 to 63 of a-z, 0-9 and hyphens",
+    }),
     perSecond: z.number(NO_RATE).min(0.001, NO_RATE).max(10_000_000, NO_RATE),
     burst: wholeNumberField(1, 10_000_000).optional(),
     matches: matchesField.optional(),

@@ -4,7 +4,8 @@ import { policyViolations, type ServicePolicy } from "../core/service-policy.ts"
 
 /** Converts the object form `{ policy: adaptive, session: cookie:cart }` to `adaptive?session=cookie:cart`. */
 export function balancingObjectToText(balancing: unknown): unknown {
-  if (typeof balancing !== "object" || balancing === null) return balancing;
+  if (typeof balancing !== "object" || balancing === null || Array.isArray(balancing))
+    return balancing;
   const { policy = "", ...parameters } = balancing as Readonly<Record<string, unknown>>;
   const pairs = Object.entries(parameters).map(([name, value]) => `${name}=${String(value)}`);
   return pairs.length === 0 ? policy : `${String(policy)}?${pairs.join("&")}`;
@@ -33,7 +34,6 @@ const elsewhere = z
 const POLICY: DocumentKind<z.infer<typeof policyDocumentSchema>> = {
   name: "a policy",
   schema: policyDocumentSchema.extend({ weights: elsewhere, slowStart: elsewhere }),
-  fields: ["namespace", "service", "balancing", "etag"],
   example: '"service: orders" and "balancing: peak_ewma"',
 };
 

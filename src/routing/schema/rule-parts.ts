@@ -2,7 +2,11 @@ import { z } from "zod";
 
 const MAX_CONDITIONS = 16;
 
-export const textField = z.string({ error: "must be text: put it in quotes" });
+export const textField = z.string({
+  // Quotes help only with a number or a boolean.
+  error: ({ input }) =>
+    ["number", "boolean"].includes(typeof input) ? "must be text: put it in quotes" : undefined,
+});
 
 export const HTTP_TOKEN_PATTERN = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]{1,256}$/;
 

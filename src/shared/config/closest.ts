@@ -2,11 +2,15 @@
 const MAX_DISTANCE = 2;
 
 /** The known word that the user probably meant; `undefined` when none is close. */
-export function closestWord(text: string, known: readonly string[]): string | undefined {
+export function closestWord(
+  text: string,
+  known: readonly string[],
+  maxDistance: number = MAX_DISTANCE,
+): string | undefined {
   let best: string | undefined;
-  let bestDistance = MAX_DISTANCE + 1;
+  let bestDistance = maxDistance + 1;
   for (const word of known) {
-    if (Math.abs(text.length - word.length) > MAX_DISTANCE) continue;
+    if (Math.abs(text.length - word.length) > maxDistance) continue;
     const distance = editDistance(text.toLowerCase(), word.toLowerCase());
     if (distance >= bestDistance || distance >= word.length) continue;
     best = word;

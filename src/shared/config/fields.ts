@@ -6,7 +6,8 @@ const DAY_MS = 86_400_000;
 
 /** A schema that parses a duration such as `5s` to milliseconds, and checks its bounds. */
 export function boundedDuration(bounds: { readonly minMs: number; readonly maxMs: number }) {
-  return z.union([z.string(), z.number()]).transform((text, context) => {
+  const error = "must be a duration, such as 250ms, 5s, 5m or 1h";
+  return z.union([z.string(), z.number()], { error }).transform((text, context) => {
     const ms = parseDuration(String(text).trim()) ?? Number.NaN;
     if (ms >= bounds.minMs && ms <= bounds.maxMs) return ms;
     const range = `${formatExactDuration(bounds.minMs)}..${boundText(bounds.maxMs)}`;

@@ -4,7 +4,8 @@ import { errorDetailFor } from "../core/error-condition.ts";
 import { type FieldViolation, MeshError } from "../core/mesh-error.ts";
 import { truncateText } from "../core/text.ts";
 import { closestWord } from "./closest.ts";
-import { keysAt, type SettingLeaf, settingLeavesOf } from "./schema-shape.ts";
+import { type SchemaMistake, unknownKeyAdvice, validate } from "./schema-mistakes.ts";
+import { type SettingLeaf, settingLeavesOf } from "./schema-shape.ts";
 import { flagAndVariableNames, isDuration } from "./setting.ts";
 import {
   type LoadedSettingsFile,
@@ -87,9 +88,10 @@ export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): Parsed
   };
   const strict =
     schema instanceof z.ZodObject ? (schema.strict() as unknown as z.ZodType<T>) : schema;
-  const result = strict.safeParse(merged);
+  const result = validate(strict, merged);
   const sourceOf = (path: readonly PropertyKey[]) => standIns.get(String(path[0])) ?? placeOf(path);
-  if (!result.success) throw settingsError(violationsOf(schema, result.error), sourceOf);
+  if (result.mistakes !== undefined)
+    throw settingsError(violationsOf(schema, result.mistakes), sourceOf);
   const sources = leaves.map((leaf) => {
     const { path } = leaf;
     const isSaid = valueAt(merged, path) !== undefined;
@@ -191,23 +193,16 @@ function valueAt(root: unknown, path: readonly PropertyKey[]): unknown {
   );
 }
 
-function violationsOf(schema: z.ZodType, { issues }: z.ZodError): SettingViolation[] {
-  return issues.flatMap((issue) => {
-    if (issue.code !== "unrecognized_keys") {
-      return [{ path: issue.path, description: issue.message }];
-    }
-    const known = keysAt(schema, issue.path);
-    return issue.keys.map((key, i) => ({
-      path: [...issue.path, key],
-      description: i < MAX_SHOWN ? unknownKey(key, known) : "",
-    }));
+function violationsOf(schema: z.ZodType, mistakes: readonly SchemaMistake[]): SettingViolation[] {
+  return mistakes.map((mistake, i) => {
+    if ("description" in mistake) return mistake;
+    const advice =
+      i < MAX_SHOWN ? unknownKeyAdvice(schema, mistake, { quote: "", listed: "known:" }) : "";
+    return {
+      path: [...mistake.path, mistake.unknownKey],
+      description: `is not a setting; ${advice}`,
+    };
   });
-}
-
-function unknownKey(key: string, known: readonly string[]): string {
-  const guess = closestWord(key, known);
-  const hint = guess === undefined ? `known: ${known.join(", ")}` : `did you mean ${guess}?`;
-  return `is not a setting; ${hint}`;
 }
 
 /** Formats a setting's path, for example `instances[0].ports[1].name`. */

@@ -29,15 +29,45 @@ function kindOf(schema: z.ZodType): SettingLeaf["kind"] {
   return unwrapSchema(schema.element as z.ZodType) instanceof z.ZodObject ? "whole" : "list";
 }
 
+/** The path steps that stand for every entry of a list, and for every key of a free-form mapping. */
+export const ANY_ENTRY = "[]";
+export const ANY_NAME = "NAME";
+
+/** Returns the schemas directly below a schema, each with the path step that leads to it. */
+export function childSchemasOf(schema: z.ZodType): [step: string, child: z.ZodType][] {
+  return alternativesOf(schema).flatMap((one): [string, z.ZodType][] => {
+    if (one instanceof z.ZodArray) return [[ANY_ENTRY, one.element as z.ZodType]];
+    if (one instanceof z.ZodRecord) return [[ANY_NAME, one.valueType as z.ZodType]];
+    return one instanceof z.ZodObject ? Object.entries(one.shape) : [];
+  });
+}
+
 /** The valid keys of the object at `path`; empty when there is no object. */
-export function keysAt(schema: z.ZodType, path: readonly PropertyKey[]): string[] {
+export function keysAt(schema: z.ZodType, [step, ...rest]: readonly PropertyKey[]): string[] {
+  if (step === undefined)
+    return alternativesOf(schema).flatMap((one) =>
+      one instanceof z.ZodObject ? Object.keys(one.shape) : [],
+    );
+  const wildcard = typeof step === "number" ? ANY_ENTRY : ANY_NAME;
+  return childSchemasOf(schema).flatMap(([name, child]) =>
+    name === step || name === wildcard ? keysAt(child, rest) : [],
+  );
+}
+
+/** Returns the paths of all objects that have this key. */
+export function placesOfKey(schema: z.ZodType, key: string): string[][] {
+  const below = childSchemasOf(schema).flatMap(([step, child]) =>
+    placesOfKey(child, key).map((place) => [step, ...place]),
+  );
+  return keysAt(schema, []).includes(key) ? [[], ...below] : below;
+}
+
+/** Returns the members of a union, or else the schema itself, without wrappers. */
+export function alternativesOf(schema: z.ZodType): z.ZodType[] {
   const inner = unwrapSchema(schema);
-  const [step, ...rest] = path;
-  if (step === undefined) return inner instanceof z.ZodObject ? Object.keys(inner.shape) : [];
-  if (inner instanceof z.ZodArray) return keysAt(inner.element as z.ZodType, rest);
-  if (!(inner instanceof z.ZodObject)) return [];
-  const next = inner.shape[String(step)] as z.ZodType | undefined;
-  return next === undefined ? [] : keysAt(next, rest);
+  return inner instanceof z.ZodUnion
+    ? (inner.options as z.ZodType[]).flatMap(alternativesOf)
+    : [inner];
 }
 
 /** Strips default, optional and transform wrappers from a schema. */

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { unwrapSchema } from "./schema-shape.ts";
+import { alternativesOf } from "./schema-shape.ts";
 
 /** An unquoted YAML number or boolean, which the user may have meant as a string: `1.10`, `1234e56`, `true`. */
 export class UnquotedScalar {
@@ -19,7 +19,7 @@ export class UnquotedScalar {
  * @param schema if omitted, scalars keep their YAML types.
  */
 export function coerceToSchemaTypes(content: unknown, schema?: z.ZodType): unknown {
-  const wanted = schema && optionsOf(schema);
+  const wanted = schema && alternativesOf(schema);
   if (typeof content === "string" || content instanceof UnquotedScalar)
     return typedScalar(content, wanted ?? []);
   if (content === null || typeof content !== "object") return content;
@@ -52,11 +52,6 @@ function typedScalar(scalar: string | UnquotedScalar, wanted: readonly z.ZodType
   if (wanted.some((one) => one.def.type === "boolean")) return parseNumberOrBoolean(text, "switch");
   // Some lists may be written as a comma-separated string.
   return wanted.some((one) => one.def.type === "array") ? text : value;
-}
-
-function optionsOf(schema: z.ZodType): z.ZodType[] {
-  const inner = unwrapSchema(schema);
-  return inner instanceof z.ZodUnion ? (inner.options as z.ZodType[]).flatMap(optionsOf) : [inner];
 }
 
 /** Whether a union member's literal fields, such as `kind: Policy`, match the document's entries. */

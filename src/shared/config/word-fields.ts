@@ -14,12 +14,20 @@ export const idField = z.string().refine(isInstanceId, {
 
 /** A schema for `SERVICE` or `NAMESPACE/SERVICE`. */
 export const serviceField = z.string().refine(isServiceName, {
-  error: ({ input }) => `${quote(input)} is not a service name; write SERVICE or NAMESPACE/SERVICE`,
+  error: ({ input }) =>
+    `${quote(input)} is not a service name; write SERVICE or NAMESPACE/SERVICE, each with 1 to 63 of a-z, 0-9 and inner hyphens`,
 });
 
 function isServiceName(text: string): boolean {
   const parts = text.split("/");
   return parts.length <= 2 && parts.every(isName);
+}
+
+/** A schema for a required string, whose errors end with this advice. */
+export function requiredTextField(advice: string): z.ZodString {
+  return z.string({
+    error: ({ input }) => `${input === undefined ? "is missing" : "must be text"}; ${advice}`,
+  });
 }
 
 /** A schema for an integer between `min` and `max`, inclusive. */
@@ -30,7 +38,10 @@ export function wholeNumberField(min: number, max: number) {
 
 export function enumField<const Words extends readonly [string, ...string[]]>(words: Words) {
   return z.enum(words, {
-    error: ({ input }) => `${quote(input)} is not one of ${words.join(", ")}`,
+    error: ({ input }) =>
+      input === undefined
+        ? `must be one of ${words.join(", ")}`
+        : `${quote(input)} is not one of ${words.join(", ")}`,
   });
 }
 

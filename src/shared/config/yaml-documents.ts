@@ -1,7 +1,7 @@
 import type { z } from "zod";
 import type { FieldViolation } from "../core/mesh-error.ts";
-import { invalidArgument } from "../core/violations.ts";
-import { closestWord } from "./closest.ts";
+import { invalidArgument, MAX_VIOLATIONS } from "../core/violations.ts";
+import { type SchemaMistake, unknownKeyAdvice, validate } from "./schema-mistakes.ts";
 import { coerceToSchemaTypes } from "./typed-values.ts";
 import { readYaml, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
 
@@ -11,8 +11,8 @@ export interface DocumentKind<Content> {
   readonly schema: z.ZodType<Content>;
   /** The schema by which YAML scalars are converted to numbers, booleans or strings. Default: `schema`. */
   readonly types?: z.ZodType;
-  /** The known field names, used to suggest corrections for typos. */
-  readonly fields: readonly string[];
+  /** Returns the schema in which to look for the right place of a misplaced key. Default: `schema`. */
+  readonly schemaForAdvice?: (content: unknown) => z.ZodType | undefined;
   /** Example content, suggested when the file is empty. */
   readonly example: string;
   /** Explains that a document is meant for another program. The message replaces the schema errors. */
@@ -42,11 +42,13 @@ export function parseDocuments<Content, Result>(
   const documents = documentsOf(path, text, kind);
   for (const [index, { content, lineOf }] of documents.entries()) {
     const place = documents.length === 1 ? path : `${path} #${index + 1}`;
-    const { data, error } = kind.schema.safeParse(
+    const { data, mistakes } = validate(
+      kind.schema,
       coerceToSchemaTypes(content, kind.types ?? kind.schema),
     );
-    if (error !== undefined) {
-      for (const one of violationsOf(place, content, error, kind)) found.push(one);
+    if (mistakes !== undefined) {
+      for (const one of violationsOf(place, content, mistakes, kind, MAX_VIOLATIONS - found.length))
+        found.push(one);
       continue;
     }
     const { result, violations } = accept(data, place, lineOf);
@@ -81,28 +83,29 @@ function documentsOf(
   throw unreadableFileError(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
 }
 
+/** @param adviceCount how many more violations are shown. Advice for the others would only take time. */
 function violationsOf(
   place: string,
   content: unknown,
-  { issues }: z.ZodError,
-  kind: Pick<DocumentKind<unknown>, "name" | "fields" | "whyForeign">,
+  mistakes: readonly SchemaMistake[],
+  kind: DocumentKind<unknown>,
+  adviceCount: number,
 ): FieldViolation[] {
   const description = kind.whyForeign?.(content);
   if (description !== undefined) return [{ field: place, description }];
-  return issues.map((issue) => violationOf(place, issue, kind));
-}
-
-function violationOf(
-  place: string,
-  issue: z.core.$ZodIssue,
-  { name, fields }: Pick<DocumentKind<unknown>, "name" | "fields">,
-): FieldViolation {
-  if (issue.code !== "unrecognized_keys") {
-    const field = [place, issue.path.join(".")].filter((part) => part !== "").join(": ");
-    return { field, description: issue.message };
-  }
-  const [key = ""] = issue.keys;
-  const meant = closestWord(key, fields);
-  const hint = meant === undefined ? "" : `; did you mean "${meant}"?`;
-  return { field: `${place}: ${key}`, description: `is not a setting of ${name}${hint}` };
+  const fieldAt = (path: readonly PropertyKey[]): string =>
+    path.length === 0 ? place : `${place}: ${path.join(".")}`;
+  const schema = kind.schemaForAdvice?.(content) ?? kind.schema;
+  return mistakes.map((mistake, i) => {
+    if ("description" in mistake)
+      return { field: fieldAt(mistake.path), description: mistake.description };
+    const advice =
+      i < adviceCount
+        ? unknownKeyAdvice(schema, mistake, { quote: '"', listed: "its fields are" })
+        : "";
+    return {
+      field: fieldAt([...mistake.path, mistake.unknownKey]),
+      description: `is not a setting of ${kind.name}; ${advice}`,
+    };
+  });
 }

@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
+import { describeExpectation } from "../config/expected-values.ts";
 import type { Environment } from "../core/environment.ts";
 import { joinHostPort } from "../core/host-port.ts";
 import { MeshError } from "../core/mesh-error.ts";
@@ -146,7 +147,7 @@ function readKubeconfig(path: string): z.infer<typeof kubeconfigSchema> {
 }
 
 function checked<T>(schema: z.ZodType<T>, value: unknown, problem: string): T {
-  const result = schema.safeParse(value);
+  const result = schema.safeParse(value, { error: describeExpectation });
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   throw invalid([problem, issue?.path.join("."), issue?.message].filter(Boolean).join(": "));

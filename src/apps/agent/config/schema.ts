@@ -2,6 +2,7 @@ import { availableParallelism, hostname, platform } from "node:os";
 import { z } from "zod";
 import { controlPlaneAccessFields, identityFields } from "../../../identity/identity-fields.ts";
 import { inboundInstanceSchema, inboundSettingSchema } from "../../../proxy/inbound-settings.ts";
+import { addressOf } from "../../../proxy/local-instances.ts";
 import { dataPlaneShape, probeSchema } from "../../../proxy/settings-schema.ts";
 import { ACCESS_LOG_MODES } from "../../../proxy/telemetry/access-log.ts";
 import { adminHostsSetting } from "../../../shared/config/admin-hosts-setting.ts";
@@ -46,10 +47,14 @@ export function defaultAgentId(suffix: number | string, fallbackHost = "host"): 
 
 /** An entry of `instances`. An entry without a port uses a unix socket, and needs an explicit id. */
 export const agentInstanceSchema = z.preprocess((entry) => {
-  const { id, port, ports } = Object(entry);
+  const { id, address, port, ports } = Object(entry);
   const first: unknown = port ?? ports?.[0]?.port;
-  return id === undefined && first
-    ? { ...Object(entry), id: defaultAgentId(Number(first)) }
+  // An entry that lacks its port gets an id too, so that the error is about the port.
+  const needsPort =
+    entry?.constructor === Object &&
+    addressOf(typeof address === "string" ? address : "").kind !== "unix";
+  return id === undefined && (first || needsPort)
+    ? { ...Object(entry), id: defaultAgentId(typeof first === "number" ? first : 0) }
     : entry;
 }, inboundInstanceSchema);
 
@@ -229,7 +234,16 @@ export const agentSchema = z.strictObject({
     RELOADABLE,
   ),
   upstream: setting(
-    z.preprocess((given) => (Array.isArray(given) ? given.join() : given), wordsField).default([]),
+    z
+      .preprocess(
+        (given) =>
+          Array.isArray(given) &&
+          given.flat().every((one) => one === null || typeof one === "string")
+            ? given.join()
+            : given,
+        wordsField,
+      )
+      .default([]),
     "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name, and SERVICE:PORT_NAME or SERVICE@INSTANCE before the = to select a port or an instance. Append /tcp for a database or broker; repeatable",
     { isRepeatable: true, ...RELOADABLE },
   ),

@@ -88,7 +88,7 @@ export const gatewaySchema = z.strictObject({
     "<url> obtain HTTPS certificates automatically from this ACME directory URL, or from `letsencrypt`. Setting this flag accepts the CA's terms of service",
   ),
   acmeEmail: setting(
-    z.email("is not an e-mail address").optional(),
+    z.email("is not an e-mail address; write NAME@DOMAIN").optional(),
     "<address> contact email address for the ACME account",
   ),
   acmeCa: setting(

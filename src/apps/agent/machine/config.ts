@@ -222,7 +222,10 @@ function entryViolations(entry: ProgramEntry, machine: AgentSettings): SettingVi
   ] as const;
   const isLong = own.id !== "" && !isInstanceId(own.id);
   return [
-    ...idle.map((key) => ({ path: [key], description: "has no effect without port" })),
+    ...idle.map((key) => ({
+      path: [key],
+      description: "has no effect without port; add port, or remove it",
+    })),
     ...foreign,
     ...unused.flatMap(([isUnused, key, description]) =>
       isUnused ? { path: [key], description } : [],

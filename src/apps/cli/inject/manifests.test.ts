@@ -88,7 +88,7 @@ it.each([
     "app.yaml: Deployment orders: its identity has",
   ],
   [DEPLOYMENT.replace("subscribe:", "subscribes:"), "did you mean subscribe?"],
-  ["{ kind: Pod, spec: { containers: [null] } }", "spec.containers.0: Invalid input"],
+  ["{ kind: Pod, spec: { containers: [null] } }", "spec.containers.0: must be a mapping"],
 ])("an error of `weir inject` names the file and the cause", (text, message) => {
   expect(() => run(text)).toThrow(message);
 });

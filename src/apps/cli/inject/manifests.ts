@@ -1,5 +1,6 @@
 import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "yaml";
 import { z } from "zod";
+import { describeExpectation } from "../../../shared/config/expected-values.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { AGENT_LABEL } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import { needsInjection } from "../../kubernetes/injection/core/admission.ts";
@@ -111,7 +112,7 @@ function injectObject(
 
 /** Validates the pod's structure, because the API server has not validated these manifests yet. */
 function checkShape(pod: unknown): void {
-  const [issue] = podSchema.safeParse(pod).error?.issues ?? [];
+  const [issue] = podSchema.safeParse(pod, { error: describeExpectation }).error?.issues ?? [];
   if (issue !== undefined) throw new Error(`${issue.path.join(".")}: ${issue.message}`);
 }
 

@@ -1,4 +1,5 @@
 import { misspeltVariables, type SettingSource } from "../../../shared/config/parse-settings.ts";
+import { unexpandedVariableWarnings } from "../../../shared/config/unexpanded-variables.ts";
 import { logLevelOf } from "../../../shared/core/log-level.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import type { AgentConfig } from "../../agent/config.ts";
@@ -43,7 +44,7 @@ type Input = {
 export function createProgramLoader(options: ProgramLoaderOptions): ProgramLoader {
   const { context, readText } = options;
   let hadSettings = false;
-  const inputOf = (
+  const readInput = (
     { config, configText, ...flags }: ParsedFlags,
     variable = "WEIR_CONFIG",
   ): Input => {
@@ -60,6 +61,12 @@ export function createProgramLoader(options: ProgramLoaderOptions): ProgramLoade
       );
     hadSettings = text.trim() !== "";
     return { flags, env, file: { path, text } };
+  };
+  const inputOf = (flags: ParsedFlags, variable?: string): Input => {
+    const input = readInput(flags, variable);
+    for (const warning of input.file ? unexpandedVariableWarnings(input.file) : [])
+      context.terminal.say(`weir: ${warning}`, "warn");
+    return input;
   };
   return {
     withEnvironment: (env) => createProgramLoader({ ...options, context: { ...context, env } }),

@@ -1,6 +1,7 @@
 import { stringify } from "yaml";
 import { z } from "zod";
 import type { Resource, ResourceKind } from "../../../gen/weir/v1/resource.ts";
+import { requiredTextField } from "../../../shared/config/word-fields.ts";
 import { type DocumentKind, parseDocuments } from "../../../shared/config/yaml-documents.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import {
@@ -16,8 +17,8 @@ export const MAX_FILES_MIB = (2 * MAX_TOTAL_SPEC_BYTES) / 2 ** 20;
 
 /** A resource as users write it, or as `weir get` prints it; fields set by the server are ignored. */
 const document = z.strictObject({
-  kind: z.string({ error: 'is missing; write "kind: Policy", for example' }),
-  name: z.string({ error: "is missing; write the name of the service" }),
+  kind: requiredTextField('write "kind: Policy", for example'),
+  name: requiredTextField("write the name of the service"),
   namespace: z.string().optional(),
   spec: z.record(z.string(), z.unknown(), { error: "must be a map of the kind's fields" }),
   etag: z.string().default(""),
@@ -61,7 +62,8 @@ export function parseResources(
     name: "a resource",
     schema: document,
     types: z.union([...typed, document]),
-    fields: ["kind", "name", "namespace", "spec", "etag"],
+    schemaForAdvice: (content) =>
+      typed.find(({ shape }) => shape.kind.value === Object(content).kind),
     example: '"kind: Policy", "name: orders" and "spec: { balancing: peak_ewma }"',
     whyForeign,
     maxMib: MAX_FILES_MIB,

@@ -8,6 +8,7 @@ import { alarmPages } from "./alarm-views.ts";
 import { AlarmMonitor, type AlarmsOptions, type ReloadableAlarmOptions } from "./alarms.ts";
 import { createAlarmChannels } from "./io/alarm-channels.ts";
 import { parseAlarmSettings } from "./settings.ts";
+import { alarmSettingsWarnings } from "./settings-warnings.ts";
 
 export interface AlarmsConfig {
   /** The path of the alarms file. Without a file, alarms appear only in pages and metrics. */
@@ -38,11 +39,16 @@ export const alarms = {
     const running = new AlarmMonitor({ ...alarmsFile.watch, ...deps });
     background.defer(running.start());
     let { text } = alarmsFile;
+    const logWarnings = ({ alarms: path = "" }: AlarmsConfig): void => {
+      for (const warning of alarmSettingsWarnings({ path, text })) log.warn({}, warning);
+    };
+    logWarnings(config);
     onReload((wanted) => {
       const next = readAlarms(wanted);
       return () => {
         const applied = next.text === text ? [] : ["alarms"];
         text = next.text;
+        logWarnings(wanted);
         running.reconfigure(next.watch);
         return applied;
       };

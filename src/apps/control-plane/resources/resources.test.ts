@@ -42,7 +42,7 @@ test.each([
     note("b", { txet: "" }, { source: "b.yaml #2" }),
     /b\.yaml #2: spec: "txet" is not a field of Note; did you mean "text"/,
   ],
-  [note("b", { count: "1" }), /spec\.count: .*expected number/],
+  [note("b", { count: "1" }), /spec\.count: must be a number, but is text/],
   [note("b", "{"), /is not JSON/],
   [note("b", "[".repeat(100_000)), /deeper than 32 levels/],
   [note("b", { text: "ä".repeat(MAX_SPEC_BYTES / 2) }), /limit of 256 KiB/],

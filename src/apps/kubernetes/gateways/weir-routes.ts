@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { ROUTE_KIND, type RouteSpec, type RuleSpec } from "../../../routing/core/route-spec.ts";
 import { routeSchema } from "../../../routing/schema/route-schema.ts";
+import { describeExpectation } from "../../../shared/config/expected-values.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Log } from "../../../shared/log/log.ts";
@@ -16,7 +17,8 @@ export interface StoredRoutes {
 const REFUSALS = ["INVALID_ARGUMENT", "PERMISSION_DENIED", "LIMIT_REACHED"];
 
 export function checkRule(rule: RuleSpec): string | undefined {
-  const [issue] = routeSchema.safeParse({ rules: [rule] }).error?.issues ?? [];
+  const [issue] =
+    routeSchema.safeParse({ rules: [rule] }, { error: describeExpectation }).error?.issues ?? [];
   return issue && `${issue.path.slice(2).join(".")} ${issue.message}`;
 }
 
