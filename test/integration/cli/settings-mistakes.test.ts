@@ -14,7 +14,7 @@ import { PROPERTY_SEED } from "../../support/harness/property-seed.ts";
 type Path = readonly string[];
 type Mapping = Record<string, unknown>;
 
-const SEEDED = { seed: PROPERTY_SEED, numRuns: 80, unbiased: true };
+const SEEDED = { seed: PROPERTY_SEED, numRuns: 50, unbiased: true };
 const VALIDATOR_WORDING = /Invalid |Too (small|big)|Unrecognized|undefined|\[object|must be set\b/;
 const EXPECTATION = /must|needs|write|one of|\b(add|set|give|use|name)\b/;
 

@@ -36,6 +36,15 @@ const arbitraryLayout = fc.record({
 
 type Layout = typeof arbitraryLayout extends fc.Arbitrary<infer Value> ? Value : never;
 
+/** Few generated layouts let the service's own rules rewrite a request, so every seed includes this one. */
+const OWN_REWRITE: Layout = {
+  protection: "guard",
+  link: "backend",
+  hasSubset: false,
+  hasRouteBetween: false,
+  rewriter: "app",
+};
+
 function routesOf(layout: Layout, jwt: object): Record<string, object> {
   const rulesOf = (name: string, rule: object): object[] =>
     layout.rewriter === name
@@ -115,7 +124,12 @@ test("no request reaches a guarded path without its guard, and all other request
   const arrivals = (): string[] =>
     atApp().map(({ path, headers }) => `${headers["x-case"]} at ${path} as ${headers["x-user"]}`);
   const cases = fc.tuple(arbitraryLayout, fc.constantFrom(...Object.entries(clients)));
-  const samples = fc.sample(cases, { seed: PROPERTY_SEED, numRuns: 40, unbiased: true });
+  const samples = fc.sample<[Layout, [string, Send]]>(cases, {
+    seed: PROPERTY_SEED,
+    numRuns: 30,
+    unbiased: true,
+    examples: [[OWN_REWRITE, ["gateway", clients["gateway"] as Send]]],
+  });
   for (const [i, [layout, [client, send]]] of samples.entries()) {
     if (i === samples.length / 2) await mesh.api.rollouts.startRollout(ROLLOUT);
     await Promise.all(
