@@ -83,7 +83,7 @@ test.each([
     const [services, file, ofMethod, ofField, unknown, extensions, empty] = answers;
     expect(services).toMatchObject({ $case: "listServicesResponse" });
     expect(fileCount(file)).toBe(2);
-    expect(fileCount(ofMethod)).toBe(5);
+    expect(fileCount(ofMethod)).toBe(6);
     expect(fileCount(ofField)).toBe(2);
     const missing = { errorCode: 5, errorMessage: 'no symbol "weir.v1.Nothing\\u001b"' };
     expect(unknown).toEqual({ $case: "errorResponse", value: missing });
