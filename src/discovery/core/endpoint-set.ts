@@ -239,7 +239,7 @@ export class EndpointSet {
     if (content?.registrationId !== removal.registrationId) {
       // The server does not list the held process, which may be newer than the removed process. Keep the held process.
       if (listed === undefined) return;
-      // A lagging server removed an older process, which does not affect the newer process.
+      // A lagging server listed and then removed a predecessor of the held process. Keep the held process.
       if (isOlderProcess(listed, content)) {
         this.#unlist(removal.id, slot);
         return;

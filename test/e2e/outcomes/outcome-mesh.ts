@@ -20,8 +20,8 @@ export interface OutcomeMesh {
   readonly admin: string;
   /** A bearer token with the reader role. */
   readonly token: string;
-  /** The agent that registers the instances that stop before the measurement. */
-  readonly leaving: AgentProcess;
+  /** The agents that register the instances that stop before the measurement. */
+  readonly leaving: readonly AgentProcess[];
   /** Runs a command as the operator. @returns its output */
   weir(...args: string[]): Promise<string>;
   check(): ReturnType<Stage["command"]>;
@@ -67,9 +67,16 @@ export async function startOutcomeMesh(
     const join = await tokenOf(...own.map(({ service }) => service));
     return startAgent(stage, { id, controlPlane, config: { join, instances } });
   };
-  const groups = Map.groupBy(cells, ({ situation, way }) => (situation.isGone ? "leaving" : way));
-  const providers = new Map<string, AgentProcess>();
-  for (const [name, own] of groups) providers.set(name, await provide(`at-${name}`, own));
+  // A join token covers at most 16 services.
+  const groups = Map.groupBy(
+    cells,
+    ({ situation, way, shape }) => `${way}-${situation.isGone ? "leaving" : shape}`,
+  );
+  const leaving: AgentProcess[] = [];
+  for (const [name, own] of groups) {
+    const provider = await provide(`at-${name}`, own);
+    if (own[0]?.situation.isGone) leaving.push(provider);
+  }
 
   const servicesBy = (way: OutcomeTestCase["way"]) =>
     cells.flatMap((cell) => (cell.way === way ? cell.service : []));
@@ -101,7 +108,7 @@ export async function startOutcomeMesh(
   return {
     listeners: { agent: new URL(agent.origin).host, gateway: edge, dispatcher: library.dispatcher },
     token: await weir("token", "create", "--role", "reader", "--name", "monitor", "--bearer"),
-    leaving: providers.get("leaving") as AgentProcess,
+    leaving,
     admin,
     weir,
     check: () =>

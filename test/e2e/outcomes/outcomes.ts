@@ -79,8 +79,8 @@ export function runOutcomesScenario(
         },
         { timeoutMs: WAIT_TIMEOUT_MS },
       );
-      mesh.leaving.program().signal("SIGTERM");
-      await mesh.leaving.program().exited;
+      for (const agent of mesh.leaving) agent.program().signal("SIGTERM");
+      await Promise.all(mesh.leaving.map((agent) => agent.program().exited));
     });
     await sleep(REPORT_MS);
     const before = await totalsIn(prometheus);

@@ -104,7 +104,7 @@ test.each([
   { what: "that reads nothing", reads: 0, isReset: true },
   { what: "that reads slowly", reads: 1, isReset: false },
   { what: "that has read everything", reads: 100, isReset: false },
-])("the server resets the stream of a client $what: $isReset", async ({ reads, isReset }) => {
+])("the server resets an ended stream only if its client stops reading (a client $what)", async ({ reads, isReset }) => {
   const call = serve(0, (stream) => {
     for (let i = 0; i < 20; i++) stream.write("answer");
     stream.end();

@@ -140,7 +140,8 @@ export class RevocationInvariants {
   }
 
   /**
-   * Checks that all replicas and members know every invalidation that was confirmed, or that any of them still knows.
+   * Checks that invalidations reach all replicas and members. An invalidation counts if it was confirmed, or if at least
+   * one of them still knows it.
    * @param members the members that are not locked out
    */
   whyNotConverged(members: readonly SimMember[]): string | undefined {
