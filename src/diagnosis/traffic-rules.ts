@@ -127,8 +127,10 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     title: "The 99th percentile of a service's latency is too high",
     why: "At least 1 % of requests exceed the latency threshold, so clients may time out.",
     alarm: { forMs: 300_000, limit: DEFAULTS.slow, limitName: "above" },
-    find: ofTraffic(({ incidents }, aboveMs) =>
-      describe(incidents.slow, "request", `took longer than ${formatDuration(aboveMs)}`),
+    find: ofTraffic(({ incidents, usableCount }, aboveMs) =>
+      usableCount === 0
+        ? undefined
+        : describe(incidents.slow, "request", `took longer than ${formatDuration(aboveMs)}`),
     ),
   },
 ];

@@ -48,7 +48,6 @@ export async function trackWeirAlarms(
   const waits = ALARM_RULES.map(({ id, forMs }) => [id, { for: `${Math.min(forMs, 4_000)}ms` }]);
   const rules = {
     ...Object.fromEntries(waits),
-    "service-slow": { for: "4s", above: "1s" },
     // Allow time for a replica to ask its peers about an agent that has disconnected.
     "agent-stale": { for: "10s" },
     // Replicas evaluate every five seconds, and need time to learn from a peer that expiry is frozen.
