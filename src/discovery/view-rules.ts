@@ -1,7 +1,9 @@
+import { withDestinationGuards } from "../routing/core/destination-guards.ts";
 import { withoutGuards } from "../routing/core/guarded-route.ts";
 import { compileRules, type ServiceRules } from "../routing/core/service-rules.ts";
 import { readRules, routingResources } from "../routing/schema/route-documents.ts";
 import { SPEC_VALUE_PARSERS } from "../routing/schema/route-schema.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
 import type { ServiceView } from "./core/service-view.ts";
 
 interface Compiled {
@@ -24,15 +26,30 @@ export function compiledRulesOf(view: ServiceView): Compiled {
   return next;
 }
 
-const guardless = new WeakMap<ServiceRules, ServiceRules>();
+const guardless = new WeakMap<ServiceView, Compiled>();
 
-/** Returns a service's routing rules for clients that cannot run route filters. */
-export function rulesWithoutFilters(view: ServiceView): ServiceRules | undefined {
-  const { rules } = compiledRulesOf(view);
-  if (rules?.isGuarded !== true) return rules;
-  const closed =
-    guardless.get(rules) ??
-    compileRules(rules.service, withoutGuards(rules.spec), rules.rollout, SPEC_VALUE_PARSERS);
-  guardless.set(rules, closed);
-  return closed;
+/** Returns a service's routing rules for clients that cannot run route filters. Guarded requests fail with 503. */
+export function rulesWithoutFilters(
+  view: ServiceView,
+  services: { find(key: ServiceKey): ServiceView | undefined },
+): Compiled {
+  const own = compiledRulesOf(view);
+  const { rules } = own;
+  if (rules === undefined) return own;
+  const guarded = rules.others
+    .flatMap((key) => services.find(key) ?? [])
+    .map(compiledRulesOf)
+    .filter((other) => other.rules?.isGuarded);
+  if (!rules.isGuarded && guarded.length === 0) return own;
+  const revisions = [own, ...guarded].map((one) => `${one.rules?.service}@${one.revisions}`).join();
+  const known = guardless.get(view);
+  if (known?.revisions === revisions) return known;
+  const destinations = guarded.flatMap((other) => other.rules ?? []);
+  const spec = withoutGuards(withDestinationGuards(rules, destinations));
+  const next = {
+    revisions,
+    rules: compileRules(rules.service, spec, rules.rollout, SPEC_VALUE_PARSERS),
+  };
+  guardless.set(view, next);
+  return next;
 }

@@ -91,7 +91,7 @@ export function commonRequestHeaders(route: RouteSpec): HeaderSpec | undefined {
     ...(externalAuth?.allowedResponseHeaders ?? []),
   ]);
   const vouched = [...new Set(names)].flatMap(headerNameSpellings);
-  return withRemoved(
+  return withRemovedHeaders(
     requestHeaders,
     vouched.filter((name) => !CREDENTIALS.includes(name)),
   );
@@ -122,12 +122,12 @@ export function withoutFilterFields(route: RouteSpec): RouteSpec {
   const removed = [...remove, ...Object.keys(set)];
   const rules = guardless.rules?.map((rule) => ({
     ...without(rule, FILTER_FIELDS),
-    requestHeaders: rule.redirect ? undefined : withRemoved(rule.requestHeaders, removed),
+    requestHeaders: rule.redirect ? undefined : withRemovedHeaders(rule.requestHeaders, removed),
   }));
   return { ...without(guardless, COMMON_FIELDS), rules };
 }
 
-function withRemoved(spec: HeaderSpec | undefined, names: readonly string[]) {
+export function withRemovedHeaders(spec: HeaderSpec | undefined, names: readonly string[]) {
   return names.length === 0 ? spec : { ...spec, remove: [...(spec?.remove ?? []), ...names] };
 }
 

@@ -12,7 +12,7 @@ import { normalizeMatch, toLenientMatch } from "./rule-path.ts";
 const MAX_ADDED_LENGTH = 128 * 1_024;
 
 /** A match whose host and path are normalised as a lenient server would read them, for example ignoring case. */
-interface Area {
+export interface Area {
   readonly spec: MatchSpec;
   readonly host: string;
   /** The path or prefix; `undefined` for a regular expression. */
@@ -50,7 +50,7 @@ export function guardsAsFailingRules({ rules: given, guards = [] }: RouteSpec): 
   return [...closed, ...rules];
 }
 
-function areaOf(spec: MatchSpec): Area {
+export function areaOf(spec: MatchSpec): Area {
   const { exact, regex, prefix = "" } = pathOf(toLenientMatch(spec));
   const path = regex === undefined ? (exact ?? prefix).replace(/\/$/, "") : undefined;
   return { spec, host: spec.host?.toLowerCase() ?? "*", path, isExact: exact !== undefined };
@@ -67,7 +67,7 @@ function* overlaps(guarded: readonly Area[], rivals: readonly Area[]): Generator
   }
 }
 
-function withCommonPath(guarded: Area, rival: Area): MatchSpec | undefined {
+export function withCommonPath(guarded: Area, rival: Area): MatchSpec | undefined {
   const [own, theirs] = [guarded.path, rival.path];
   if (own === undefined || theirs === undefined) return rival.spec;
   if (isUnderPrefix(own, theirs) && (!guarded.isExact || (rival.isExact && own === theirs)))

@@ -182,9 +182,9 @@ test("agents too old to enforce a Route's access restrictions receive a rule tha
 test("xDS clients receive a Route's guard as a rule that returns 503", async () => {
   const { plane } = withOrders("v1");
   await apply(plane, { guards: [{ name: "office", networks: { allow: [] } }] });
-  expect(rulesWithoutFilters(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
-    { name: "office", backends: [{ status: 503 }] },
-  ]);
+  expect(
+    rulesWithoutFilters(plane.replica.resolve(ORDERS), plane.discovery).rules?.spec.rules,
+  ).toMatchObject([{ name: "office", backends: [{ status: 503 }] }]);
   const asked = { headers: new Map(), caller: "" } as never;
   expect(plane.access.routes.explain(ME, ORDERS, asked).steps).toMatchObject([
     { spec: '{"guards":["office"]}' },
@@ -246,7 +246,7 @@ test.each([
   },
 );
 
-test("guards behind another Route are explained, and both Routes warn that xDS clients skip them", async () => {
+test("guards behind another Route are explained, and both Routes warn that xDS clients cannot run them", async () => {
   const { plane, warnings } = withOrders("v1");
   const edge = "default/edge" as typeof ORDERS;
   const guarded = { guards: [{ name: "office", networks: { allow: [] } }] };
@@ -256,7 +256,7 @@ test("guards behind another Route are explained, and both Routes warn that xDS c
   const { explain, review } = plane.access.routes;
   const [step] = explain(ME, edge, { headers: new Map(), caller: "" } as never).steps;
   expect(step?.spec).toContain('"guards":["office of default/orders"]');
-  const skipped = /skip the guards of default\/orders .* default\/edge forwards/;
+  const skipped = /cannot run the guards of default\/orders, .* default\/edge forwards/;
   expect(warnings(guarded).join()).not.toMatch(skipped);
   new XdsTestClient(plane).ask("route", edge);
   expect(warnings(guarded).join()).toMatch(skipped);
@@ -265,4 +265,20 @@ test("guards behind another Route are explained, and both Routes warn that xDS c
   expect(warnings({ ...guarded, rules: [{ rewrite: { path: "/" } }] }).join()).toContain(
     "orders rewrites",
   );
+});
+
+test("an xDS client's route follows the guards of the service to which it forwards", async () => {
+  const { plane } = withOrders("v1");
+  await apply(plane, { rules: [{ backends: [{ service: "orders" }] }] }, "edge");
+  plane.discovery.commit();
+  const client = new XdsTestClient(plane).ask("route", "default/edge");
+  const routeAfter = async (spec: object) => {
+    client.ack("route", "", ["default/edge"]);
+    await apply(plane, spec);
+    plane.discovery.commit();
+    return Buffer.concat(client.answers.at(-1)?.resources ?? []).toString();
+  };
+  const guards = [{ matches: [{ path: { prefix: "/admin" } }], networks: { allow: [] } }];
+  expect(await routeAfter({ guards })).toMatch(/\/admin.*destination-guards/s);
+  expect(await routeAfter({ rules: [{ timeout: "9s" }] })).not.toContain("/admin");
 });

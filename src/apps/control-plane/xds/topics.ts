@@ -4,7 +4,7 @@ import { splitOfRule, splitSharesOf } from "../../../discovery/core/split-shares
 import { supportedBalancing } from "../../../discovery/core/xds/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
 import type { DiscoveryForFollowers } from "../../../discovery/follower.ts";
-import { compiledRulesOf, rulesWithoutFilters } from "../../../discovery/view-rules.ts";
+import { rulesWithoutFilters } from "../../../discovery/view-rules.ts";
 import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { isSelectedByRoute } from "../../../routing/core/split.ts";
 import {
@@ -82,7 +82,7 @@ export class XdsTopics {
     return this.#options.discovery
       .views()
       .filter(({ key, exists }) => exists && refusal(key) === undefined)
-      .flatMap(clusterNamesOf);
+      .flatMap((view) => clusterNamesOf(view, this.#options.discovery));
   }
 
   of(service: ServiceKey): readonly XdsTopic<XdsSubscription>[] {
@@ -143,10 +143,11 @@ export class XdsTopics {
     view: ServiceView,
     named: XdsResourceName,
   ): XdsTopic<XdsSubscription> {
-    const basis = (): string => `${policyTextOf(view)} ${compiledRulesOf(view).revisions}`;
+    const basis = (): string =>
+      `${policyTextOf(view)} ${rulesWithoutFilters(view, this.#options.discovery).revisions}`;
     const make = (client: XdsClientKind): TopicContent => {
       const { hashOn, session: field } = supportedBalancing(client, policyTextOf(view));
-      const rules = rulesWithoutFilters(view);
+      const { rules } = rulesWithoutFilters(view, this.#options.discovery);
       const hasFaults = rules?.rules.some(({ spec }) => spec.fault !== undefined) === true;
       const session = field === undefined ? undefined : { service: view.key, field };
       const content =
@@ -238,7 +239,7 @@ export class XdsTopics {
     const hosts = this.#options.hosts.use(view.key, names);
     const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
     const { policy, session, sessionDrainMs = 0 } = supportedBalancing(client, policyTextOf(view));
-    const rules = rulesWithoutFilters(view);
+    const { rules } = rulesWithoutFilters(view, this.#options.discovery);
     const { sessions } = this.#options;
     const isReplaced =
       session === undefined
@@ -271,8 +272,8 @@ export class XdsTopics {
 }
 
 /** Returns the names of a service's clusters that a proxy receives through a wildcard subscription. */
-export function clusterNamesOf(view: ServiceView): string[] {
-  const rules = rulesWithoutFilters(view);
+export function clusterNamesOf(view: ServiceView, discovery: DiscoveryForFollowers): string[] {
+  const { rules } = rulesWithoutFilters(view, discovery);
   return [
     clusterName({ key: view.key, port: undefined }),
     ...(rules ? splitClusterNames(rules) : []),

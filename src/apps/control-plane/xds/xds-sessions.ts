@@ -2,6 +2,7 @@ import { HostAddresses, selectOneAddress } from "../../../client/host-addresses.
 import type { ServiceAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { DiscoveryForFollowers, Follower } from "../../../discovery/follower.ts";
+import { compiledRulesOf } from "../../../discovery/view-rules.ts";
 import type { AgentView } from "../../../discovery/watch/agent-views.ts";
 import { parseResourceName } from "../../../routing/core/xds-resource-name.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
@@ -58,6 +59,8 @@ export class XdsSessions implements Follower {
   readonly #connections: MovableConnections;
   /** During a broadcast, the services whose clients have applied an update. Otherwise `undefined`. */
   #progressed: Set<ServiceKey> | undefined;
+  /** The revisions of each guarded Route at its last change. */
+  readonly #guardRevisions = new WeakMap<ServiceView, string>();
   #opened = 0;
   #isDraining = false;
 
@@ -148,11 +151,29 @@ export class XdsSessions implements Follower {
   }
 
   changed(view: ServiceView): boolean {
+    this.#sendGuardChanges(view);
+    return this.#sendChanges(view);
+  }
+
+  /** A service's guards are also part of the routes of every service that forwards or mirrors to it. */
+  #sendGuardChanges(view: ServiceView): void {
+    const { rules, revisions } = compiledRulesOf(view);
+    const guardRevisions = rules?.isGuarded ? revisions : "";
+    if (guardRevisions === (this.#guardRevisions.get(view) ?? "")) return;
+    this.#guardRevisions.set(view, guardRevisions);
+    if (this.#streams.size === 0) return;
+    for (const other of this.#discovery.views())
+      if (compiledRulesOf(other).rules?.others.includes(view.key)) this.#sendChanges(other);
+  }
+
+  #sendChanges(view: ServiceView): boolean {
     const { key, exists } = view;
     if (!exists) this.#loads.totals.delete(key);
     if (this.#wildcards.size === 0 && this.#topicsOf(key).length === 0) return false;
     // Keep the cluster of a deleted rule until the service is removed, because a proxy may still use that cluster.
-    const names = exists ? clusterNamesOf(view) : this.#topicsOf(key).map(({ name }) => name);
+    const names = exists
+      ? clusterNamesOf(view, this.#discovery)
+      : this.#topicsOf(key).map(({ name }) => name);
     for (const clusters of this.#wildcards) {
       for (const name of names) {
         if (exists) clusters.appeared(name, key);

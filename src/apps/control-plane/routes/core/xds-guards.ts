@@ -4,7 +4,7 @@ import type { XdsClientProfile } from "../../xds/core/client-routes.ts";
 import { formatNames } from "./review.ts";
 
 /**
- * Warns about guards that xDS clients skip. Such a client evaluates only the Route that it calls, on the original path.
+ * Warns about requests that xDS clients do not send, because they cannot run the guards of the destination.
  * @param applied the Route under review, which may have the guards or lead to them
  * @param others the Routes of all other services
  */
@@ -20,7 +20,7 @@ export function xdsGuardWarnings(
     );
     if (ids.length === 0) return [];
     return [
-      `xDS clients (${formatNames([...new Set(ids)])}) skip the guards of ${to.service} for requests that the Route of ${from.service} ${how}; guard those requests in that Route by their original host and path`,
+      `xDS clients (${formatNames([...new Set(ids)])}) cannot run the guards of ${to.service}, so they do not send requests that the Route of ${from.service} ${how} to a guarded path; use an agent or a gateway for those requests`,
     ];
   };
   const forwarding = (from: ServiceRules, to: ServiceRules): string[] =>
