@@ -22,6 +22,8 @@ export interface InboundInstance extends LocalInstance {
    * listener.
    */
   readonly inbound?: string | undefined;
+  /** The port to register, if callers reach the inbound listener through a port mapping. */
+  readonly publishedPort?: number;
   /** Whether the instance's settings contain `inbound: none`. */
   readonly isDirect?: boolean;
   /** Whether traffic capture blocks other machines from the application's own ports. */

@@ -48,10 +48,12 @@ export class InboundPorts {
 
   /** Returns the instance with its listeners' ports. @param addresses the bound addresses, in the order of `listeners` */
   instanceToRegister(addresses: readonly string[]): LocalInstance {
-    const { instance } = this.#local;
+    const { instance, publishedPort } = this.#local;
     const ports = instance.ports.map((port, i) => {
       const bound = addresses[i];
-      return bound === undefined ? port : { ...port, port: splitHostPort(bound).port };
+      return bound === undefined
+        ? port
+        : { ...port, port: publishedPort ?? splitHostPort(bound).port };
     });
     return { ...this.#local, instance: { ...instance, ports } };
   }

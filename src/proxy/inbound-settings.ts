@@ -4,7 +4,7 @@ import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO_ADDRESS, LOOPBACK } from "../client/own-address.ts";
 import { addressField } from "../shared/config/fields.ts";
 import type { SettingViolation } from "../shared/config/parse-settings.ts";
-import { withoutPort } from "../shared/core/host-port.ts";
+import { type HostPort, parseHostPort, portOf, withoutPort } from "../shared/core/host-port.ts";
 import { type InboundInstance, NO_INBOUND } from "./inbound-address.ts";
 import { instanceSchema } from "./settings-schema.ts";
 
@@ -36,6 +36,9 @@ export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
 /** Sets the instance's advertised address to that of its inbound listener, unless the settings name another address. */
 export function withAdvertisedAddress(entry: InboundInstanceSettings): InboundInstanceSettings {
   const { inbound, address = LOOPBACK } = entry;
+  const published = publishedAddressOf(address);
+  if (published !== undefined && inbound !== undefined)
+    return { ...entry, address: published.host };
   if (inbound === undefined || inbound === AUTO_ADDRESS || inbound === NO_INBOUND) return entry;
   const isOpen = address === LOOPBACK || (address === AUTO_ADDRESS && !isAnyAddress(inbound));
   return isOpen ? { ...entry, address: withoutPort(inbound) } : entry;
@@ -44,16 +47,22 @@ export function withAdvertisedAddress(entry: InboundInstanceSettings): InboundIn
 /** Applies the inbound settings to an instance. Probes go to loopback, since the application may listen only there. */
 export function applyInboundSettings(
   given: LocalInstance,
-  { inbound, sourceAddress }: Pick<InboundInstanceSettings, "inbound" | "sourceAddress">,
+  {
+    address,
+    inbound,
+    sourceAddress,
+  }: Pick<InboundInstanceSettings, "address" | "inbound" | "sourceAddress">,
   isPortClosed = false,
 ): InboundInstance {
   const local = sourceAddress === undefined ? given : { ...given, sourceAddress };
   const { probe } = local;
   if (inbound === undefined) return { ...local, inbound };
   if (inbound === NO_INBOUND) return { ...local, inbound: undefined, isDirect: true };
+  const published = publishedAddressOf(address);
   return {
     ...local,
     inbound,
+    ...(published && { publishedPort: published.port }),
     programHost: LOOPBACK,
     ...(isPortClosed && { isPortClosed }),
     probe: probe && { ...probe, target: { ...probe.target, host: LOOPBACK } },
@@ -62,10 +71,27 @@ export function applyInboundSettings(
 
 export function inboundViolations(entries: readonly InboundInstanceSettings[]): SettingViolation[] {
   return entries.flatMap((entry, index) => {
+    const ofAddress = publishedPortProblem(entry);
+    if (ofAddress !== undefined)
+      return [{ path: ["instances", index, "address"], description: ofAddress }];
     const problem = entry.inbound === undefined ? undefined : problemOf(entry, entry.inbound);
     if (problem === undefined) return [];
     return [{ path: ["instances", index, "inbound"], description: problem }];
   });
+}
+
+/** Returns the parts of an `address` of the form `HOST:PORT`; `undefined` for an address without a port. */
+function publishedAddressOf(address = ""): HostPort | undefined {
+  return address.startsWith("unix:") ? undefined : parseHostPort(address);
+}
+
+function publishedPortProblem({ address, inbound }: InboundInstanceSettings): string | undefined {
+  const published = publishedAddressOf(address);
+  // Without `inbound`, the port probably belongs in `port`, as the validation of the address explains.
+  if (published === undefined || inbound === undefined) return undefined;
+  if (published.port === 0) return "the published port must be from 1 to 65535";
+  if ((portOf(inbound) ?? 0) !== 0) return undefined;
+  return `${address} names a published port, which needs a fixed inbound port, like --inbound 0.0.0.0:18080. If the application's own port is published, use --address ${published.host} --port ${published.port}`;
 }
 
 function problemOf(entry: InboundInstanceSettings, inbound: string): string | undefined {
